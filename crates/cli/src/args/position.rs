@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use ticketrail_client::ResumePosition;
+
 use crate::times::{Written, parse_time};
 use crate::units::parse_duration;
 
@@ -11,6 +13,8 @@ pub(crate) enum Position {
     Earliest,
     Latest,
     Offset(u64),
+    /// An offset with the id of its stream, which the cluster checks.
+    Checked(ResumePosition),
     Time(Written),
     Ago(Duration),
 }
@@ -18,6 +22,12 @@ pub(crate) enum Position {
 pub(crate) fn parse_position(text: &str) -> Result<Position, String> {
     if let Some(age) = text.strip_suffix(" ago") {
         return parse_duration(age).map(Position::Ago);
+    }
+    if text.contains('@') {
+        let position = text.parse::<ResumePosition>();
+        return position
+            .map(Position::Checked)
+            .map_err(|error| error.message().to_owned());
     }
     let time = || parse_time(text).or_else(|_| parse_time(&format!("{text} 00:00")));
     let position = match text {

@@ -122,6 +122,9 @@ pub(crate) enum Stream {
 /// Print the messages of a stream, without a group
 ///
 /// The command only looks: it leases nothing, and moves no group. Each line has an offset, a time and a body.
+///
+/// With --output json each message has a `next_position`. Store it, and give it to --from to continue. Unlike a bare offset, it is refused
+/// if the stream was restored or created again since.
 #[derive(Debug, Clone, Args)]
 #[command(
     after_help = "Examples:\n  ticketrail stream read events --from '10m ago' --count 20\n  \
@@ -130,7 +133,7 @@ pub(crate) enum Stream {
 pub(crate) struct Read {
     /// The stream
     pub(crate) stream: String,
-    /// Where to begin: earliest, latest, an offset, or a time such as '2h ago' or '2026-01-31 18:30'
+    /// Where to begin: earliest, latest, an offset, a `next_position`, or a time such as '2h ago' or '2026-01-31 18:30'
     #[arg(long, default_value = "earliest", value_parser = parse_position, value_name = "POSITION")]
     pub(crate) from: Position,
     /// Stop after N messages

@@ -7,15 +7,25 @@ use ticketrail_client::StreamPosition;
 
 use super::Context;
 use crate::args::Position;
-use crate::failure::Result;
+use crate::failure::{Effect, Failure, Result};
 use crate::times;
 
-/// What time it is now, only the cluster says.
-pub(super) async fn meant(context: &Context, position: Position) -> Result<StreamPosition> {
+/// What time it is now, only the cluster says. Calls on groups take no stream id, so a read checks it.
+pub(super) async fn meant(
+    context: &Context,
+    stream: &str,
+    position: Position,
+) -> Result<StreamPosition> {
     Ok(match position {
         Position::Earliest => StreamPosition::Earliest,
         Position::Latest => StreamPosition::Latest,
         Position::Offset(offset) => StreamPosition::Offset(offset),
+        Position::Checked(position) => {
+            let reader = context.client.resume_stream(stream, position);
+            let read = reader.page_size(1).without_bodies().next_page().await;
+            read.map_err(|error| Failure::from(error).with_effect(Effect::Nothing))?;
+            StreamPosition::Offset(position.offset())
+        }
         Position::Time(written) => at(written.meant_before(context.clock().await?.now())),
         Position::Ago(age) => at(context.clock().await?.ago(age)),
     })

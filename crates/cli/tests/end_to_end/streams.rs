@@ -21,6 +21,7 @@ pub(crate) fn all(dev: &Dev) {
     a_file_declares_streams_and_groups(dev);
     retention_and_a_purge_are_told(dev);
     a_declaration_keeps_what_an_operator_has_changed(dev);
+    a_stored_position_is_of_one_stream(dev);
 }
 
 pub(crate) fn words(line: &str) -> Vec<&str> {
@@ -419,5 +420,30 @@ fn a_declaration_keeps_what_an_operator_has_changed(dev: &Dev) {
         has(&text, "an operator's changes (lease 30s → 1m)");
         has(&text, &format!("ticketrail {noun} update {name}"));
         assert_eq!(dev.json(&words(&create))[0]["tuned"][0]["current"], "1m");
+    }
+}
+
+fn a_stored_position_is_of_one_stream(dev: &Dev) {
+    let create = || {
+        says(dev, "queue create sales --kind stream --keep forever");
+        says(dev, "publish sales a");
+        says(dev, "publish sales b");
+    };
+    create();
+    let read = dev.json(&words("stream read sales"));
+    let next = read[0]["next_position"].as_str().unwrap();
+    assert_eq!(
+        says(dev, &format!("stream read sales --raw --from {next}")),
+        "b\n"
+    );
+    has(
+        &says(dev, &format!("group create sales view --from {next}")),
+        "at offset 1",
+    );
+    says(dev, "queue delete sales --force");
+    create();
+    for verb in ["stream read sales", "group create sales view"] {
+        let (_, text) = dev.refused(&words(&format!("{verb} --from {next}")));
+        has(&text, "restored or created again");
     }
 }

@@ -46,7 +46,7 @@ async fn create(
 ) -> Result {
     refuse_retention(source, options)?;
     let settings = settings::declared(options)?;
-    let start = position::meant(context, from).await?;
+    let start = position::meant(context, &source.queue, from).await?;
     let client = &context.client;
     let created = client.create_group(&source.queue, &source.group, start, settings);
     let response = created

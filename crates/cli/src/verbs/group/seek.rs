@@ -14,7 +14,7 @@ use crate::{show, times};
 pub(super) async fn run(context: &Context, args: &Seek) -> Result {
     let source = Source::from(&args.group);
     let calls = source.calls(&context.client);
-    let to = position::meant(context, args.to).await?;
+    let to = position::meant(context, &source.queue, args.to).await?;
     // A time that was typed may have no zone or no day.
     if let (Position::Time(_), Some(time)) = (args.to, position::time_shown(to)) {
         remark(context, &format!("--to means {time}"));
