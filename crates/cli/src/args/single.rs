@@ -3,6 +3,7 @@
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 
+use super::InGroup;
 use super::cancel::{Ids, parse_ids, parse_offsets};
 
 #[derive(Debug, Subcommand)]
@@ -19,6 +20,8 @@ pub(crate) enum Message {
         id: u64,
     },
     /// Delete messages that are ready, delayed or parked, permanently
+    ///
+    /// With --group, one group skips messages that it has reached. The stream keeps them for its other groups.
     #[command(
         alias = "rm",
         after_help = "Example:\n  ticketrail message delete orders 17 20-29"
@@ -36,6 +39,8 @@ pub(crate) enum Message {
     /// Move messages that are ready, delayed or parked to the end of another queue
     ///
     /// They keep their ids, and are ready at once, even if they were delayed. At a terminal the command asks for confirmation.
+    ///
+    /// With --group, one group skips them, and the other queue gets copies.
     #[command(
         alias = "mv",
         after_help = "Example:\n  ticketrail message move orders 17 --to orders.later"
@@ -81,6 +86,8 @@ pub(crate) struct Search {
 pub(crate) struct WhichMessages {
     /// The queue that contains the messages
     pub(crate) queue: String,
+    #[command(flatten)]
+    pub(crate) in_group: InGroup,
     /// Up to 1,000 ids, separated by spaces or commas. 20-29 is a range
     #[arg(required = true, value_name = "ID", value_delimiter = ',', value_parser = parse_ids)]
     pub(crate) ids: Vec<Ids>,

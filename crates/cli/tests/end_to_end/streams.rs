@@ -22,6 +22,7 @@ pub(crate) fn all(dev: &Dev) {
     retention_and_a_purge_are_told(dev);
     a_declaration_keeps_what_an_operator_has_changed(dev);
     a_stored_position_is_of_one_stream(dev);
+    a_group_skips_single_messages(dev);
 }
 
 pub(crate) fn words(line: &str) -> Vec<&str> {
@@ -446,4 +447,27 @@ fn a_stored_position_is_of_one_stream(dev: &Dev) {
         let (_, text) = dev.refused(&words(&format!("{verb} --from {next}")));
         has(&text, "restored or created again");
     }
+}
+
+fn a_group_skips_single_messages(dev: &Dev) {
+    says(dev, "queue create posts --kind stream --keep forever");
+    says(dev, "queue create aside");
+    says(dev, "group create posts stuck --from 0");
+    says(dev, "group create posts other --from 0");
+    for verb in ["delete", "move --to aside"] {
+        let id = &dev.json(&words("publish posts bad"))[0]["message_id"];
+        says(dev, "receive posts --group stuck --wait 20s --lease 1h");
+        let line = format!("message {verb} posts {id} --yes");
+        has(&dev.refused(&words(&line)).1, "add --group");
+        let line = format!("{line} --group stuck");
+        has(
+            &dev.refused(&words(&line)).1,
+            "lease list posts --group stuck",
+        );
+        says(dev, "lease end posts --group stuck --all");
+        has(&says(dev, &line), "from group `stuck` of `posts`");
+    }
+    let groups = dev.json(&words("group list posts"));
+    assert_eq!([&groups[0]["lag"], &groups[1]["lag"]], [2, 0]);
+    assert_eq!(dev.json(&words("queue peek aside"))[0]["body"], "bad");
 }

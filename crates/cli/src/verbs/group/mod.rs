@@ -168,6 +168,15 @@ async fn show(context: &Context, source: &Source) -> Result {
     context.show.line(&show::pairs(&pairs))?;
     workers.show_of(context, group.incarnation).await?;
     let stats = group.stats.unwrap_or_default();
+    if let Some(failing) = &group.first_failing {
+        let (name, id) = (source.typed(), failing.message_id);
+        remark(
+            context,
+            &format!(
+                "to skip the failing message in this group: ticketrail message delete {name} {id}"
+            ),
+        );
+    }
     tell_cut(&[group]);
     parked::tell(context, source, &as_queue, &stats).await;
     if stats.consumers > 0 {

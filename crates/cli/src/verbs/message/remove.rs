@@ -18,6 +18,7 @@ use crate::verbs::cancel::listed;
 use crate::verbs::consent;
 use crate::verbs::loss::{self, Loss};
 use crate::verbs::queue::each_message;
+use crate::verbs::source::{ADD_GROUP, Source};
 use crate::verbs::suggest::quoted;
 
 /// One filter has at most this many ids and offsets, and one call this many messages.
@@ -44,15 +45,15 @@ pub(super) async fn run(
     to: Option<&str>,
     yes: bool,
 ) -> Result {
-    let queue = &which.queue;
-    let chosen = choose(context, which, to).await;
+    let source = &Source::given(&which.queue, &which.in_group);
+    let chosen = choose(context, source, which, to).await;
     let chosen = chosen.map_err(|failure| failure.with_effect(Effect::Nothing))?;
     let mut outcomes = Vec::new();
     if !chosen.found.is_empty() {
         if !yes {
-            ask(context, &chosen, queue, to).await?;
+            ask(context, &chosen, source, to).await?;
         }
-        outcomes = remove(context, queue, to, chosen.found.clone()).await?;
+        outcomes = remove(context, source, to, chosen.found.clone()).await?;
     }
     let found = chosen.found.iter().zip(outcomes);
     let found = found.map(|(one, outcome)| (one.message_id, Some(one.offset), outcome));
@@ -66,34 +67,41 @@ pub(super) async fn run(
     let done = ids_with(RemovalOutcome::Ok).len();
     if context.show.is_json() {
         for (id, offset, outcome) in &all {
-            context.show.json(&json!({
-                "queue": queue, "message_id": id, "offset": offset, "to_queue": to, "outcome": removal(*outcome),
-            }))?;
+            let mut object = json!({
+                "queue": source.queue, "message_id": id, "offset": offset, "to_queue": to, "outcome": removal(*outcome),
+            });
+            if let Some(group) = &which.in_group.group {
+                object["group"] = group.as_str().into();
+            }
+            context.show.json(&object)?;
         }
     } else if done > 0 {
-        let (count, queue) = (messages(done as u64), name(queue));
+        let count = messages(done as u64);
         context.show.line(&match to {
-            Some(to) => format!("{count} moved from `{queue}` to `{}`", name(to)),
-            None => format!("{count} deleted from `{queue}`"),
+            Some(to) => format!("{count} moved from {source} to `{}`", name(to)),
+            None => format!("{count} deleted from {source}"),
         })?;
     }
     match all.len() - done {
         0 => Ok(()),
-        left => Err(refusal(left as u64, queue, to, ids_with)),
+        left => Err(refusal(left as u64, source, to, ids_with)),
     }
 }
 
 /// Shows what `message delete` would delete.
 pub(super) async fn dry_run(context: &Context, which: &WhichMessages) -> Result {
-    let chosen = choose(context, which, None).await?;
+    let source = &Source::given(&which.queue, &which.in_group);
+    let chosen = choose(context, source, which, None).await?;
     show_chosen(context, &chosen);
-    loss::dry_run(
-        context,
-        &[Loss::chosen(&which.queue.as_str().into(), chosen.removable)],
-    )
+    loss::dry_run(context, &[Loss::chosen(source, chosen.removable)])
 }
 
-async fn choose(context: &Context, which: &WhichMessages, to: Option<&str>) -> Result<Chosen> {
+async fn choose(
+    context: &Context,
+    source: &Source,
+    which: &WhichMessages,
+    to: Option<&str>,
+) -> Result<Chosen> {
     let too_many = || {
         let most = show_count(MESSAGES_MAX.into());
         Failure::Usage(format!(
@@ -112,21 +120,24 @@ async fn choose(context: &Context, which: &WhichMessages, to: Option<&str>) -> R
     }
     let mut missing: BTreeSet<u64> = ids.iter().copied().collect();
     let request = PeekRequest {
-        queue: which.queue.clone(),
         filter: Some(MessageFilter {
             message_ids: ids,
             offsets,
             ..MessageFilter::default()
         }),
-        ..PeekRequest::default()
+        ..source.peek()
     };
     let clock = context.clock().await?;
     let mut chosen = Chosen::default();
     let bar = show::spinner().inspect(|bar| bar.set_message("looking for the messages"));
     let looked = each_message(context, request, MESSAGES_MAX + 1, |peeked| {
         let (offset, message_id) = (peeked.offset, peeked.message_id);
-        let stays = matches!(peeked.state(), MessageState::InFlight | MessageState::Kept);
-        chosen.removable += u64::from(!stays);
+        if peeked.state() == MessageState::Kept {
+            return Err(Failure::Refused(format!(
+                "{source} is a stream, which keeps each message; one of its groups can skip it\n  {ADD_GROUP}"
+            )));
+        }
+        chosen.removable += u64::from(peeked.state() != MessageState::InFlight);
         missing.remove(&message_id);
         chosen.found.push(MessageReference { offset, message_id });
         if chosen.rows.len() < SHOWN_MAX {
@@ -147,13 +158,13 @@ async fn choose(context: &Context, which: &WhichMessages, to: Option<&str>) -> R
 }
 
 /// Shows the messages and asks. A script must give --yes to delete. It is not asked about a move, which loses nothing.
-async fn ask(context: &Context, chosen: &Chosen, queue: &str, to: Option<&str>) -> Result {
+async fn ask(context: &Context, chosen: &Chosen, source: &Source, to: Option<&str>) -> Result {
     if to.is_some() && !consent::can_ask() {
         return Ok(());
     }
     show_chosen(context, chosen);
     let count = messages(chosen.found.len() as u64);
-    let what = format!("{count} in `{}`", name(queue));
+    let what = format!("{count} in {source}");
     let agrees = match to {
         Some(to) => consent::ask(context, format!("move {what} to `{}`?", name(to))).await?,
         None => consent::to_delete(context, what).await?,
@@ -178,14 +189,15 @@ fn show_chosen(context: &Context, chosen: &Chosen) {
 
 async fn remove(
     context: &Context,
-    queue: &str,
+    source: &Source,
     to: Option<&str>,
     messages: Vec<MessageReference>,
 ) -> Result<Vec<RemovalOutcome>> {
-    let (client, queue) = (&context.client, queue.to_owned());
+    let (client, Source { queue, group }) = (&context.client, source.clone());
     let Some(to) = to else {
         let request = DeleteMessagesRequest {
             queue,
+            group,
             messages,
             ..DeleteMessagesRequest::default()
         };
@@ -193,6 +205,7 @@ async fn remove(
     };
     let request = MoveMessagesRequest {
         queue,
+        group,
         messages,
         to_queue: to.to_owned(),
         ..MoveMessagesRequest::default()
@@ -203,7 +216,7 @@ async fn remove(
 /// Says why `left` messages were not taken, and what to do: one line for each cause.
 fn refusal(
     left: u64,
-    queue: &str,
+    source: &Source,
     to: Option<&str>,
     ids_with: impl Fn(RemovalOutcome) -> Vec<u64>,
 ) -> Failure {
@@ -215,11 +228,10 @@ fn refusal(
         }
     };
     add(RemovalOutcome::NotFound, &|ids, first| {
-        let queue = name(queue);
-        format!("not in `{queue}`: {ids}; see why: ticketrail message events {first}")
+        format!("not in {source}: {ids}; see why: ticketrail message events {first}")
     });
     add(RemovalOutcome::InFlight, &|ids, _| {
-        let queue = quoted(queue);
+        let queue = source.typed();
         format!("leased by a consumer: {ids}; see by whom: ticketrail lease list {queue}")
     });
     add(RemovalOutcome::TargetFull, &|ids, _| {
