@@ -150,7 +150,8 @@ pub(crate) struct Redrive {
 /// the exchange and the routing key. Its delay and its time to live do not restart. If you give no change, the body opens in
 /// $EDITOR.
 ///
-/// With --group and without --to, the new message takes the place of one that is parked in that group. The stream and its other groups do not change.
+/// Without --to, a group's dead letter is corrected for that group alone, whether it is parked or in a dead-letter queue.
+/// The stream and its other groups do not change.
 #[derive(Debug, Clone, Args)]
 #[command(
     after_help = "Example:\n  ticketrail dead edit late 17 --body 'resize 18' --header customer=13"

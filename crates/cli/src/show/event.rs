@@ -33,6 +33,13 @@ fn text(event: &MessageEvent) -> String {
         Kind::DeadLettered => format!("dead-lettered to `{to}`: {why}"),
         Kind::Dropped => format!("dropped: {why}"),
         Kind::Moved => format!("moved to `{to}` by an operator"),
+        Kind::Deleted if event.replaced_by != 0 => {
+            let replaced = format!("replaced by message {}", event.replaced_by);
+            match event.old_body_sha256.as_str() {
+                "" => replaced,
+                hash => format!("{replaced}; the old body had the SHA-256 {hash}"),
+            }
+        }
         Kind::Deleted => "deleted or replaced by an operator".to_owned(),
     }
 }

@@ -243,8 +243,18 @@ fn a_group_has_leases_and_dead_letters_of_its_own(dev: &Dev) {
         &says(dev, &format!("{from} billing")),
         "no dead letter in `mail.dead` fits",
     );
-    let (_, text) = dev.refused(&words("dead edit mail.dead --offset 0 --body g"));
-    has(&text, "--to events");
+    let edited = &dev.json(&words("dead edit mail.dead --offset 0 --body g"))[0];
+    assert_eq!(edited["group"], "mail");
+    let (old, new) = (&edited["replaced"], &edited["message_id"]);
+    has(
+        &says(dev, &format!("message events {old}")),
+        &format!("replaced by message {new}; the old body had the SHA-256 252f10c8"),
+    );
+    assert_eq!(
+        dev.json(&words("queue peek events --group mail"))[0]["body"],
+        "g"
+    );
+    has(&reject(), "now in `mail.dead`");
     dev.ok(&words("dead redrive mail.dead"));
     assert_eq!(
         (&group(dev, "mail")["lag"], &group(dev, "billing")["lag"]),

@@ -17,21 +17,17 @@ use crate::args::Edit;
 use crate::failure::{Failure, Result};
 use crate::records::{Records, Split};
 use crate::verbs::source::Source;
-use crate::verbs::suggest::quoted;
 
 pub(super) async fn run(context: &Context, args: &Edit) -> Result {
     let source = Source::given(&args.queue, &args.in_group);
     let letter = choice::one(context, &source, &args.letter).await?;
     let of_a_group = last_death(&letter.deaths).filter(|death| !death.group.is_empty());
-    // What is parked in a group is corrected there, for that group alone.
-    let in_place = args.to.is_none() && !source.group.is_empty();
-    if let (None, Some(death), false) = (&args.to, of_a_group, in_place) {
-        return Err(Failure::Usage(format!(
-            "{} gave it up, and a new message cannot go to one group alone: say --to {} for all groups, or name another queue",
-            Source::new(&death.queue, &death.group),
-            quoted(&death.queue)
-        )));
-    }
+    let origin = match of_a_group {
+        Some(death) if source.group.is_empty() => Source::new(&death.queue, &death.group),
+        _ => source.clone(),
+    };
+    // A group's letter is corrected for that group alone.
+    let in_place = args.to.is_none() && !origin.group.is_empty();
     let old = letter.message.clone().unwrap_or_default();
     let mut draft = None;
     let body = match (&args.body, &args.body_file) {
@@ -68,26 +64,27 @@ pub(super) async fn run(context: &Context, args: &Edit) -> Result {
     let to = args.to.as_deref().or(from).unwrap_or(&args.queue);
     let (id, old_id) = (published.message_id, letter.message_id);
     let place = match in_place {
-        true => source.to_string(),
+        true => origin.to_string(),
         false => format!("`{to}`"),
     };
     let sentence = format!("message {id} stored in {place} in the place of dead letter {old_id}");
     let mut object = json!({ "message_id": id, "queue": to, "replaced": old_id, "replaced_offset": letter.offset });
     if in_place {
-        object["group"] = source.group.as_str().into();
+        object["group"] = origin.group.as_str().into();
     }
     context.show.done(&sentence, &object)?;
-    if !source.group.is_empty() && !context.show.is_json() {
-        remark(context, &effect_in_group(&source, letter.offset, in_place));
+    if (in_place || !source.group.is_empty()) && !context.show.is_json() {
+        remark(context, &effect_in_group(&origin, in_place));
     }
     Ok(())
 }
 
-fn effect_in_group(source: &Source, offset: u64, in_place: bool) -> String {
+fn effect_in_group(source: &Source, in_place: bool) -> String {
     match in_place {
-        true => format!(
-            "the stream keeps the original at offset {offset}; a seek of this group discards a correction that waits"
-        ),
+        true => {
+            "the stream keeps the original; a seek of this group discards a correction that waits"
+                .to_owned()
+        }
         false => format!(
             "{source} goes on without it, and so does its key; without --to a correction keeps its place"
         ),
