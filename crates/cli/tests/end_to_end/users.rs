@@ -24,6 +24,7 @@ fn a_closed_cluster_lets_each_user_do_what_was_allowed() {
     a_file_declares_users(&shell);
     a_namespace_has_a_quota(&shell);
     a_file_follows_the_namespace_of_the_command(&shell);
+    a_command_goes_to_the_only_namespace_of_its_user(&shell);
     anonymous_is_closed_out_step_by_step(&shell);
     logins::a_token_is_replaced_while_the_old_one_works(&shell);
     logins::the_new_token_is_in_its_file_before_the_old_ones_end(&shell);
@@ -278,6 +279,33 @@ fn a_file_follows_the_namespace_of_the_command(shell: &Shell) {
     shell.says(
         &format!("{ADMIN} user explain till publish first"),
         &["may not publish `first` in namespace `default`"],
+    );
+}
+
+fn a_command_goes_to_the_only_namespace_of_its_user(shell: &Shell) {
+    shell.ok(&format!(
+        "{ADMIN} user rotate till --write-token till.token; {ADMIN} user allow till backup,audit"
+    ));
+    let till = "ticketrail --token-file till.token";
+    shell.says(
+        &format!("{till} queue list"),
+        &["using namespace `shop`", "first"],
+    );
+    shell.ok(&format!(
+        "{till} publish first x; {till} audit; {till} audit --refused"
+    ));
+    shell.fails(
+        &format!("{till} publish first x --namespace default"),
+        1,
+        &["NOT_ALLOWED"],
+    );
+    shell.ok(&format!(
+        "{ADMIN} user allow till watch first --namespace bank"
+    ));
+    shell.fails(
+        &format!("{till} publish first x"),
+        1,
+        &["only in `bank`, `shop`"],
     );
 }
 
