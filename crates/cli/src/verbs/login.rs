@@ -228,9 +228,11 @@ pub(super) async fn who_am_i(context: &Context) -> Result {
             "none: that of the context `{context_name}` goes only to its own nodes, with its CA"
         ),
         Origin::AdminSocket => "the admin socket".to_owned(),
-        Origin::Variables if user.name == ANONYMOUS => {
-            "a certificate that belongs to no user".to_owned()
-        }
+        // Only a refusal says what the node makes of the certificate.
+        Origin::Variables if user.name == ANONYMOUS => match context.client.cluster().await {
+            Err(error) if error.is(Reason::NotLoggedIn) => format!("none: {}", error.message()),
+            _ => "a certificate that belongs to no user, or is not trusted: then the node's log says why".to_owned(),
+        },
         Origin::Flag => "from --token-file".to_owned(),
         Origin::Variables => format!("from {}", login_variables().join(" and ")),
         Origin::Context => format!("from the context `{context_name}`"),
