@@ -24,7 +24,7 @@ impl Model {
             return Err(invalid("to_queue"));
         }
         if group.is_some_and(|group| c.messages.iter().any(|m| m.offset >= group.position)) {
-            return Err(invalid("messages"));
+            return Err(invalid("messages.offset"));
         }
         let mut outcomes = Vec::new();
         for named in &c.messages {
@@ -57,6 +57,9 @@ impl Model {
         }
         self.reached("moved by an operator");
         let mut message = self.take_letter(at.queue, at.offset);
+        if self.queues[&at.queue].group.is_some() {
+            self.moved_from_groups.push(message.body);
+        }
         message.failures = None;
         message.set_aside = None;
         if !message.history.deaths.is_empty() {

@@ -27,6 +27,8 @@ use super::users::{self, Users};
 pub struct Model {
     /// Cluster id and hash seed.
     pub bootstrapped: Option<(u128, u64)>,
+    /// The bodies of messages that an operator moved out of a group. Their stream may still keep them.
+    pub moved_from_groups: Vec<BodyRef>,
     /// Version of the state machine.
     pub version: u32,
     /// Replicated lease time.

@@ -4,10 +4,14 @@ use alloc::format;
 use alloc::string::String;
 
 use crate::command::{Command, CreateLabelled, Creation, Entry};
+use crate::data::exchange::Destination;
+use crate::data::job::JobState;
+use crate::data::labels::Labels;
 use crate::data::outcome::Outcome;
+use crate::data::quota::Quota;
+use crate::data::settings::QueueSettings;
 use crate::data::version::{QUIET_AUDIT, USERS};
 use crate::state::State;
-use crate::{Destination, JobState, Labels, QueueSettings, Quota};
 
 /// The longest `idle_expiry` of a reply queue, 1 hour in ms.
 const REPLY_QUEUE_IDLE_MS_MAX: u64 = 3_600_000;

@@ -33,7 +33,7 @@ impl State {
                     .messages
                     .iter()
                     .all(|named| named.offset < group.next_offset),
-                "messages",
+                "messages.offset",
                 "be before the group's position; a seek skips messages that the group has not reached",
             )?;
             let is_seeking = there.is_some_and(|queue| queue.group.seeking().is_some());

@@ -108,7 +108,7 @@ mod tests {
         let mut seen = vec![id(&State::restore(rows.clone()).unwrap())];
         assert_eq!(
             seen,
-            [0],
+            [14_879_225_752_590_389_494],
             "readers have stored ids that were computed in this way"
         );
         for seed in [1, 2] {

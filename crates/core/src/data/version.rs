@@ -99,7 +99,7 @@ pub const CREDENTIAL_CHANGES: u32 = RELEASE_0_4_0;
 /// Permissions may name rights that are a part of `operate` or `admin`.
 pub const NARROW_RIGHTS: u32 = RELEASE_0_4_0;
 
-/// Reply queues, and updates that change nothing, leave no entry in the audit log.
+/// Reply queues, and updates that change nothing, leave no entry in the audit log. The entry of a correction names the new message.
 pub const QUIET_AUDIT: u32 = RELEASE_0_4_0;
 
 /// A nack does not count towards isolation, and only a message that was granted alone loses its last delivery to a crash.

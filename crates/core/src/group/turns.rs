@@ -304,10 +304,7 @@ mod tests {
     fn with_worn_message() -> Script {
         let mut script = with_queue();
         script.run(publish("q", 1));
-        for n in 1..5 {
-            script.receive("q", 1, &std::format!("{n}"));
-            script.settle(vec![range(0, 1, n, NACK)]);
-        }
+        script.isolate("q", 1);
         script.receive("q", 1, "5");
         script
     }

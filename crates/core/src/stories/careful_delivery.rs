@@ -187,10 +187,7 @@ fn a_message_of_many_deliveries_is_granted_alone_and_stops_nobody() {
 fn messages_that_are_granted_alone_and_the_others_take_turns() {
     let mut script = with_queue(impatient());
     script.run(publish("q", 4));
-    for n in 0..4 {
-        script.receive("q", 2, &std::format!("{n}"));
-        script.settle(vec![range(0, 2, 1 + 2 * n, NACK)]);
-    }
+    script.isolate("q", 2);
     // 0 and 1 were granted four times.
     assert_eq!(in_words(&script.receive("q", 9, "a")), vec!["2-3@9 x1"]);
     assert_eq!(in_words(&script.receive("q", 9, "b")), vec!["0@11 x5"]);
@@ -220,11 +217,7 @@ fn with_long_job(count: u32) -> Script {
     script.settle(vec![range(0, 1, 1, SettleKind::Extend { lease_ms })]);
     script.run(prefetch(1, 0));
     script.run(publish("q", count));
-    for n in 0..4 {
-        script.receive("q", count, &std::format!("{n}"));
-        let fence = 2 + n * u64::from(count);
-        script.settle(vec![range(1, count, fence, NACK)]);
-    }
+    script.isolate("q", count);
     script
 }
 
@@ -325,11 +318,15 @@ fn a_hung_consumer_gets_nothing_while_a_healthy_one_has_credit() {
     script.run(publish("q", 1));
     let lease_ms = 3_600_000;
     script.settle(vec![range(1, 1, 3, SettleKind::Extend { lease_ms })]);
+    script.run(prefetch(1, 0));
+    script.run(prefetch(2, 0));
     script.run(publish("q", 2));
-    assert_eq!(script.events, vec!["s2 gets 2-3@4 x1"]);
+    script.receive("q", 2, "crashes");
+    script.pass(LEASE_MS);
     // The next delivery of these is granted alone: it is kept free for them, and then has one beside its job.
-    script.settle(vec![range(2, 2, 4, NACK)]);
-    assert_eq!(script.events, vec!["q1 ready"]);
+    script.run(prefetch(2, 16));
+    script.run(prefetch(1, 1));
+    assert_eq!(script.events, vec![""; 0]);
     script.run(publish("q", 1));
     assert_eq!(script.events, vec!["q1 ready"]);
     let told = script.pass(limits::KEPT_FREE_MS_MAX);

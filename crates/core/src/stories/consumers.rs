@@ -50,9 +50,9 @@ fn a_consumer_of_a_higher_priority_comes_first_while_it_has_credit() {
     script.run(of_priority(3, 2, 5));
     script.run(publish("q", 1));
     assert_eq!(script.events, vec!["s3 gets 0@1 x1"]);
-    // The others have their turns as ever.
+    // The others share the rest.
     script.run(publish("q", 20));
-    let told = vec!["s3 gets 1@2 x1", "s1 gets 2-17@3 x1", "s2 gets 18-20@19 x1"];
+    let told = vec!["s3 gets 1@2 x1", "s1 gets 2-11@3 x1", "s2 gets 12-20@13 x1"];
     assert_eq!(script.events, told);
     script.settle(vec![range(1, 1, 2, ACK)]);
     script.run(publish("q", 1));

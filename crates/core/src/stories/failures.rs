@@ -106,11 +106,11 @@ fn a_batch_that_fails_for_one_reason_takes_one_span_and_one_text() {
     let rows: Vec<_> = rows
         .filter(|(key, _)| *key >= RowKey::FailureSpans(QueueId(0), Offset(0)))
         .collect();
-    // One failure, reason 1, shown, nacked.
+    // None unanswered, one failure, reason 1, shown, nacked.
     let span = StoredSpan {
         at: 0,
         count: 1_000,
-        value: 0x0100_0010,
+        value: 0x0100_0000_0100_0010,
     };
     let expected = [
         (

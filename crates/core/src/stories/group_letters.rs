@@ -264,7 +264,7 @@ fn a_group_skips_one_failing_message_and_its_key_goes_on() {
     assert!(matches!(
         refusal,
         Rejection::InvalidField {
-            field: "messages",
+            field: "messages.offset",
             ..
         }
     ));

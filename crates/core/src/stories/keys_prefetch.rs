@@ -200,8 +200,8 @@ fn a_message_that_is_granted_alone_has_no_followers_and_is_none() {
         max_deliveries: Some(2),
         ..impatient()
     });
-    script.end("q", 1, NACK);
-    assert_eq!(script.events, ["s1 loses 2"]);
+    script.end("q", 1, SettleKind::Extend { lease_ms: 1 });
+    assert_eq!(script.pass(1), ["s1 loses 2", "s1 loses 1"]);
     script.end("q", 0, ACK);
     assert_eq!(script.events, ["s1 gets 1@4 x2"]);
 }

@@ -171,10 +171,7 @@ fn before_the_upgrade_all_messages_are_alike() {
 fn with_worn_message(priority: u8) -> Script {
     let mut script = with_queue();
     script.run(publish_at("q", priority, 1));
-    for n in 1..5 {
-        script.receive("q", 1, &std::format!("{n}"));
-        script.settle(vec![range(0, 1, n, NACK)]);
-    }
+    script.isolate("q", 1);
     script
 }
 
@@ -203,10 +200,7 @@ fn nobody_is_kept_free_from_something_more_urgent() {
     script.settle(vec![range(0, 1, 1, SettleKind::Extend { lease_ms })]);
     script.run(prefetch(1, 0));
     script.run(publish("q", 1));
-    for n in 2..6 {
-        script.receive("q", 1, &std::format!("{n}"));
-        script.settle(vec![range(1, 1, n, NACK)]);
-    }
+    script.isolate("q", 1);
     // It has a long job, and is kept free for message 1.
     script.run(prefetch(1, 16));
     script.run(publish("q", 1));

@@ -159,6 +159,15 @@ impl Script {
         assert_eq!(outcome, Outcome::Settled { exceptions });
     }
 
+    /// Receives so many messages four times, and lets each lease expire. By default they are granted alone from then on.
+    pub(crate) fn isolate(&mut self, queue: &str, count: u32) {
+        let lease_ms = 1;
+        for _ in 0..4 {
+            self.work(queue, count, SettleKind::Extend { lease_ms }, "");
+            self.pass(lease_ms);
+        }
+    }
+
     /// Settles by receipt, and tells the exceptions in words.
     pub(crate) fn settle(&mut self, ranges: Vec<SettleRange>) -> Vec<String> {
         self.settle_as(None, ranges)

@@ -298,9 +298,11 @@ impl Pair {
         equal("bodies that a survey tells", &model, &core)?;
         // Many queues may have a message in common, and its body is there once.
         model.dedup();
-        // A group's dead letter is a copy that may be counted beside the stream's message.
-        let is_copy =
-            |(_, m): &(_, &Message)| m.history.deaths.iter().any(|death| death.offset.is_some());
+        // What a group gave up, or an operator moved out of it, is a copy that may be counted beside the stream's message.
+        let is_copy = |(body, m): &(_, &Message)| {
+            m.history.deaths.iter().any(|death| death.offset.is_some())
+                || self.model.moved_from_groups.contains(body)
+        };
         let copies = stored(&self.model).into_iter().filter(is_copy).count();
         let (least, most) = (model.len() as u64, (model.len() + copies) as u64);
         for core in [&self.core, &self.restored] {

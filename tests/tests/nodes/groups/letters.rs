@@ -108,7 +108,7 @@ async fn a_letter_is_corrected_and_then_skipped_for_its_group_alone(cluster: &Cl
     };
     invalid(
         cluster.messages(0).delete_messages(skip(2)).await,
-        "messages",
+        "messages.offset",
     );
     ok(cluster.messages(0).delete_messages(skip(0)).await);
     assert_eq!(cluster.group(0, "billing").await.lag, 0);
