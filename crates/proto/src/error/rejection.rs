@@ -4,6 +4,8 @@ use ticketrail_core::Rejection;
 
 use super::{Problem, Reason, capacity, routing, streams, users};
 
+const AFTER_A_RESTORE: &str = "If the cluster was restored from a backup, open the producer again";
+
 /// What there is too many of goes by somebody's deed, not by itself in a moment.
 const TOO_MANY_RETRY: Duration = Duration::from_secs(60);
 /// Requests are forgotten by themselves, thousands each second where there are too many.
@@ -26,6 +28,9 @@ impl From<&Rejection> for Problem {
                 format!("the state machine is at version {current} already; it never goes back"),
             )
             .with("current_version", current),
+            Rejection::InvalidField { field: field @ "producer.epoch", must } => {
+                Problem::field_must(*field, format!("{must}. {AFTER_A_RESTORE}"))
+            }
             Rejection::InvalidField { field, must } | Rejection::InvalidName { field, must } => {
                 Problem::field_must(public_field(field), must)
             }
@@ -312,7 +317,7 @@ fn producer_problem(rejection: &Rejection) -> Problem {
         .with("name", name),
         _ => Problem::new(
             Reason::UnknownProducer,
-            "the producer is not known: it was deleted, or had no name and was idle for 7 days; open one with OpenProducer",
+            "the producer is not known: it was deleted, had no name and was idle for 7 days, or is newer than the backup that the cluster was restored from; open one with OpenProducer",
         ),
     }
 }
