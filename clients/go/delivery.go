@@ -10,8 +10,6 @@ type Delivery struct {
 	isInWorker bool
 	chosen     atomic.Pointer[outcome]
 	leaseLost  atomic.Bool
-	// A transaction has settled it. The stream may report that as a lost lease.
-	isTransacted atomic.Bool
 }
 
 // Group is the consumer group that got it. It is empty for a work queue.

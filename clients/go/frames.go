@@ -23,7 +23,6 @@ func (s *session) read(response *pb.ConsumeResponse) {
 	case *pb.ConsumeResponse_Settled:
 		s.patience = s.worker.cluster.limits.silence
 		s.excepted(frame.Settled.Exceptions)
-		s.settledAt = now
 		for _, one := range s.stream.answer(frame.Settled.ThroughSettlement) {
 			s.jobs.confirm(one)
 		}
@@ -33,7 +32,11 @@ func (s *session) read(response *pb.ConsumeResponse) {
 		for _, id := range frame.LeaseLost.DeliveryIds {
 			lost[id] = true
 		}
-		s.lose(func(one *job) bool { return lost[one.deliveryID] })
+		isLost := func(one *job) bool { return lost[one.deliveryID] }
+		s.lose(isLost)
+		if frame.LeaseLost.Revoked {
+			s.jobs.revoke(isLost, now)
+		}
 	case *pb.ConsumeResponse_Drained:
 		s.stream.isDrained = true
 	case *pb.ConsumeResponse_GoAway:
@@ -78,16 +81,7 @@ func (s *session) excepted(exceptions []*pb.SettleException) {
 }
 
 func (s *session) lose(isLost func(*job) bool) {
-	var running []*Delivery
-	for _, one := range s.jobs.lose(isLost) {
-		running = append(running, one.delivery)
-		// After an outage or a pause of the process, a handler is not at fault.
-		mayHaveExpired := time.Since(s.settledAt) > s.stream.lease*2/3 && time.Since(one.arrivedAt) > s.stream.lease*2/3
-		if one.deliveryID != 0 && !mayHaveExpired {
-			s.jobs.revoked[one] = time.Now()
-		}
-	}
-	if len(running) > 0 {
+	if running := s.jobs.lose(isLost); len(running) > 0 {
 		s.logger.Printf("the lease of %s ended while its handler runs: the work may be done twice", andMore(running))
 	}
 }

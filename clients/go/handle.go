@@ -115,7 +115,7 @@ func (s *session) commit(ctx context.Context, delivery *Delivery, results []Outg
 // and its message if that comes back here.
 func (s *session) abandonRevoked(now time.Time) {
 	for one, since := range s.jobs.revoked {
-		if now.Sub(since) > revokedGrace && !one.delivery.isTransacted.Load() && !one.hasResult.Swap(true) {
+		if now.Sub(since) > revokedGrace && !one.hasResult.Swap(true) {
 			s.logger.Printf("the lease of %v was ended, and its handler still runs: it is cancelled, and its result is ignored", one.delivery)
 			one.slot.cancel()
 			s.finish(result{one, outcome{kind: release}, now.Sub(one.arrivedAt)})

@@ -16,11 +16,10 @@ type job struct {
 	// See keyOrder.keyOf.
 	groupKey string
 	// Of its newest delivery. The id is 0 if that came on an earlier stream.
-	receipt       []byte
-	deliveryID    uint64
-	deliveryCount int
-	isBegun       bool
-	slot          slot
+	receipt    []byte
+	deliveryID uint64
+	isBegun    bool
+	slot       slot
 	// Whoever sets it hands the result to the session: the handler's goroutine, or the session when it abandons that.
 	hasResult atomic.Bool
 	// Nil until its handler has ended, or it is given back.
@@ -43,7 +42,7 @@ type jobs struct {
 	// With an outcome that the present stream was not given.
 	unsent []*job
 	order  keyOrder
-	// Running jobs whose leases an operator or a seek has ended, and since when.
+	// Running jobs whose leases an operator has ended, and since when.
 	revoked map[*job]time.Time
 }
 
@@ -61,10 +60,6 @@ func (j *jobs) take(delivery *Delivery, now time.Time) {
 		known = &job{delivery: delivery, key: key, arrivedAt: now, groupKey: j.order.keyOf(delivery)}
 		j.all[key], j.waiting = known, append(j.waiting, known)
 	}
-	if delivery.DeliveryCount() > known.deliveryCount {
-		delete(j.revoked, known) // its lease had expired
-	}
-	known.deliveryCount = delivery.DeliveryCount()
 	known.receipt, known.deliveryID = sent.Receipt, sent.DeliveryId
 	known.delivery.leaseLost.Store(false)
 	j.send(known)
@@ -130,15 +125,24 @@ func (j *jobs) confirm(one *job) {
 	}
 }
 
-// lose takes note of leases that have ended. What waits is forgotten. It returns the jobs whose handlers go on.
-func (j *jobs) lose(isLost func(*job) bool) (running []*job) {
+// revoke takes note of running handlers whose leases an operator has ended.
+func (j *jobs) revoke(isRevoked func(*job) bool, now time.Time) {
+	for _, one := range j.all {
+		if one.isBegun && one.outcome == nil && isRevoked(one) && j.revoked[one].IsZero() {
+			j.revoked[one] = now
+		}
+	}
+}
+
+// lose takes note of leases that have ended. What waits is forgotten. It returns the deliveries whose handlers go on.
+func (j *jobs) lose(isLost func(*job) bool) (running []*Delivery) {
 	for _, one := range j.all {
 		if !isLost(one) {
 			continue
 		}
 		j.order.doubt(one) // the later leases of its key may be named in the next frame
 		if one.isBegun && one.outcome == nil && !one.delivery.leaseLost.Swap(true) {
-			running = append(running, one)
+			running = append(running, one.delivery)
 		}
 	}
 	var kept []*job

@@ -29,8 +29,6 @@ type session struct {
 	// How long an open stream may owe an answer.
 	patience time.Duration
 	tick     *time.Ticker
-	// When a settlement or an extension was last answered.
-	settledAt time.Time
 	// Not nil while results wait for others.
 	linger <-chan time.Time
 

@@ -66,13 +66,6 @@ func (c *Cluster) Transact(ctx context.Context, transaction Transaction) (Transa
 	}
 	request.Namespace = c.options.Namespace // spares the connection a copy of the bodies
 	answer, err := c.transactions.Transact(ctx, request)
-	if err == nil {
-		for _, deliveries := range transaction.settled() {
-			for _, delivery := range deliveries {
-				delivery.isTransacted.Store(true)
-			}
-		}
-	}
 	return Transacted{Confirms: confirmsOf(answer.GetResults()), Duplicate: answer.GetDuplicate()}, err
 }
 
@@ -83,14 +76,10 @@ func (c *Cluster) Transact(ctx context.Context, transaction Transaction) (Transa
 // releases the message. Any other refusal of a result fails the message. With an error, nothing is published.
 type Transformer func(ctx context.Context, delivery *Delivery) ([]Outgoing, error)
 
-func (t Transaction) settled() [][]*Delivery {
-	return [][]*Delivery{t.Ack, t.Nack, t.Reject, t.Release}
-}
-
 func (t Transaction) proto() (*pb.TransactRequest, error) {
 	request := &pb.TransactRequest{RequestId: firstSet(t.RequestID, NewID())}
 	kinds := []pb.SettleKind{ack, nack, reject, release}
-	for index, deliveries := range t.settled() {
+	for index, deliveries := range [][]*Delivery{t.Ack, t.Nack, t.Reject, t.Release} {
 		for _, delivery := range deliveries {
 			request.Settlements = append(request.Settlements, outcome{kind: kinds[index]}.item(delivery.proto.Receipt))
 		}

@@ -17,7 +17,7 @@ import (
 // the error, so keep secrets out of it. [Reject] and [NotNow] make errors with other effects.
 //
 // The context ends at the consumer's Timeout, at the time limit of [Worker.Stop], when the queue is deleted, or 2 s after
-// `ticketrail lease end` or a seek has taken the message away.
+// `ticketrail lease end` has taken the message away.
 type Handler func(ctx context.Context, delivery *Delivery) error
 
 // Consumer is the work on one queue, or on one group of a stream. Queue is required, and either Handler or Transform.

@@ -10,9 +10,6 @@ from worker_probes import Relay, lines, numbers, until
 
 import ticketrail
 from ticketrail import AsyncCluster, Cluster, ExclusiveQueue, ReceivedMessage, timed
-from ticketrail.engine.job import Settlement
-from ticketrail.engine.leases import Leases
-from ticketrail.engine.prefetch import Prefetch
 
 
 def test_the_next_stream_takes_over_what_runs_and_settles_again_what_was_lost(
@@ -88,35 +85,23 @@ def test_ending_a_lease_frees_the_message_from_a_handler_that_hangs(
         begun.append((message.text(), message.delivery_count))
         return len(begun) == 1
 
-    def end_lease(worker: ticketrail.worker.BaseWorker) -> None:
-        until(lambda: begun and worker._supervisor.consumers[0].leases.valid_until)
+    def end_lease() -> None:
+        until(lambda: begun)
         cluster.queues.EndLeases(ticketrail.EndLeasesRequest(queue=queue, group=group, everybody=True))
         until(lambda: cluster.stats(queue, group=group or None).acknowledged == 2)
 
     async def work() -> None:
         async with AsyncCluster() as own:
-            async with own.work(queue, lambda one: asyncio.sleep(2 * PATIENCE_S * hangs(one)), **options) as worker:
-                await asyncio.to_thread(end_lease, worker)
+            async with own.work(queue, lambda one: asyncio.sleep(2 * PATIENCE_S * hangs(one)), **options):
+                await asyncio.to_thread(end_lease)
 
     if is_async:
         asyncio.run(work())
     else:
-        with cluster.work(queue, lambda one: hangs(one) and may_end.wait(2 * PATIENCE_S), **options) as worker:
-            end_lease(worker)
+        with cluster.work(queue, lambda one: hangs(one) and may_end.wait(2 * PATIENCE_S), **options):
+            end_lease()
     may_end.set()
     assert begun == [("hangs once", 1), ("hangs once", 1), ("next", 1)]
-
-
-@pytest.mark.parametrize(("lease_s", "confirmed", "is_revoked"), [(3_600, 1, True), (3_600, 0, False), (0, 1, False)])
-def test_a_handler_whose_lease_may_have_expired_is_not_given_up(lease_s: int, confirmed: int, is_revoked: bool) -> None:
-    """Otherwise a job that stalls its process for longer than a lease would never be done."""
-    leases = Leases("q", Prefetch(1, 1))
-    leases.add([ticketrail.Delivery(delivery_id=1)])
-    assert (job := leases.take())
-    leases.frames(Settlement(ticketrail.SETTLE_KIND_EXTEND, seconds=lease_s))
-    leases.confirm(ticketrail.ConsumeSettled(through_settlement=confirmed))
-    leases.lose([1])
-    assert bool(job.revoked_at) == is_revoked
 
 
 def test_a_worker_waits_for_its_cluster_and_logs_the_beginning_and_the_end(

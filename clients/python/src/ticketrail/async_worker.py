@@ -34,7 +34,7 @@ class AsyncWorker(BaseWorker):
     a loop that is blocked loses no lease.
 
     It takes the keywords of `Worker`, with `concurrency` in place of `threads`. A handler is cancelled when it exceeds
-    `job_timeout`, or the `timeout` of a stop, and 2 s after `ticketrail lease end` or a seek has ended its lease.
+    `job_timeout`, or the `timeout` of a stop, and 2 s after `ticketrail lease end` has ended its lease.
 
     Example:
         async with cluster.work({"orders": pay}, concurrency=100) as worker:

@@ -7,7 +7,7 @@ from ticketrail.received import is_handled
 from ticketrail.stored import title
 
 HUNG_MAX = 100
-REVOKED_GRACE_S = 2  # `lease end` and a seek also hit handlers that are about to finish
+REVOKED_GRACE_S = 2  # `lease end` also hits handlers that are about to finish
 
 
 class TooManyHang(TimeoutError):

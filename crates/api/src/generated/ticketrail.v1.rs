@@ -2429,6 +2429,9 @@ pub struct ConsumeLeaseLost {
     /// The reason.
     #[prost(enumeration = "LeaseLostReason", tag = "2")]
     pub reason: i32,
+    /// `EndLeases` ended them: an operator wants the messages back, so give up a handler that hangs. Nodes before 0.4.0 never set it.
+    #[prost(bool, tag = "3")]
+    pub revoked: bool,
 }
 /// No delivery will follow on this stream.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -44,6 +44,8 @@ pub enum ConsumerEvent {
         first_offset: Offset,
         /// How many.
         count: u32,
+        /// An operator ended them.
+        revoked: bool,
     },
     /// It is over.
     Ended(ConsumerEnd),
@@ -323,11 +325,13 @@ impl Consumer {
                 queue,
                 first_offset,
                 count,
+                revoked,
             }) => {
                 return Some(ConsumerEvent::LeasesLost {
                     queue,
                     first_offset,
                     count,
+                    revoked,
                 });
             }
             Some(SessionEvent::Ended(why)) => ConsumerEnd::Session(why),

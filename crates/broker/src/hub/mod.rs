@@ -246,7 +246,7 @@ impl AppliedSink for Hub {
         }
         // Also of what is replayed: sessions of earlier boots are not this process's, and a new
         // leader may put entries of the present boot where this node's log had others.
-        self.tell_sessions(&applied, state.lease_now(), now);
+        self.tell_sessions(&applied, state, now);
         self.letters.applied(&applied.entry.commands);
         self.losses.applied(state, applied.events);
         self.events.applied(state, &applied);

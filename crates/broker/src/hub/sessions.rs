@@ -1,7 +1,11 @@
 //! The sessions that are served on this node hear what an applied entry or a snapshot did to them.
 
+use std::cell::LazyCell;
+
 use ticketrail_core::event::SessionEnd;
-use ticketrail_core::{Event, GivenUp, Grant, LeaseTime, Offset, Owner, QueueId, SessionId, State};
+use ticketrail_core::{
+    Command, Event, GivenUp, Grant, LeaseTime, Offset, Owner, QueueId, SessionId, State,
+};
 use ticketrail_raft::AppliedEntry;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -22,6 +26,7 @@ pub(crate) enum SessionEvent {
         queue: QueueId,
         first_offset: Offset,
         count: u32,
+        revoked: bool,
     },
     /// It ended.
     Ended(SessionEnd),
@@ -79,13 +84,9 @@ impl Hub {
     }
 
     /// Hands each event to whoever it concerns: mostly a session, else a long poll or the notes of what was given up.
-    pub(super) fn tell_sessions(
-        &self,
-        applied: &AppliedEntry<'_>,
-        lease_now: LeaseTime,
-        at: Instant,
-    ) {
-        let mut sessions = None;
+    pub(super) fn tell_sessions(&self, applied: &AppliedEntry<'_>, state: &State, at: Instant) {
+        let (mut sessions, lease_now) = (None, state.lease_now());
+        let revoked_in = LazyCell::new(|| queues_with_ended_leases(&applied.entry.commands, state));
         for event in applied.events {
             let (session, owner, told) = match event {
                 Event::Delivered {
@@ -108,16 +109,13 @@ impl Hub {
                     first_offset,
                     count,
                 } => {
-                    let (queue, first_offset, count) = (*queue, *first_offset, *count);
-                    (
-                        *session,
-                        owner,
-                        SessionEvent::LeasesLost {
-                            queue,
-                            first_offset,
-                            count,
-                        },
-                    )
+                    let lost = SessionEvent::LeasesLost {
+                        queue: *queue,
+                        first_offset: *first_offset,
+                        count: *count,
+                        revoked: revoked_in.contains(queue),
+                    };
+                    (*session, owner, lost)
                 }
                 Event::SessionEnded {
                     session,
@@ -200,4 +198,13 @@ impl Hub {
             sender.try_send(SessionEvent::Resynced(resynced)).is_ok()
         });
     }
+}
+
+/// Events do not say what ended a lease. So one that expires in the same queue and entry counts as revoked, too.
+fn queues_with_ended_leases(commands: &[Command], state: &State) -> Vec<QueueId> {
+    let queues = commands.iter().filter_map(|command| match command {
+        Command::EndLeases(end) => state.queue(&end.namespace, &end.queue),
+        _ => None,
+    });
+    queues.map(|queue| queue.id).collect()
 }

@@ -356,7 +356,10 @@ impl Driver {
             }
             Some(In::LeaseLost(lost)) => {
                 tell_lost(&self.shared, &lost, self.options.transacts);
-                self.shared.lock().ledger.lost(&lost.delivery_ids);
+                self.shared
+                    .lock()
+                    .ledger
+                    .lost(&lost.delivery_ids, lost.revoked);
             }
             Some(In::Cancelled(cancelled)) => {
                 return Some(match &cancelled.refusal {

@@ -94,17 +94,21 @@ impl Leases {
 
     /// It ended on the server.
     pub(super) fn lose(&mut self, receipt: &Receipt) {
-        if let Some(mut held) = self.held.remove(receipt.as_bytes()) {
-            held.lose(&self.renewals);
+        if let Some(held) = self.held.remove(receipt.as_bytes()) {
+            held.tell();
         }
     }
 
     /// These ended on the server.
-    pub(super) fn lose_keys(&mut self, lost: &HashSet<Key>) {
+    pub(super) fn lose_keys(&mut self, lost: &HashSet<Key>, revoked: bool) {
         self.held.retain(|_, held| {
             let keep = !lost.contains(&held.key);
             if !keep {
-                held.lose(&self.renewals);
+                held.tell();
+                if revoked && let Some(watcher) = held.revoked.take() {
+                    // The handler may have ended.
+                    let _ = watcher.send(());
+                }
             }
             keep
         });
@@ -132,7 +136,7 @@ impl Leases {
         (held.lost.get_or_insert_default().clone(), earlier)
     }
 
-    /// Gets a value if the cluster ends the lease before its time, and not with its session. `None` if it is not held.
+    /// Gets a value if an operator ends the lease. `None` if it is not held.
     pub(super) fn watch_revocation(&mut self, receipt: &Receipt) -> Option<oneshot::Receiver<()>> {
         let (revoked, watcher) = oneshot::channel();
         self.held.get_mut(receipt.as_bytes())?.revoked = Some(revoked);
@@ -156,16 +160,6 @@ impl Held {
     fn end(&self, renewals: &Renewals) -> Instant {
         let renewed = renewals.end(self.key);
         renewed.map_or(self.end, |end| end.max(self.end))
-    }
-
-    fn lose(&mut self, renewals: &Renewals) {
-        self.tell();
-        if let Some(revoked) = self.revoked.take()
-            && Instant::now() < self.end(renewals)
-        {
-            // The handler may have ended.
-            let _ = revoked.send(());
-        }
     }
 
     fn tell(&self) {
@@ -207,7 +201,7 @@ mod tests {
         let mut leases = held(Instant::now());
         let (a, _) = leases.watch(&receipt("a"));
         let (b, _) = leases.watch(&receipt("b"));
-        leases.lose_keys(&HashSet::from([1]));
+        leases.lose_keys(&HashSet::from([1]), false);
         leases.forget(&receipt("b"));
         assert!(a.is_cancelled() && !b.is_cancelled());
         assert!(!leases.is_held(&receipt("a")) && !leases.is_held(&receipt("b")));
@@ -215,13 +209,13 @@ mod tests {
         assert!(late.is_cancelled(), "who asks late hears it at once");
     }
 
-    #[tokio::test(start_paused = true)]
-    async fn a_lease_that_expires_or_ends_with_its_session_is_not_revoked() {
+    #[test]
+    fn a_lease_that_expires_or_ends_with_its_session_is_not_revoked() {
         let mut leases = held(Instant::now());
         leases.add(Bytes::from("c"), 3, Instant::now() + 3 * SECOND);
         let watchers = ["a", "b", "c"].map(|name| leases.watch_revocation(&receipt(name)));
-        tokio::time::advance(2 * SECOND).await;
-        leases.lose_keys(&HashSet::from([1, 2]));
+        leases.lose_keys(&HashSet::from([1]), false);
+        leases.lose_keys(&HashSet::from([2]), true);
         leases.lose_all();
         let revoked = watchers.map(|watcher| watcher.unwrap().try_recv().is_ok());
         assert_eq!(revoked, [false, true, false]);

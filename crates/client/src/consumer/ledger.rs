@@ -216,7 +216,7 @@ impl Ledger {
     }
 
     /// Leases ended on the server: what the user has not taken is never shown to him.
-    pub(super) fn lost(&mut self, delivery_ids: &[u64]) {
+    pub(super) fn lost(&mut self, delivery_ids: &[u64], revoked: bool) {
         let lost: HashSet<Key> = delivery_ids
             .iter()
             .filter_map(|id| self.keys.remove(id))
@@ -224,7 +224,7 @@ impl Ledger {
         for key in &lost {
             self.on_stream.remove(key);
         }
-        self.leases.lose_keys(&lost);
+        self.leases.lose_keys(&lost, revoked);
         self.buffer.retain(|(key, ..)| !lost.contains(key));
     }
 

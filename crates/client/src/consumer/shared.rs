@@ -288,7 +288,7 @@ mod tests {
             let mut consumer = Consumer::holding(1);
             let (_, worked) = consumer.next().await.unwrap().unwrap().split();
             let shared = consumer.shared().clone();
-            shared.lock().ledger.lost(&[1]);
+            shared.lock().ledger.lost(&[1], false);
             assert!(!worked.settle(settlement, "", false), "{settlement:?}");
             let mut state = shared.lock();
             assert!(state.ledger.next_frame().is_empty());

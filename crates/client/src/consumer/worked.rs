@@ -62,7 +62,7 @@ impl Worked {
         matches!(extended.await, Ok(SettleOutcome::Ok))
     }
 
-    /// Waits for the end of the lease. `true`, after `grace` more, if an operator or a seek has taken the message away.
+    /// Waits for the end of the lease. `true`, after `grace` more, if an operator has taken the message away.
     pub(crate) async fn is_revoked(&self, grace: Duration) -> bool {
         let watcher = self
             .shared()
@@ -70,18 +70,12 @@ impl Worked {
             .ledger
             .leases()
             .watch_revocation(self.receipt());
-        if let Some(watcher) = watcher
-            && watcher.await.is_err()
-        {
+        let Some(watcher) = watcher else { return false };
+        if watcher.await.is_err() {
             return false;
         }
         tokio::time::sleep(grace).await;
-        // The stream also reports a lease that the handler has settled by its receipt. An extension tells the two apart.
-        let extended = self.lease.settle_soon(Settlement::Extend(grace), "").await;
-        matches!(
-            extended,
-            Ok(SettleOutcome::LeaseLost | SettleOutcome::NotFound)
-        )
+        true
     }
 
     /// Lets go of a lease that had ended before its handler was called.

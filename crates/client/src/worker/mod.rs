@@ -63,7 +63,7 @@ pub(crate) use output::Output;
 /// | works longer than [`job_timeout`](crate::ConsumerBuilder::job_timeout), an hour | is given back as failed, and the handler dropped where it waits |
 /// | still runs when the time of a drain is over | is released without using up a delivery, and the handler dropped where it waits |
 /// | loses its lease | comes again; [`Job::lease_lost`] tells the handler. If it still returns `Ok` or rejects before somebody else got the message, that counts |
-/// | still runs 2 s after `ticketrail lease end` or a seek took its message | goes on without it, and the handler is dropped where it waits |
+/// | still runs 2 s after `ticketrail lease end` took its message | goes on without it, and the handler is dropped where it waits |
 ///
 /// The text of an error or a panic goes to the cluster as the reason of the failure: see [`Delivery::failures`](crate::Delivery::failures).
 ///

@@ -205,7 +205,9 @@ async fn a_seek_ends_the_leases_of_a_consumer_and_replays(cluster: &Cluster) {
     let mut lost = Vec::new();
     while lost.len() < 3 {
         match consume.next().await {
-            consume_response::Frame::LeaseLost(frame) => lost.extend(frame.delivery_ids),
+            consume_response::Frame::LeaseLost(frame) if !frame.revoked => {
+                lost.extend(frame.delivery_ids)
+            }
             other => panic!("not lost leases but {other:?}"),
         }
     }

@@ -168,6 +168,8 @@ class Consumer:
             if self.has_key_prefetch:
                 self.runner.wake()
         elif kind == "lease_lost":
+            if frame.lease_lost.revoked:
+                self.leases.revoke(frame.lease_lost.delivery_ids)
             self.leases.lose(frame.lease_lost.delivery_ids)
             self.runner.wake()
         elif kind == "opened":

@@ -55,7 +55,7 @@ class Job:
         self.id = id  # the `delivery_id` on the current stream; 0 if only the receipt can settle it
         self.arrived_at = arrived_at
         self.began_at = self.ended_at = 0.0  # of its handler
-        self.revoked_at = 0.0  # when `lease end` or a seek took its lease away
+        self.revoked_at = 0.0  # when `lease end` took its lease away
         self.settlement = RELEASE
         self.group_key = ""  # only where the worker has to keep the order of keys
 

@@ -39,8 +39,6 @@ class Leases:
         self.settled_receipts: set[bytes] = set()  # of earlier streams: their deliveries may come once more
         self.has_dropped = False  # deliveries were left to the next stream, which has not opened yet
         self.active_at = monotonic()
-        self.valid_until = 0.0  # no lease expires sooner, since the cluster has confirmed an extension of all
-        self.renewal = (0, 0.0)  # the frame of the latest such extension, and `valid_until` once that is confirmed
         # See `give_back`.
         self.given_back: set[MessageKey] = set()
         self.overtakers_max = 0
@@ -175,14 +173,17 @@ class Leases:
                 self.prefetch.shrink()  # the next messages may be of another kind
                 self.ring()
 
+    def revoke(self, ids: Iterable[int]) -> None:
+        """An operator has ended these leases: see `timed.release_revoked`."""
+        with self.lock:
+            for job in filter(None, map(self.held.get, ids)):
+                job.revoked_at = job.revoked_at or monotonic()
+
     def lose(self, ids: Iterable[int]) -> None:
         """These leases have ended. A handler that runs goes on, and takes the message over if it comes here again."""
         with self.lock:
-            now = monotonic()
             for job in [job for id in ids if (job := self.held.pop(id, None))]:
                 job.id, job.message.lease_lost = 0, True
-                if now < self.valid_until:  # the frame does not tell this from an expiry
-                    job.revoked_at = job.revoked_at or now
                 try:
                     self.waiting.remove(job)
                 except ValueError:
@@ -216,10 +217,6 @@ class Leases:
             leased = [job for job in (*self.held.values(), *self.orphans.values()) if not job.message.lease_lost]
             frames += settling_frames(leased, extension)
         self.frame_count += len(frames)
-        if extension:
-            self.renewal = (self.frame_count, monotonic() + (extension.seconds or 0))
-            if not frames:  # there is no lease, and no answer will come
-                self.valid_until = self.renewal[1]
         if self.needs_barrier and extension:
             self.needs_barrier, self.barrier = False, self.frame_count if frames else 0
             self.ring()  # without a frame no answer will wake the writer
@@ -243,8 +240,6 @@ class Leases:
                         job.message.lease_lost |= is_about(exception, job)
             while self.unconfirmed and self.unconfirmed[0][0] <= answer.through_settlement:
                 self.unconfirmed.popleft()
-            if self.renewal[0] <= answer.through_settlement:
-                self.valid_until = self.renewal[1]
             if 0 < self.barrier <= answer.through_settlement:
                 self.barrier = 0
                 self.ring()
@@ -274,7 +269,6 @@ class Leases:
             job.id = 0
             self.forget_orphan(job)
         self.frame_count = self.barrier = 0
-        self.renewal = (0, self.valid_until)
         self.needs_barrier = False  # a stream opens with the smallest credit
         self.bell.put(None)
         self.bell = new_queue()

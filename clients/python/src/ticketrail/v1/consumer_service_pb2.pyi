@@ -782,8 +782,11 @@ class ConsumeLeaseLost(google.protobuf.message.Message):
 
     DELIVERY_IDS_FIELD_NUMBER: builtins.int
     REASON_FIELD_NUMBER: builtins.int
+    REVOKED_FIELD_NUMBER: builtins.int
     reason: global___LeaseLostReason.ValueType
     """The reason."""
+    revoked: builtins.bool
+    """`EndLeases` ended them: an operator wants the messages back, so give up a handler that hangs. Nodes before 0.4.0 never set it."""
     @property
     def delivery_ids(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.int]:
         """Their `delivery_id`s, in ascending order."""
@@ -793,8 +796,9 @@ class ConsumeLeaseLost(google.protobuf.message.Message):
         *,
         delivery_ids: collections.abc.Iterable[builtins.int] | None = ...,
         reason: global___LeaseLostReason.ValueType = ...,
+        revoked: builtins.bool = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["delivery_ids", b"delivery_ids", "reason", b"reason"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["delivery_ids", b"delivery_ids", "reason", b"reason", "revoked", b"revoked"]) -> None: ...
 
 global___ConsumeLeaseLost = ConsumeLeaseLost
 

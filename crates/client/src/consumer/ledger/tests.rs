@@ -206,7 +206,7 @@ fn a_call_that_is_under_way_at_the_end_is_not_forgotten() {
 fn lost_leases_are_not_shown_and_settle_by_receipt() {
     let mut ledger = opened(&[(1, "a"), (2, "b")]);
     let a = ledger.take().unwrap();
-    ledger.lost(&[1, 2]);
+    ledger.lost(&[1, 2], false);
     assert!(ledger.take().is_none());
     let _answer = ack(&mut ledger, &a);
     assert!(frame(&mut ledger).is_empty());

@@ -282,6 +282,7 @@ impl Session {
             ConsumerEvent::LeasesLost {
                 first_offset,
                 count,
+                revoked,
                 ..
             } => {
                 self.has_lapsed = true;
@@ -292,6 +293,7 @@ impl Session {
                     let lost = v1::ConsumeLeaseLost {
                         delivery_ids,
                         reason,
+                        revoked,
                     };
                     outbox.push(frame(consume_response::Frame::LeaseLost(lost)));
                 }
