@@ -162,7 +162,10 @@ impl System {
             Self::Redis | Self::RedisWait => load != Load::Failover,
             // What it stored is gone, and it has no election.
             Self::Floor if load.needs_streams() => false,
-            Self::Floor => !matches!(load, Load::Drain | Load::Failover | Load::Queued),
+            Self::Floor => !matches!(
+                load,
+                Load::Drain | Load::Failover | Load::Queued | Load::Backlog | Load::BacklogBeside
+            ),
             Self::NatsSync | Self::Nats => true,
         }
     }

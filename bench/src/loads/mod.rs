@@ -1,5 +1,6 @@
 //! What is measured: the same shapes for every system.
 
+mod backlog;
 mod consuming;
 mod delayed;
 mod drain;
@@ -25,6 +26,7 @@ use anyhow::Result;
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 
+use self::backlog::Beside;
 use crate::drivers::Broker;
 use crate::page::number;
 use crate::results::Figures;
@@ -100,6 +102,10 @@ pub(crate) enum Load {
     Replay,
     /// The same, beside a steady 1,000 a second.
     ReplayBeside,
+    /// Consumers empty a work queue of a million messages.
+    Backlog,
+    /// The same, beside a steady 1,000 a second.
+    BacklogBeside,
     /// Publish, deliver and acknowledge messages that all have the same key.
     #[value(name = "keys-1")]
     #[serde(rename = "keys-1")]
@@ -123,7 +129,7 @@ pub(crate) enum Load {
 }
 
 impl Load {
-    pub(crate) const ALL: [Self; 26] = [
+    pub(crate) const ALL: [Self; 28] = [
         Self::EndToEnd,
         Self::Publish,
         Self::Sync64,
@@ -143,6 +149,8 @@ impl Load {
         Self::IdleGroups,
         Self::Replay,
         Self::ReplayBeside,
+        Self::Backlog,
+        Self::BacklogBeside,
         Self::Keys1,
         Self::Keys1000,
         Self::Keys100000,
@@ -192,7 +200,13 @@ impl Load {
         // Before the fanout leaders were killed, and a million messages queued.
         matches!(
             self,
-            Self::Queued | Self::Ttl | Self::Delayed | Self::Fanout | Self::Ids
+            Self::Queued
+                | Self::Ttl
+                | Self::Delayed
+                | Self::Fanout
+                | Self::Ids
+                | Self::Backlog
+                | Self::BacklogBeside
         ) || self.needs_streams()
             || self.is_only_for_ticketrail()
     }
@@ -234,6 +248,8 @@ impl Load {
             Self::IdleGroups => "A stream with 10,000 idle groups",
             Self::Replay => "Replay of a million messages",
             Self::ReplayBeside => "A replay beside other traffic",
+            Self::Backlog => "A backlog of a million messages",
+            Self::BacklogBeside => "A backlog beside other traffic",
             Self::Keys1 => "One key",
             Self::Keys1000 => "1,000 keys",
             Self::Keys100000 => "100,000 keys",
@@ -340,14 +356,15 @@ impl Load {
             Self::Replay => format!(
                 "A stream keeps {} messages of {BODY_BYTES} B, or as many as it took in {} s. A new group reads and acknowledges them \
                  all. The files may still be in the page cache.",
-                number(stream::REPLAYED as f64, 0),
-                stream::FILL_MAX.as_secs()
+                number(backlog::MESSAGES as f64, 0),
+                backlog::FILL_MAX.as_secs()
             ),
-            Self::ReplayBeside => format!(
+            Self::Backlog => "The same as the replay, with a work queue instead of a stream.".to_owned(),
+            Self::ReplayBeside | Self::BacklogBeside => format!(
                 "The same for at most {} s, while other clients send 1,000 messages/s through a queue. The latencies are theirs: \
-                 compare them with \"Publish to receive\". The CPU includes their messages. Ticketrail slows the replay down for \
-                 their sake, to what its nodes can spare.",
-                stream::BESIDE_MAX.as_secs()
+                 compare them with \"Publish to receive\". The CPU includes their messages. Ticketrail delivers the old messages in \
+                 bursts for their sake.",
+                backlog::BESIDE_MAX.as_secs()
             ),
             Self::Keys1 => format!(
                 "The same as \"Publish, deliver, acknowledge\", but all messages have one `group_key`. So each is delivered only after \
@@ -409,8 +426,10 @@ pub(crate) async fn measure<B: Broker>(
         Load::Stream => stream::one_group::<B>(servers, span, 0).await,
         Load::Groups => stream::many_groups::<B>(servers, span).await,
         Load::IdleGroups => stream::one_group::<B>(servers, span, stream::IDLE_GROUPS).await,
-        Load::Replay => stream::replay::<B>(servers).await,
-        Load::ReplayBeside => stream::replay_beside::<B>(servers).await,
+        Load::Replay => stream::replay::<B>(servers, Beside::Nothing).await,
+        Load::ReplayBeside => stream::replay::<B>(servers, Beside::Traffic).await,
+        Load::Backlog => backlog::measure::<B>(servers, Beside::Nothing).await,
+        Load::BacklogBeside => backlog::measure::<B>(servers, Beside::Traffic).await,
         Load::Keys1 => keys::measure(servers, span, 1).await,
         Load::Keys1000 => keys::measure(servers, span, 1_000).await,
         Load::Keys100000 => keys::measure(servers, span, keys::MANY).await,

@@ -1,15 +1,12 @@
 //! Streams, which keep what was acknowledged: groups that follow the end, groups that rest, and a replay.
 
-use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
-use std::time::{Duration, Instant};
-
 use anyhow::Result;
 use futures::{StreamExt, TryStreamExt, stream};
 
+use super::backlog::{self, Beside};
 use super::consuming::Source;
 use super::flow::Flow;
-use super::{BODY_BYTES, CLIENTS, Span, drain, paced, producing};
+use super::{CLIENTS, Span};
 use crate::drivers::Broker;
 use crate::results::Figures;
 use crate::servers::Servers;
@@ -17,9 +14,6 @@ use crate::servers::Servers;
 /// Groups that all read the end.
 pub(super) const GROUPS: u32 = 10;
 pub(super) const IDLE_GROUPS: u32 = 10_000;
-pub(super) const REPLAYED: u64 = 1_000_000;
-pub(super) const FILL_MAX: Duration = Duration::from_secs(60);
-pub(super) const BESIDE_MAX: Duration = Duration::from_secs(10);
 const CREATED_AT_ONCE: usize = 32;
 const STREAM: &str = "events";
 const GROUP: &str = "readers";
@@ -45,35 +39,15 @@ pub(super) async fn many_groups<B: Broker>(servers: &Servers, span: Span) -> Res
     follow(&broker, servers, span, consumers.collect(), GROUPS).await
 }
 
-/// A new group reads all that is kept, while nothing else happens.
-pub(super) async fn replay<B: Broker>(servers: &Servers) -> Result<Figures> {
-    let (broker, kept) = filled::<B>(servers).await?;
-    let (group, time) = (members::<B>(), drain::UNBOUNDED);
-    let figures = drain::take(&broker, servers, &group, kept, BODY_BYTES, time).await?;
-    broker.delete_queue(STREAM).await?;
-    Ok(figures)
-}
-
-/// The same for a bounded time, since a system may hold the replay back. The latency is that of other clients meanwhile.
-pub(super) async fn replay_beside<B: Broker>(servers: &Servers) -> Result<Figures> {
-    let (broker, kept) = filled::<B>(servers).await?;
-    let group = members::<B>();
-    let replaying = drain::take(&broker, servers, &group, kept, BODY_BYTES, BESIDE_MAX);
-    let (mut figures, latencies) = paced::beside::<B, _>(servers, replaying).await?;
-    figures.latency_ms = Some(latencies.quantiles());
-    broker.delete_queue(STREAM).await?;
-    Ok(figures)
-}
-
-/// Makes a stream with a group that has read nothing yet; gives the number of its messages.
-async fn filled<B: Broker>(servers: &Servers) -> Result<(B, u64)> {
+/// A new group reads all that is kept.
+pub(super) async fn replay<B: Broker>(servers: &Servers, beside: Beside) -> Result<Figures> {
     let broker = B::connect(&servers.endpoints()).await?;
     broker.create_stream(STREAM).await?;
-    let (body, kept) = (producing::body(BODY_BYTES), Arc::default());
-    let deadline = Instant::now() + FILL_MAX;
-    producing::fill(&broker, STREAM, REPLAYED, body, &kept, deadline).await?;
+    let kept = backlog::fill(&broker, STREAM).await?;
     broker.create_group(STREAM, GROUP).await?;
-    Ok((broker, kept.load(Relaxed)))
+    let figures = backlog::read(&broker, servers, &members::<B>(), kept, beside).await?;
+    broker.delete_queue(STREAM).await?;
+    Ok(figures)
 }
 
 /// The consumers of the one group.

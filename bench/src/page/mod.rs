@@ -87,10 +87,13 @@ fn section(results: &Results, load: Load) -> String {
         | Load::Keys100000
         | Load::StuckKey
         | Load::Ids
+        | Load::Backlog
         | Load::Replay => rates::throughput(results, load),
-        Load::Sync64 | Load::Sync1 | Load::ReplayBeside | Load::Transactions => {
-            rates::with_latencies(results, load)
-        }
+        Load::Sync64
+        | Load::Sync1
+        | Load::ReplayBeside
+        | Load::BacklogBeside
+        | Load::Transactions => rates::with_latencies(results, load),
         Load::IdsSteady => rates::steady(results, load),
         Load::Paced => rates::paced(results),
         Load::Failover => rates::failover(results),

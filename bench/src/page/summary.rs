@@ -19,7 +19,7 @@ const MEMORY: Column<'_> = Column {
     better: Some(Better::Lower),
     figure: rates::resident,
 };
-const ROWS: [(&str, Load, Column<'_>); 25] = [
+const ROWS: [(&str, Load, Column<'_>); 28] = [
     (
         "publish, deliver, acknowledge: messages/s",
         Load::EndToEnd,
@@ -84,9 +84,24 @@ const ROWS: [(&str, Load, Column<'_>); 25] = [
         RATE,
     ),
     (
-        "publish to receive beside the replay: p99 ms",
+        "publish to receive beside the replay: p50 ms",
         Load::ReplayBeside,
-        P99,
+        P50,
+    ),
+    (
+        "a backlog of a million messages: messages/s",
+        Load::Backlog,
+        RATE,
+    ),
+    (
+        "the backlog beside 1,000 messages/s: messages/s",
+        Load::BacklogBeside,
+        RATE,
+    ),
+    (
+        "publish to receive beside the backlog: p50 ms",
+        Load::BacklogBeside,
+        P50,
     ),
     (
         "a deduplication id on each message: messages/s",
