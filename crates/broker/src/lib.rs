@@ -59,7 +59,6 @@ pub use access::open_to::OpenTo;
 pub use access::source::Source;
 pub use access::token::{TokenHash, secret_id};
 pub use access::{Caller, On, is_same_secret};
-pub use bodies::Strain;
 pub use broker::figures::BrokerFigures;
 pub use broker::state::Written;
 pub use broker::{Broker, OnBehalf};

@@ -348,12 +348,6 @@ impl Replica {
         Figures::of(&self.shared.counts, &self.log, &self.body_reads, self.now())
     }
 
-    /// Durations of the log's syncs alone, in nanoseconds.
-    #[must_use]
-    pub fn log_syncs(&self) -> crate::HistogramCounts {
-        self.log.counts().syncs.counts()
-    }
-
     /// Most bytes of an entry that the log takes.
     #[must_use]
     pub fn entry_bytes_max(&self) -> usize {

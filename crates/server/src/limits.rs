@@ -248,9 +248,7 @@ pub(crate) const TURN_AWAY_WAIT_MAX: Duration = Duration::from_millis(500);
 pub(crate) const MEMORY_PERCENT_DEFAULT: u64 = 60;
 /// The least that the configuration may allow: what a node takes anyhow.
 pub(crate) const MEMORY_BYTES_MIN: u64 = 256 << 20;
-/// Bytes a second that backlogs are delivered with beside publishes, for each core, where the configuration does not say.
-pub(crate) const BACKLOG_RATE_PER_CORE_DEFAULT: u64 = 1 << 20;
-/// The least that it may say, for all cores.
+/// The lowest fixed rate for backlogs, in bytes a second.
 pub(crate) const BACKLOG_RATE_MIN: u64 = 1 << 20;
 /// Memory and disk are measured so often.
 pub(crate) const MEASURE_EVERY: Duration = Duration::from_millis(250);

@@ -12,9 +12,7 @@
 //! | `TICKETRAIL_AWAY_MIB` | `96` | `2048` | what a node misses in `away` |
 //! | `TICKETRAIL_BACKLOG_MESSAGES` | 40,000; five of the six shapes with `--ignored` | `10000000` (all shapes, with their bounds; release) | `backlog` |
 //! | `TICKETRAIL_BACKLOG_NODES` | `3` | `1` | nodes of `backlog` |
-//! | `TICKETRAIL_COLD_MIB`, `TICKETRAIL_COLD_ROUNDS` | `3072`, `21` or `11` (`--ignored`; release) | | what `backlog::cold` and the replay of `streams::figures` read from the disk |
-//! | `TICKETRAIL_BACKLOG_MIB_PER_SECOND` | the nodes' default | `32` | the pace of that replay |
-//! | `TICKETRAIL_OWN_CORE`, `TICKETRAIL_LIVE_PER_SECOND` | `0`, `1000` | `1`, `100` | its node has a core of its own; the traffic beside it |
+//! | `TICKETRAIL_COLD_MIB` | `3072` (`--ignored`; release) | | the backlogs of `backlog::cold` |
 //! | `TICKETRAIL_SEARCH_MESSAGES`, `TICKETRAIL_SEARCH_ROUNDS` | `1000000`, `21` (`--ignored`; release) | | the messages that `search::long_form` reads from the disk |
 //! | `TICKETRAIL_STREAM_MIB` | `72` | `3072` (release) | the stream beside which a node joins in `streams::joining` |
 //! | `TICKETRAIL_KEPT_MESSAGES` | `1000000` (`--ignored`; release) | | the messages whose memory `streams::figures` measures |

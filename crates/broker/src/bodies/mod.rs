@@ -1,10 +1,9 @@
 //! From a reference to a message's bytes: out of the entry that published it, which is still in
 //! memory for normal traffic (`recent`) and read back from the log for a backlog (`cold`). Nothing here waits for a disk on the runtime's thread.
 //!
-//! Start at [`Bodies`]. `pace` and `headroom` say how fast a backlog may be read. `sieve` finds the messages that have a text.
+//! Start at [`Bodies`]. `pace` says how fast a backlog may be read. `sieve` finds the messages that have a text.
 
 mod cold;
-mod headroom;
 mod pace;
 mod recent;
 mod sieve;
@@ -21,7 +20,6 @@ use ticketrail_raft::Replica;
 use tokio::time::{Instant, timeout_at};
 
 use self::cold::Cold;
-pub use self::headroom::Strain;
 pub(crate) use self::pace::{Cost, Pace};
 pub(crate) use self::recent::RecentEntries;
 pub(crate) use self::sieve::{Sieve, Sieves};

@@ -1,16 +1,23 @@
-//! How fast backlogs are delivered from the disk. At full speed they take every core that they get, and new messages wait behind them. So
-//! while anything is published, backlogs share a rate: the setting, and what `headroom` finds to spare. Each gets twice the rate of all publishes on top, so that it shrinks whatever comes.
+//! How fast backlogs are delivered from the disk while anything is published. At full speed they take every core, and every new message
+//! waits behind them. So they run at full speed only in bursts, for less than half of the time.
+//!
+//! Between the bursts all backlogs share a low rate, and each gets twice the rate of all publishes on top, so that it shrinks whatever
+//! comes. An operator's fixed rate replaces the low rate and the bursts.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ticketrail_core::{Command, QueueId};
+use ticketrail_core::{Command, LeaseTime, QueueId};
 use tokio::time::Instant;
 
-use super::headroom::{Headroom, Strain};
-
+/// The time from one burst to the next. The lease clock counts it, so the bursts of all nodes coincide: a confirm needs several nodes.
+const BURST_EVERY_MS: u64 = 100;
+/// The length of a burst. The consumers work on it for a little longer, and that must be over before half of the time.
+const BURST_MS: u64 = 36;
+/// Bytes a second of all backlogs between the bursts. Consumers that take less never pause.
+const LOW_RATE: u64 = 8 << 20;
 /// A message costs as much as so many bytes of its body do.
 const MESSAGE_BYTES: u64 = 512;
 /// So long after the last publish backlogs go at full speed.
@@ -29,17 +36,14 @@ pub(crate) struct Pace(Mutex<Rates>);
 
 #[derive(Default)]
 struct Rates {
-    published_at: Option<Instant>,
+    /// The last publish, by this node's clock and by the lease clock.
+    published_at: Option<(Instant, LeaseTime)>,
     /// Since `measured_at`.
     published_bytes: u64,
     measured_at: Option<Instant>,
     published_per_second: f64,
     /// When each backlog that is being read may go on.
     due: BTreeMap<QueueId, Instant>,
-    headroom: Headroom,
-    /// Since the headroom was adjusted a backlog was read beside publishes, and one had to pause.
-    has_read: bool,
-    has_paused: bool,
 }
 
 /// What was delivered from the disk.
@@ -55,61 +59,43 @@ impl Cost {
 
 impl Pace {
     /// An entry was applied. Each node hears of all publishes, and all confirms wait for its cores.
-    pub(crate) fn applied(&self, commands: &[Command], now: Instant) {
+    pub(crate) fn applied(&self, commands: &[Command], lease_now: LeaseTime, now: Instant) {
         let publishes = commands.iter().filter_map(Command::publish);
         let runs = publishes.flat_map(|publish| &publish.runs);
         let bytes = runs.map(|run| run.bytes + u64::from(run.count) * MESSAGE_BYTES);
-        self.published(bytes.sum(), now);
+        self.published(bytes.sum(), lease_now, now);
     }
 
-    /// Bytes of a batch from the disk, where backlogs are paced: what the shortest pause is worth, as a new message may wait for all of it.
-    pub(crate) fn batch_bytes(&self, bytes_per_second: u64, now: Instant) -> Option<usize> {
-        let rates = self.rates();
-        rates.published_at.filter(|at| now < *at + QUIET_AFTER)?;
-        let rate = rates.shared(bytes_per_second) + CATCH_UP * rates.published_per_second;
-        Some((rate * PAUSE_MIN.as_secs_f64()) as usize)
-    }
-
-    /// Until when who has delivered this of a queue pauses, where all backlogs together have `bytes_per_second`.
+    /// Until when a reader pauses after this much of a queue. `fixed_rate` is the setting, in bytes a second for all backlogs together.
     pub(crate) fn pause(
         &self,
         queue: QueueId,
         Cost(bytes): Cost,
-        bytes_per_second: u64,
+        fixed_rate: Option<u64>,
         now: Instant,
     ) -> Option<Instant> {
         let mut rates = self.rates();
-        rates.published_at.filter(|at| now < *at + QUIET_AFTER)?;
+        let (at, lease_time) = rates
+            .published_at
+            .filter(|(at, _)| now < *at + QUIET_AFTER)?;
+        let longest = match fixed_rate {
+            Some(_) => PAUSE_MAX,
+            None => until_burst(lease_time.plus_ms((now - at).as_millis() as u64)),
+        };
         let from = rates.due.remove(&queue).map_or(now, |due| due.max(now));
-        let share = rates.shared(bytes_per_second) / (rates.due.len() + 1) as f64;
+        let share = fixed_rate.unwrap_or(LOW_RATE).max(1) as f64 / (rates.due.len() + 1) as f64;
         let rate = share + CATCH_UP * rates.published_per_second;
-        let due = (from + Duration::from_secs_f64(bytes as f64 / rate)).min(now + PAUSE_MAX);
+        let due = (from + Duration::from_secs_f64(bytes as f64 / rate)).min(now + longest);
         rates.due.insert(queue, due);
-        let pauses = due >= now + PAUSE_MIN;
-        rates.has_read = true;
-        rates.has_paused |= pauses;
-        pauses.then_some(due)
+        (due >= now + PAUSE_MIN).then_some(due)
     }
 
-    /// Whether a backlog was read beside publishes since [`Pace::adjust`].
-    pub(crate) fn is_at_work(&self) -> bool {
-        self.rates().has_read
-    }
-
-    /// Changes the rate that backlogs have on top of the setting.
-    pub(crate) fn adjust(&self, strain: Strain, bytes_per_second: u64) {
-        let mut rates = self.rates();
-        let is_wanted = rates.has_paused;
-        (rates.has_read, rates.has_paused) = (false, false);
-        rates.headroom.adjust(strain, is_wanted, bytes_per_second);
-    }
-
-    fn published(&self, bytes: u64, now: Instant) {
+    fn published(&self, bytes: u64, lease_now: LeaseTime, now: Instant) {
         if bytes == 0 {
             return;
         }
         let mut rates = self.rates();
-        rates.published_at = Some(now);
+        rates.published_at = Some((now, lease_now));
         rates.published_bytes += bytes;
         let passed = now - *rates.measured_at.get_or_insert(now);
         if passed >= MEASURE_EVERY {
@@ -124,10 +110,11 @@ impl Pace {
     }
 }
 
-impl Rates {
-    /// Bytes a second of all backlogs together, where the setting has so many.
-    fn shared(&self, bytes_per_second: u64) -> f64 {
-        bytes_per_second.max(1) as f64 + self.headroom.bytes_per_second
+/// Zero during a burst.
+fn until_burst(now: LeaseTime) -> Duration {
+    match now.0 % BURST_EVERY_MS {
+        ..BURST_MS => Duration::ZERO,
+        passed => Duration::from_millis(BURST_EVERY_MS - passed),
     }
 }
 
@@ -141,15 +128,49 @@ mod tests {
         let mut readers = [(start, 0); QUEUES];
         for ms in 0..50_000 {
             let now = start + Duration::from_millis(ms);
-            pace.published(published_bytes_per_ms, now);
+            pace.published(published_bytes_per_ms, LeaseTime(ms), now);
             for (queue, (due, batches)) in (0..).zip(&mut readers) {
                 if *due <= now {
-                    let pause = pace.pause(QueueId(queue), Cost(500_000), 10_000_000, now);
+                    let pause = pace.pause(QueueId(queue), Cost(500_000), Some(10_000_000), now);
                     (*due, *batches) = (pause.unwrap_or(now), *batches + 1);
                 }
             }
         }
         readers.map(|(_, batches)| (batches + 50) / 100)
+    }
+
+    /// The times at which a reader gets a batch by default, beside publishes. It could take one each millisecond.
+    fn reads(batch_bytes: u64, lease_times: std::ops::Range<u64>) -> Vec<u64> {
+        let (pace, mut now) = (Pace::default(), Instant::now());
+        let (mut due, mut reads) = (None, Vec::new());
+        for ms in lease_times {
+            now += Duration::from_millis(1);
+            pace.published(1_500, LeaseTime(ms), now);
+            if due.is_none_or(|due| due <= now) {
+                due = pace.pause(QueueId(1), Cost(batch_bytes), None, now);
+                reads.push(ms);
+            }
+        }
+        reads
+    }
+
+    #[test]
+    fn a_fast_reader_gets_more_than_a_third_of_the_time_and_less_than_half() {
+        for batch_bytes in [200_000, 20_000_000] {
+            let reads = reads(batch_bytes, 0..10_000).len();
+            assert!((3_333..5_000).contains(&reads), "{reads}");
+        }
+    }
+
+    #[test]
+    fn a_slow_reader_never_pauses() {
+        assert_eq!(reads(8_000, 0..1_000).len(), 1_000);
+    }
+
+    #[test]
+    fn the_bursts_of_nodes_coincide_whenever_their_readers_began() {
+        let [early, late] = [0, 77].map(|first| reads(20_000_000, first..1_000));
+        assert!(early.ends_with(&late[1..]));
     }
 
     #[test]
@@ -158,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn beside_publishes_backlogs_share_the_rate() {
+    fn beside_publishes_backlogs_share_a_fixed_rate() {
         assert_eq!(speeds(1), [10]);
         assert_eq!(speeds(1), [5, 5]);
     }

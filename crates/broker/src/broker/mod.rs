@@ -23,7 +23,7 @@ use tokio::task::JoinSet;
 
 pub use self::on_behalf::OnBehalf;
 use crate::access::Access;
-use crate::bodies::{Bodies, Strain};
+use crate::bodies::Bodies;
 use crate::cluster::Cluster;
 use crate::consuming::Deliverer;
 use crate::log::Log;
@@ -76,18 +76,6 @@ impl Broker {
     #[must_use]
     pub fn admission(&self) -> &Arc<Admission> {
         &self.parts.admission
-    }
-
-    /// Whether backlogs were read beside publishes since [`Broker::strain_measured`].
-    #[must_use]
-    pub fn paces_backlogs(&self) -> bool {
-        self.log().hub.pace().is_at_work()
-    }
-
-    /// Lets backlogs go faster or more slowly. Without it they keep to their setting.
-    pub fn strain_measured(&self, strain: Strain) {
-        let setting = self.admission().config().backlog_bytes_per_second;
-        self.log().hub.pace().adjust(strain, setting);
     }
 
     /// The replica below.

@@ -252,7 +252,7 @@ impl Consumer {
 
     /// What can be delivered without a wait. `read`: an entry that was waited for, which the cache may have lost again.
     fn batch(&mut self, read: Option<(u64, Entry)>) -> Result<Vec<Delivery>, Problem> {
-        let (mut batch, mut bytes, mut bytes_max) = (Vec::new(), 0, BATCH_BYTES_MAX);
+        let (mut batch, mut bytes) = (Vec::new(), 0);
         let deliverer = Arc::clone(&self.handle.deliverer);
         let lease_now = deliverer.log.hub.lease_now();
         let lost_at = self.prefetches_keys.then(|| deliverer.log.hub.lost_at());
@@ -285,16 +285,15 @@ impl Consumer {
                 };
                 if entry.is_cold && !*resent && cold.is_none() {
                     cold = Some((grant.clone(), *seen));
-                    bytes_max = backlog::batch_bytes(&deliverer);
                 }
-                let (bodies, bytes) = (&deliverer.bodies, (&mut bytes, bytes_max));
+                let (bodies, bytes) = (&deliverer.bodies, &mut bytes);
                 deliver::take(bodies, &entry, grant, *seen, *resent, &mut batch, bytes)?
             };
             if !used_up {
                 break;
             }
             self.grants.pop_front();
-            if batch.len() >= BATCH_MESSAGES_MAX || bytes >= bytes_max {
+            if batch.len() >= BATCH_MESSAGES_MAX || bytes >= BATCH_BYTES_MAX {
                 break;
             }
         }

@@ -222,12 +222,12 @@ pub(crate) fn take(
     seen: Seen,
     resent: bool,
     batch: &mut Vec<Delivery>,
-    (batch_bytes, bytes_max): (&mut usize, usize),
+    batch_bytes: &mut usize,
 ) -> Result<bool, Problem> {
     let lease_left = seen.left(grant.deadline);
     batch.reserve(BATCH_MESSAGES_MAX.min(grant.count as usize));
     while grant.count > 0 {
-        if batch.len() >= BATCH_MESSAGES_MAX || *batch_bytes >= bytes_max {
+        if batch.len() >= BATCH_MESSAGES_MAX || *batch_bytes >= BATCH_BYTES_MAX {
             return Ok(false);
         }
         if let Some(delivery) = first(bodies, &entry.messages, grant, lease_left, resent)? {

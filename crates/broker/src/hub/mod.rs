@@ -240,7 +240,8 @@ impl Hub {
 impl AppliedSink for Hub {
     fn applied(&self, state: &State, mut applied: AppliedEntry<'_>) {
         let now = Instant::now();
-        self.pace.applied(&applied.entry.commands, now);
+        self.pace
+            .applied(&applied.entry.commands, state.lease_now(), now);
         if self.delivers_from(&applied) {
             self.recent.keep_applied(&mut applied);
         }

@@ -67,10 +67,8 @@ pub struct AdmissionConfig {
     pub consumers_max: u32,
     /// Calls that wait for messages.
     pub long_polls_max: u32,
-    /// What backlogs are delivered from the disk with, while anything is published.
-    pub backlog_bytes_per_second: u64,
-    /// They get more while the node has time to spare.
-    pub backlog_rate_grows: bool,
+    /// A fixed rate for backlogs on the disk while anything is published. Without one they are delivered in bursts.
+    pub backlog_bytes_per_second: Option<u64>,
 }
 
 impl Default for AdmissionConfig {
@@ -88,8 +86,7 @@ impl Default for AdmissionConfig {
             publish_streams_max: 8_192,
             consumers_max: 16_384,
             long_polls_max: 16_384,
-            backlog_bytes_per_second: 8 << 20,
-            backlog_rate_grows: true,
+            backlog_bytes_per_second: None,
         }
     }
 }

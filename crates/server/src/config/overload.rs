@@ -22,14 +22,12 @@ impl Default for OverloadLimits {
         let memory = host::memory_bytes() / 100 * limits::MEMORY_PERCENT_DEFAULT;
         let memory_bytes_max = memory.max(limits::MEMORY_BYTES_MIN);
         let streams = streams_hard(memory_bytes_max);
-        let cores = std::thread::available_parallelism().map_or(1, usize::from) as u64;
         Self {
             connections_max: limits::CONNECTIONS_DEFAULT,
             admission: AdmissionConfig {
                 memory_bytes_max,
                 publish_streams_max: default.publish_streams_max.min(streams),
                 consumers_max: default.consumers_max.min(streams),
-                backlog_bytes_per_second: cores * limits::BACKLOG_RATE_PER_CORE_DEFAULT,
                 ..default
             },
         }
@@ -135,13 +133,12 @@ pub(super) fn overload_limits(
             written.consumers_max,
             default.consumers_max,
         )?,
-        backlog_rate_grows: written.backlog_bytes_per_second.is_none(),
         backlog_bytes_per_second: match written.backlog_bytes_per_second {
             Some(rate) if rate < limits::BACKLOG_RATE_MIN => {
                 let must = format!("at least {}", limits::BACKLOG_RATE_MIN);
                 return Err(invalid("limits.backlog_bytes_per_second", must, rate));
             }
-            rate => rate.unwrap_or(of_machine.backlog_bytes_per_second),
+            rate => rate,
         },
         long_polls_max: count(
             "limits.long_polls_max",

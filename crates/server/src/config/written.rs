@@ -171,7 +171,7 @@ pub struct WrittenLimits {
     /// Calls that wait for messages (default 16,384; at least 1).
     pub long_polls_max: Option<u32>,
     /// Rate at which backlogs are delivered from the disk while anything is published. Each backlog gets twice
-    /// the rate of the publishes on top (default by what the node can spare, from 1 MiB for each core; at least 1 MiB).
+    /// the rate of the publishes on top (default full speed for about a third of the time; at least 1 MiB).
     pub backlog_bytes_per_second: Option<u64>,
 }
 

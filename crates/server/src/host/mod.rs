@@ -2,7 +2,6 @@
 
 mod control_group;
 pub(crate) mod files;
-pub(crate) mod scheduling;
 
 use std::fs::{self, File};
 use std::io::{self, Seek};

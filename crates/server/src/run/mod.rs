@@ -11,7 +11,6 @@ mod past;
 mod removal;
 mod running;
 mod seal;
-mod strain;
 mod wants;
 
 use std::io;

@@ -20,7 +20,6 @@ use super::measure::measure;
 use super::members::{cluster_id, follow_members, set_addresses};
 use super::own_address::OwnAddress;
 use super::past::{self, PastKeeper};
-use super::strain::measure_strain;
 use super::wants::watch_wants;
 use super::{Listeners, Machine, RunError, copy, known_members, removal};
 use crate::access::{AdminSocket, OpennessFile};
@@ -291,8 +290,6 @@ impl Running {
 
     fn measure(&mut self, data_dir: PathBuf) {
         let (node, stop) = (Arc::clone(&self.node), self.stop_peers.clone());
-        let strain = measure_strain(Arc::clone(&node), stop.clone());
-        self.peer_tasks.spawn(strain);
         self.peer_tasks.spawn(measure(node, data_dir, stop));
     }
 

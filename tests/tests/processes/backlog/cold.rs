@@ -1,5 +1,5 @@
-//! A backlog is read from the disk beside 1,000 messages a second on another queue, all by the command line. Rounds with and without its
-//! reader take turns. Their lower quartiles are compared: a shared machine has bad seconds of its own, which would hide any difference.
+//! A backlog is read from the disk beside 1,000 messages a second on another queue, all by the command line. The other traffic alone, both
+//! together, and the backlog alone take turns. The medians of the rounds are compared, since a shared machine has bad seconds of its own.
 
 use std::fs::{self, File};
 use std::os::fd::AsRawFd;
@@ -7,123 +7,101 @@ use std::process::Stdio;
 use std::time::Instant;
 
 use serde_json::Value;
-use ticketrail_tests::cluster::{Cluster, Program, millis, secs};
+use ticketrail_tests::cluster::streams::EARLIEST;
+use ticketrail_tests::cluster::{Cluster, Program, secs};
 use tokio::process::Command;
+use tokio::time::sleep;
 
+use super::load::{Messages, fill};
 use crate::number;
 
-const P99_RATIO_MAX: f64 = 1.5;
+const SPEED_RATIO_MIN: f64 = 0.25;
+const MEDIAN_RATIO_MAX: f64 = 4.0;
+const ROUNDS: usize = 5;
 const OTHERS: &str = "bench e2e --rate 1000 -p 1 -c 1 --duration 1s --warmup 200ms";
-const READER: &str = "consume old.1 --ack --raw --prefetch 1000";
+const READER: &str = "consume old --ack --raw --prefetch 1000";
 
-/// Of one round.
-#[derive(Debug)]
-struct Figures {
-    /// From publish to delivery, of the other queue.
-    p50_ms: f64,
-    p99_ms: f64,
-    read_per_second: f64,
-    /// Of all nodes.
-    cores: f64,
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "it measures a release build for a minute"]
+async fn a_queue_drains_fast_and_does_not_hold_up_another() {
+    let cluster = Cluster::builder().alone().start().await;
+    cluster.queue("old").create().await;
+    let read = async || cluster.stats("old").await.acknowledged;
+    measure(&cluster, READER, read).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "it measures a release build for minutes"]
-async fn a_backlog_from_the_disk_does_not_hold_up_another_queue() {
-    let messages = number("TICKETRAIL_COLD_MIB", 3_072) as u64 * 1_024;
+#[ignore = "it measures a release build for a minute"]
+async fn a_stream_is_replayed_fast_and_does_not_hold_up_a_queue() {
     let cluster = Cluster::builder().alone().start().await;
-    let fill = format!("bench publish -n {messages} --keep --queue-prefix old");
-    bench(&cluster, &fill).await;
-    drop_page_cache(&cluster);
-    let (mut without, mut beside) = (Vec::new(), Vec::new());
-    for _ in 0..number("TICKETRAIL_COLD_ROUNDS", 21) {
-        without.push(round(&cluster, bench(&cluster, OTHERS)).await);
-        let others = with_reader(&cluster, READER, bench(&cluster, OTHERS));
-        beside.push(round(&cluster, others).await);
-    }
-    let left = cluster.stats("old.1").await.ready;
-    assert!(left > 0, "the backlog ran out: raise TICKETRAIL_COLD_MIB");
-    let rest = async {
-        let began = Instant::now();
-        while cluster.stats("old.1").await.acknowledged < messages {
-            assert!(began.elapsed() < secs(60 + left / 5_000), "it is not read");
-            tokio::time::sleep(millis(100)).await;
-        }
-        Value::Null
+    cluster.has_newest_version().await;
+    cluster.queue("old").stream().create().await;
+    cluster.create_group("old", "replay", EARLIEST).await;
+    let read = async || {
+        cluster
+            .group("old", "replay")
+            .await
+            .stats
+            .unwrap()
+            .acknowledged
     };
-    let alone = round(&cluster, with_reader(&cluster, READER, rest)).await;
-
-    for nth in 1..=3 {
-        let both = [&without, &beside].map(|rounds| quartile(rounds, nth).p99_ms);
-        println!("quartile {nth} of p99, without and beside: {both:.2?} ms");
-    }
-    let (without, beside) = (quartile(&without, 1), quartile(&beside, 1));
-    let ratio = beside.p99_ms / without.p99_ms;
-    println!("without: {without:.2?}\nbeside: {beside:.2?}\nalone: {alone:.2?}");
-    let cpu_us = alone.cores / alone.read_per_second * 1e6;
-    println!("p99: {ratio:.2} times; CPU of all nodes, backlog alone: {cpu_us:.1} us a message");
-    assert!(ratio <= P99_RATIO_MAX);
+    measure(&cluster, &format!("{READER} --group replay"), read).await;
 }
 
-async fn round(cluster: &Cluster, load: impl Future<Output = Value>) -> Figures {
-    let read = async || cluster.stats("old.1").await.acknowledged;
-    let (before, [cpu, _], began) = (read().await, cluster.cpu_times(), Instant::now());
-    let latency = &load.await["measured"]["deliver_ms"];
-    let seconds = began.elapsed().as_secs_f64();
-    let figures = Figures {
-        p50_ms: latency["p50"].as_f64().unwrap_or(f64::NAN),
-        p99_ms: latency["p99"].as_f64().unwrap_or(f64::NAN),
-        read_per_second: (read().await - before) as f64 / seconds,
-        cores: (cluster.cpu_times()[0] - cpu).as_secs_f64() / seconds,
+/// `read` counts the messages that the command `reader` has acknowledged.
+async fn measure(cluster: &Cluster, reader: &str, read: impl AsyncFn() -> u64) {
+    let messages = number("TICKETRAIL_COLD_MIB", 3_072) as u64 * 1_024;
+    fill(cluster, &Messages::to("old", 1_024, 50), messages).await;
+    drop_page_cache(cluster);
+    let term = async || cluster.view(1).await.unwrap().term;
+    let first_term = term().await;
+    let others = async || {
+        let latency = &bench(cluster, OTHERS).await["measured"]["deliver_ms"];
+        ["p50", "p99"].map(|quantile| latency[quantile].as_f64().unwrap())
     };
-    println!("{figures:.2?}");
-    figures
-}
-
-fn quartile(rounds: &[Figures], nth: usize) -> Figures {
-    let among = |of: fn(&Figures) -> f64| {
-        let mut all: Vec<f64> = rounds.iter().map(of).collect();
-        all.sort_by(f64::total_cmp);
-        all[all.len() * nth / 4]
-    };
-    Figures {
-        p50_ms: among(|round| round.p50_ms),
-        p99_ms: among(|round| round.p99_ms),
-        read_per_second: among(|round| round.read_per_second),
-        cores: among(|round| round.cores),
+    let mut rounds = Vec::new();
+    for _ in 0..ROUNDS {
+        let [p50, p99] = others().await;
+        let (beside, latency) = with_reader(cluster, reader, &read, others()).await;
+        let (alone, ()) = with_reader(cluster, reader, &read, async { sleep(secs(1)).await }).await;
+        rounds.push([alone, beside, p50, latency[0], p99, latency[1]]);
     }
+    assert!(
+        read().await < messages,
+        "the backlog ran out: raise TICKETRAIL_COLD_MIB"
+    );
+    let [alone, beside, p50, p50_beside, p99, p99_beside] = std::array::from_fn(|figure| {
+        rounds.sort_by(|a, b| a[figure].total_cmp(&b[figure]));
+        rounds[ROUNDS / 2][figure]
+    });
+    println!(
+        "alone and together: the backlog {alone:.0} and {beside:.0} messages/s; \
+         the other queue's p50 {p50:.2} and {p50_beside:.2} ms, its p99 {p99:.2} and {p99_beside:.2} ms"
+    );
+    assert!(alone > 0.0 && beside >= SPEED_RATIO_MIN * alone);
+    assert!(p50_beside <= MEDIAN_RATIO_MAX * p50);
+    assert_eq!(term().await, first_term, "there was an election");
 }
 
-/// Runs the command `reader` for as long as `load` takes.
-pub(crate) async fn with_reader<T>(
+/// Runs the command `reader` for as long as `load` takes. Returns its messages a second, and the load's result.
+async fn with_reader<T>(
     cluster: &Cluster,
     reader: &str,
+    read: impl AsyncFn() -> u64,
     load: impl Future<Output = T>,
-) -> T {
-    while_it_runs(command(cluster, reader), load).await
-}
-
-/// The same with a reader that gets only the time which nobody else wants, as if it had a machine of its own.
-pub(crate) async fn with_distant_reader<T>(
-    cluster: &Cluster,
-    reader: &str,
-    load: impl Future<Output = T>,
-) -> T {
-    let mut idle = Command::new("chrt");
-    idle.args(["--idle", "0"]).arg(Program::Product.path());
-    while_it_runs(with_arguments(idle, cluster, reader), load).await
-}
-
-async fn while_it_runs<T>(mut reader: Command, load: impl Future<Output = T>) -> T {
+) -> (f64, T) {
+    let (before, began) = (read().await, Instant::now());
+    let mut reader = command(cluster, reader);
     let reader = reader.stdout(Stdio::null()).stderr(Stdio::piped());
     let reader = reader.spawn().unwrap();
     let measured = load.await;
+    let speed = (read().await - before) as f64 / began.elapsed().as_secs_f64();
     // SAFETY: it takes no pointers, and the child has not been waited for.
     unsafe { libc::kill(reader.id().unwrap() as i32, libc::SIGTERM) };
     // Printed by the test, or it would break the line with the test's result.
     let said = reader.wait_with_output().await.unwrap().stderr;
     print!("{}", String::from_utf8_lossy(&said));
-    measured
+    (speed, measured)
 }
 
 pub(crate) async fn bench(cluster: &Cluster, line: &str) -> Value {
@@ -134,10 +112,7 @@ pub(crate) async fn bench(cluster: &Cluster, line: &str) -> Value {
 }
 
 fn command(cluster: &Cluster, line: &str) -> Command {
-    with_arguments(Command::new(Program::Product.path()), cluster, line)
-}
-
-fn with_arguments(mut command: Command, cluster: &Cluster, line: &str) -> Command {
+    let mut command = Command::new(Program::Product.path());
     let endpoints: Vec<_> = cluster
         .ids()
         .iter()

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep_until};
 use super::Consumer;
 use crate::bodies::{Entry, NotRead};
 use crate::consuming::Deliverer;
-use crate::consuming::deliver::{BATCH_BYTES_MAX, Seen};
+use crate::consuming::deliver::Seen;
 use crate::consuming::unseen::GIVE_BACK_MAX;
 use crate::log::route::Urgency;
 
@@ -44,13 +44,6 @@ pub(super) fn read(deliverer: &Arc<Deliverer>, grant: Grant, seen: Seen) -> Wait
 
 pub(super) fn pause(until: Instant) -> Wait {
     sleep_until(until).map(|()| Waited::Paused).boxed()
-}
-
-/// Of a batch from the disk, at most.
-pub(super) fn batch_bytes(deliverer: &Deliverer) -> usize {
-    let rate = deliverer.admission.config().backlog_bytes_per_second;
-    let paced = deliverer.log.hub.pace().batch_bytes(rate, Instant::now());
-    paced.map_or(BATCH_BYTES_MAX, |bytes| bytes.clamp(1, BATCH_BYTES_MAX))
 }
 
 impl Consumer {
