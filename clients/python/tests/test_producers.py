@@ -61,6 +61,26 @@ def test_a_producer_goes_on_after_a_publish_whose_answer_it_missed(
     assert asyncio.run(publish()) == cluster.stats(queue).published == stored
 
 
+def test_a_repetition_is_recognised_after_the_publish_of_another_task(
+    cluster: Cluster, queue: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def only_the_first_arrives(attempt: Any) -> Any:
+        if attempt.request.items[0].message.body == b"stored":
+            await drivers.response_once(attempt)
+        raise asyncio.CancelledError
+
+    async def publish() -> list[bool]:
+        async with AsyncCluster(timeout=PATIENCE_S) as own, own.producer(queue) as producer:
+            for body in ("stored", "lost"):
+                with monkeypatch.context() as patch, pytest.raises(asyncio.CancelledError):
+                    patch.setattr(drivers, "response", only_the_first_arrives)
+                    await producer.publish(queue, body)
+            return [(await producer.publish(queue, body)).duplicate for body in ("other", "lost", "stored", "stored")]
+
+    assert asyncio.run(publish()) == [False, False, True, False]
+    assert cluster.stats(queue).published == 4
+
+
 def test_a_sequence_that_the_cluster_has_forgotten_confirms_nothing(cluster: Cluster, queue: str) -> None:
     """As in a process that is resumed from a snapshot."""
     producer = cluster.producer(queue)

@@ -7,6 +7,7 @@ import functools
 import threading
 import time
 from collections.abc import Callable, Coroutine, Generator, Sequence
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Concatenate, Literal, ParamSpec, TypeAlias
 
 import grpc
@@ -30,6 +31,17 @@ P = ParamSpec("P")
 Expected: TypeAlias = Literal["new", "known"] | None
 EXPECTATIONS = {"new": protos.PRODUCER_EXPECTATION_NEW, "known": protos.PRODUCER_EXPECTATION_KNOWN}
 TURN_POLL_S = 0.001
+UNFINISHED_MAX = 256
+
+
+@dataclass(eq=False)
+class Unfinished:
+    """A publish that failed or was cancelled."""
+
+    items: list[PublishItem]
+    results: list[PublishResult]
+    left_at: int  # the last sequence that was confirmed then
+    is_overtaken: bool = False  # a later publish found the next sequence taken, perhaps by this one
 
 
 class Sequences(Client):
@@ -44,8 +56,7 @@ class Sequences(Client):
             self._opening.expected = EXPECTATIONS[expected]
         self._id = b""
         self._opened: Progress | None = None
-        # The last publish, if it failed or was cancelled: its messages, the results so far, and the sequence it left.
-        self._unfinished: tuple[list[PublishItem], list[PublishResult], int] | None = None
+        self._unfinished: list[Unfinished] = []
 
     @property
     def last_sequence(self) -> int:
@@ -85,36 +96,51 @@ class Sequences(Client):
 
     def _append_all(self, items: list[PublishItem], end: float) -> Plan[Confirm]:
         """A publish that repeats an unfinished one continues it."""
-        earlier, results, left_at = self._unfinished or ([], [], 0)
-        self._unfinished = None
-        if (left_at, earlier) != (self.last_sequence, items):
-            results = []
+        self._unfinished = [one for one in self._unfinished if one.is_overtaken or one.left_at == self.last_sequence]
+        own = next((one for one in self._unfinished if one.items == items), Unfinished(items, [], 0))
+        self._unfinished = [one for one in self._unfinished if one is not own]
+
+        def store(_: int, batch: list[PublishItem]) -> Plan[Sequence[PublishResult]]:
+            own.is_overtaken &= own.left_at < self.last_sequence  # a restore may have taken it back
+            stored = (yield from self._try_after(own.left_at, batch, end)) if own.is_overtaken else None
+            own.is_overtaken = False
+            return stored or (yield from self._append(batch, end))
+
         try:
-            return (yield from in_batches(items, lambda _, batch: self._append(batch, end), results))
+            return (yield from in_batches(items, store, own.results))
         except BaseException:
-            self._unfinished = (items, results, self.last_sequence)
+            if not own.is_overtaken:
+                own.left_at = self.last_sequence
+            # An outage fails many publishes, and the first is the one most likely stored.
+            if len(self._unfinished) >= UNFINISHED_MAX:
+                self._unfinished.pop(0 if self._unfinished[0].is_overtaken else -1)
+            self._unfinished.append(own)
             raise
 
     def _append(self, batch: list[PublishItem], end: float) -> Plan[Sequence[PublishResult]]:
         """Stores a batch under the next free sequences. A publish with an unknown outcome may have used some."""
-        state = self._state()
-        while True:
-            known = state.last_sequence
-            try:
-                results = yield from self._store(known + 1, batch, end)
-                # The cluster cannot compare what it has forgotten. It would still know the batch that it stored last.
-                if results[-1].message_id or not results[-1].duplicate:
-                    return results
-            except Error as error:
-                if error.reason == "OUT_OF_SEQUENCE":
-                    missing = int(said(error, "ticketrail-expected-sequence"))
-                    state.set(state.epoch, missing - 1)
-                    what = f"the cluster lacks messages {missing} to {known} of `{self.name}`, as after a restore"
-                    raise error_of(error, f"{what}; this publish is refused, and the next gets {missing}") from None
-                if error.reason != "SEQUENCE_REUSED":
-                    raise
-            state.set(0, known)
+        while not (results := (yield from self._try_after(self.last_sequence, batch, end))):
+            for one in self._unfinished:
+                one.is_overtaken |= one.left_at == self.last_sequence
+            self._state().set(0, self.last_sequence)
             yield from self._reopen_if_due(end)
+        return results
+
+    def _try_after(self, known: int, batch: list[PublishItem], end: float) -> Plan[Sequence[PublishResult]]:
+        """Stores a batch behind a sequence, or finds it there. No results if other messages have that place."""
+        try:
+            results = yield from self._store(known + 1, batch, end)
+        except Error as error:
+            if error.reason == "OUT_OF_SEQUENCE":
+                missing, last = int(said(error, "ticketrail-expected-sequence")), self.last_sequence
+                self._state().set(self._state().epoch, missing - 1)
+                what = f"the cluster lacks messages {missing} to {last} of `{self.name}`, as after a restore"
+                raise error_of(error, f"{what}; this publish is refused, and the next gets {missing}") from None
+            if error.reason != "SEQUENCE_REUSED":
+                raise
+            return []
+        # The cluster cannot compare what it has forgotten. It would still know the batch that it stored last.
+        return results if results[-1].message_id or not results[-1].duplicate else []
 
     def _reopen_if_due(self, end: float) -> Plan[None]:
         """Due only after the cluster has accepted our epoch, so a fenced producer does not take its name back."""
@@ -148,8 +174,8 @@ def publish(
 
     Raises:
         ProducerFenced: Another program has opened this producer since.
-        Unavailable: The cluster did not confirm in time, and may have stored the messages. If the producer's next
-            publish is the same, they are stored once. Any other is stored, too. The same holds for a cancelled task.
+        Unavailable: The cluster did not confirm in time, and may have stored the messages. Publish the same again
+            soon, and they are stored once. Any other publish is stored, too. The same holds for a cancelled task.
         Error: With the `reason` SEQUENCE_REUSED, the given `sequence` was stored with another message. With
             OUT_OF_SEQUENCE, it leaves a gap, or the cluster was restored and lacks messages that it had confirmed.
     """

@@ -144,7 +144,7 @@ def commit(cluster: Client, message: ReceivedMessage, result: object, is_async: 
                 raise
         else:
             for stored in response.results:
-                if stored.duplicate:
+                if stored.duplicate and not stored.queues:  # a repeated transaction names the queues that stored it
                     text = "a result of %s is not stored: it has the `deduplication_id` of message %d"
                     log.warning(text, name, stored.message_id)
             return
