@@ -4,6 +4,8 @@ use std::fmt;
 
 use clap::Args;
 
+use super::Consent;
+
 /// Cancel delayed messages before their delivery time
 ///
 /// A message that was published to an exchange may wait in several queues. Without --queue it is cancelled in all of them. The
@@ -17,9 +19,8 @@ pub(crate) struct Cancel {
     /// Cancel the messages only in this queue [default: in all queues]
     #[arg(long, value_name = "QUEUE")]
     pub(crate) queue: Option<String>,
-    /// Do not ask for confirmation
-    #[arg(long)]
-    pub(crate) yes: bool,
+    #[command(flatten)]
+    pub(crate) consent: Consent,
 }
 
 /// Neighbouring ids of messages, or offsets.

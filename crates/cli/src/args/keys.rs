@@ -38,7 +38,7 @@ pub(crate) enum OnKeyFailure {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Deduplication {
-    /// For the --deduplication-window, whatever happens to the message
+    /// For the --deduplication-window, unless the message is cancelled, deleted or purged
     Window,
     /// While the message is ready, delayed or in flight. Not for a stream
     #[value(alias = "until_done")]

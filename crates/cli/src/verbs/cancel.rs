@@ -6,8 +6,10 @@ use serde_json::json;
 use ticketrail_client::proto::{PeekRequest, Right};
 use ticketrail_client::{MessageFilter, MessageState, Reason};
 
+use super::loss::{self, Contents, Loss};
 use super::queue::each_message;
 use super::rights::OwnRights;
+use super::source::Source;
 use super::{Context, consent};
 use crate::args::{Cancel, Ids};
 use crate::failure::{Effect, Failure, Result};
@@ -30,14 +32,20 @@ pub(super) async fn run(context: &Context, args: Cancel) -> Result {
     })?;
     let count = wanted.len();
     let queue = args.queue.as_deref();
-    if queue.is_none() {
+    if loss::needs_forecast(args.consent) {
+        let losses = forecast(context, &args, &wanted).await;
+        let losses = losses.map_err(|failure| failure.with_effect(Effect::Nothing))?;
+        if !loss::confirm(context, args.consent, &losses).await? {
+            return Ok(());
+        }
+    } else if queue.is_none() {
         let copies = copies(context, &wanted[..count.min(SOUGHT_MAX)]).await;
         let copies = copies.map_err(|failure| failure.with_effect(Effect::Nothing))?;
         if !copies.is_empty() {
             show::remark(&in_several(&copies, count));
             let question = "cancel them in all of these queues?".to_owned();
             // A script is not asked: it has always meant all of them.
-            if !args.yes && consent::can_ask() && !consent::ask(context, question).await? {
+            if !args.consent.yes && consent::can_ask() && !consent::ask(context, question).await? {
                 return Err(Failure::Refused("nothing was cancelled".to_owned()));
             }
         }
@@ -72,43 +80,69 @@ async fn copies(context: &Context, ids: &[u64]) -> Result<BTreeMap<u64, Vec<Stri
     if queues.len() < 2 {
         return Ok(copies);
     }
-    let (rights, namespace) = (
-        OwnRights::ask(&context.client).await,
-        &context.global.namespace,
-    );
+    let rights = OwnRights::ask(&context.client).await;
     for queue in queues {
-        if !rights.may(Right::Peek, namespace, &queue, "") {
-            continue;
-        }
-        let request = PeekRequest {
-            queue: queue.clone(),
-            states: vec![MessageState::Delayed.into()],
-            without_bodies: true,
-            filter: Some(MessageFilter {
-                message_ids: ids.to_vec(),
-                ..MessageFilter::default()
-            }),
-            ..PeekRequest::default()
-        };
-        let most = u32::try_from(ids.len()).unwrap_or(u32::MAX);
-        let looked = each_message(context, request, most, |message| {
-            // One that was delivered waits for its retry, and is not cancelled.
-            if message.delivery_count == 0 {
-                copies
-                    .entry(message.message_id)
-                    .or_default()
-                    .push(queue.clone());
+        if rights.may(Right::Peek, &context.global.namespace, &queue, "") {
+            for id in delayed_in(context, &queue, ids).await? {
+                copies.entry(id).or_default().push(queue.clone());
             }
-            Ok(())
-        });
-        match looked.await {
-            // Deleted since it was listed.
-            Err(Failure::Cluster { error, .. }) if error.is(Reason::QueueNotFound) => {}
-            looked => drop(looked?),
         }
     }
     copies.retain(|_, queues| queues.len() > 1);
     Ok(copies)
+}
+
+async fn forecast(context: &Context, args: &Cancel, ids: &[u64]) -> Result<Vec<Loss>> {
+    let queues = match &args.queue {
+        Some(queue) => vec![queue.clone()],
+        None => queues_with_delays(context).await?,
+    };
+    let (rights, mut losses) = (OwnRights::ask(&context.client).await, Vec::new());
+    for queue in queues {
+        let (sought, unchecked) = ids.split_at(ids.len().min(SOUGHT_MAX));
+        let (found, unchecked) =
+            match rights.may(Right::Peek, &context.global.namespace, &queue, "") {
+                true => (
+                    delayed_in(context, &queue, sought).await?.len(),
+                    unchecked.len(),
+                ),
+                false => (0, ids.len()),
+            };
+        let source = Source {
+            queue,
+            group: String::new(),
+        };
+        let contents = Contents::before(context, &source, args.consent).await?;
+        losses.extend(contents.map(|contents| contents.cancelled(found as u64, unchecked as u64)));
+    }
+    Ok(losses)
+}
+
+/// Those of these messages that can be cancelled in a queue.
+async fn delayed_in(context: &Context, queue: &str, ids: &[u64]) -> Result<Vec<u64>> {
+    let request = PeekRequest {
+        queue: queue.to_owned(),
+        states: vec![MessageState::Delayed.into()],
+        without_bodies: true,
+        filter: Some(MessageFilter {
+            message_ids: ids.to_vec(),
+            ..MessageFilter::default()
+        }),
+        ..PeekRequest::default()
+    };
+    let (most, mut found) = (u32::try_from(ids.len()).unwrap_or(u32::MAX), Vec::new());
+    let looked = each_message(context, request, most, |message| {
+        // One that was delivered waits for its retry, and is not cancelled.
+        if message.delivery_count == 0 {
+            found.push(message.message_id);
+        }
+        Ok(())
+    });
+    match looked.await {
+        // Deleted since it was listed.
+        Err(Failure::Cluster { error, .. }) if error.is(Reason::QueueNotFound) => Ok(Vec::new()),
+        looked => looked.map(|_| found),
+    }
 }
 
 async fn queues_with_delays(context: &Context) -> Result<Vec<String>> {

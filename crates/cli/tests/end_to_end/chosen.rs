@@ -198,6 +198,10 @@ async fn an_offset_of_a_queue_that_is_gone_names_nothing(dev: &Dev, client: &Cli
 fn a_cancel_names_each_queue_with_a_copy(dev: &Dev) {
     let later = ["publish", "--exchange", "events", "", "x", "--delay", "1h"];
     let [one, other] = [(); 2].map(|()| dev.json(&later)[0]["message_id"].to_string());
+    assert_eq!(
+        says(dev, &format!("cancel {one} --dry-run")),
+        "1 message would be deleted from `billing`\n1 message would be deleted from `shipping`\nnothing was changed\n"
+    );
     let text = says(dev, &format!("cancel {one}"));
     let each = format!("\n  `billing`: message {one}\n  `shipping`: message {one}\n");
     assert!(text.contains(&each), "{text}");

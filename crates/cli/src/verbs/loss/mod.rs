@@ -146,6 +146,15 @@ impl Contents {
         self.with_all_kept(self.stats.kept + self.stats.ready + delayed)
     }
 
+    /// The loss of some delayed messages, which no group has got yet. `unchecked` more may be among them.
+    pub(super) fn cancelled(&self, found: u64, unchecked: u64) -> Loss {
+        let count = match unchecked.min(self.stats.delayed.saturating_sub(found)) {
+            0 => Count::exact(found),
+            more => Count(found + more, Precision::AtMost),
+        };
+        self.loss(count, std::iter::repeat(count))
+    }
+
     /// The loss of so many messages, among them all that a stream keeps. Any others are delayed, so no group has got them yet.
     pub(super) fn with_all_kept(&self, messages: u64) -> Loss {
         let kept = self.stats.kept;
