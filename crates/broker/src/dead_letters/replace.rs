@@ -59,6 +59,7 @@ impl OnBehalf {
         let wants = Wants::on(Right::Operate, namespace, queue).and(Right::Peek, queue);
         let wants = match (message.exchange.as_str(), message.routing_key.as_str()) {
             ("", "") => wants,
+            ("", to) if split_group(to).1.is_some() => wants.and(Right::Operate, to),
             ("", to) | (to, _) => wants.and(Right::Publish, to),
         };
         self.require_all(&wants).await?;

@@ -178,6 +178,15 @@ async fn a_corrected_dead_letter_goes_back_only_with_a_right_on_its_queue() {
     };
     let replaced = letters.replace_dead_letter(replace.clone()).await;
     lacks(replaced, "publish", "orders");
+    let to_a_group = v1::ReplaceDeadLetterRequest {
+        routing_key: "sales\u{1f}billing".to_owned(),
+        ..replace.clone()
+    };
+    lacks(
+        letters.replace_dead_letter(to_a_group).await,
+        "operate",
+        "sales",
+    );
 
     cluster
         .allow("operator", &[allow(Right::Operate, "orders")])
