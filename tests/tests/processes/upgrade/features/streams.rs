@@ -77,6 +77,18 @@ impl Asking {
         });
         let received = self.clients.consumer.clone().receive(receive).await;
         self.expect_stream("receive", received);
+        if self.version == SINCE {
+            let skip = with!(DeleteMessagesRequest {
+                queue: stream,
+                group: GROUP,
+                messages: [with!(MessageReference { message_id: 1_u64 })]
+            });
+            self.expect(
+                4,
+                "group",
+                self.clients.messages.clone().delete_messages(skip).await,
+            );
+        }
         let delete = with!(DeleteGroupRequest {
             stream: stream,
             name: GROUP

@@ -36,6 +36,17 @@ impl Asking {
             ..3 => "anonymous",
             _ => &self.name,
         };
+        if self.version >= 3 {
+            let allow = [with!(Permission {
+                right: Right::Redrive,
+                name: "orders"
+            })];
+            let narrow = with!(UpdateUserRequest {
+                name: user,
+                allow: allow
+            });
+            self.expect(4, "redrive", users.update_user(narrow).await);
+        }
         let add = with!(AddSecretRequest {
             user: user,
             secret: second
