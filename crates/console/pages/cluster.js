@@ -18,7 +18,7 @@ export function clusterPage() {
   const [state, body, events] = [h("p"), h("tbody"), h("ol", { class: "time" })];
   const speed = charts(["speed"], (all) => {
     const last = all.slice(-EVENTS_SHOWN).reverse();
-    refill(events, last.length > 0 ? last.map((event) => h("li", { class: event.kind }, h("time", {}, clock(event.at)), ` ${event.text}`)) : h("li", {}, "Nothing happened to the nodes in this time."));
+    refill(events, last.length > 0 ? last.map((event) => h("li", { class: event.kind }, h("time", {}, clock(event.at)), ` ${event.text}`)) : h("li", {}, "No event of the nodes was recorded in this time."));
   });
   speed.follow(null);
   const tls = tlsTable();

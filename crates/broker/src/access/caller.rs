@@ -409,7 +409,8 @@ impl Caller {
                 format!("the certificate `{name}` belongs to no user")
             }
             Err(why) => {
-                if !self.is_let_in() {
+                // A proxy may carry the calls of logged-in users on the same connection.
+                if !self.is_let_in() && !self.0.source.has_logins() {
                     self.0.source.certificate_refused.notify_one();
                 }
                 why.clone()

@@ -129,6 +129,10 @@ impl Source {
         self.program.get().map_or("", String::as_str)
     }
 
+    pub(super) fn has_logins(&self) -> bool {
+        lock(&self.seats).keys().any(|id| *id != UserId::ANONYMOUS)
+    }
+
     /// Counts this connection as one of the user's, unless it is counted already.
     pub(super) fn seat(&self, account: &Arc<Account>) -> Result<(), Problem> {
         let (row, mut seats) = (account.row(), lock(&self.seats));

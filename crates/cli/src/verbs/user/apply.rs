@@ -30,11 +30,15 @@ pub(super) async fn apply(context: &Context, path: &Path, dry_run: bool) -> Resu
     let (mut declared, in_default) = read(path, here)?;
     let users = context.client.users().await.map_err(before_any_change)?;
     let me = context.client.who_am_i().await.map_err(before_any_change)?;
+    let is_old_export = declared
+        .iter()
+        .zip(&in_default)
+        .any(|(here, in_default)| was_applied_in_default(&here.user, &in_default.user, &users));
     for (declared, in_default) in declared.iter_mut().zip(in_default) {
-        if was_applied_in_default(&declared.user, &in_default.user, &users) {
+        if is_old_export && declared.user != in_default.user {
             let (user, here) = (named(&declared.user.name), show::name(here));
             show::remark(&format!(
-                "warning: the permissions of {user} without `namespace` stay in `default`, where it has them already; to move them, write namespace = \"{here}\""
+                "warning: the permissions of {user} without `namespace` stay in `default`, where this file was applied before; to move them, write namespace = \"{here}\""
             ));
             *declared = in_default;
         }
