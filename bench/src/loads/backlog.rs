@@ -16,6 +16,8 @@ pub(super) const MESSAGES: u64 = 1_000_000;
 pub(super) const FILL_MAX: Duration = Duration::from_secs(30);
 /// A system may hold a backlog back for the sake of other traffic.
 pub(super) const BESIDE_MAX: Duration = Duration::from_secs(10);
+/// For about 2 s after the filling, confirms are slow even without a reader.
+pub(super) const REST: Duration = Duration::from_secs(3);
 const QUEUE: &str = "backlog";
 
 /// What else happens while a backlog is read.
@@ -41,6 +43,7 @@ pub(super) async fn fill<B: Broker>(broker: &B, name: &str) -> Result<u64> {
     let (body, confirmed) = (producing::body(BODY_BYTES), Arc::default());
     let deadline = Instant::now() + FILL_MAX;
     producing::fill(broker, name, MESSAGES, body, &confirmed, deadline).await?;
+    tokio::time::sleep(REST).await;
     Ok(confirmed.load(Relaxed))
 }
 

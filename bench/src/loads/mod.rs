@@ -354,10 +354,11 @@ impl Load {
                 number(stream::IDLE_GROUPS.into(), 0)
             ),
             Self::Replay => format!(
-                "A stream keeps {} messages of {BODY_BYTES} B, or as many as it took in {} s. A new group reads and acknowledges them \
+                "A stream keeps {} messages of {BODY_BYTES} B, or as many as it took in {} s. {} s later a new group reads and acknowledges them \
                  all. The files may still be in the page cache.",
                 number(backlog::MESSAGES as f64, 0),
-                backlog::FILL_MAX.as_secs()
+                backlog::FILL_MAX.as_secs(),
+                backlog::REST.as_secs()
             ),
             Self::Backlog => "The same as the replay, with a work queue instead of a stream.".to_owned(),
             Self::ReplayBeside | Self::BacklogBeside => format!(

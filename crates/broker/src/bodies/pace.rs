@@ -13,15 +13,15 @@ use ticketrail_core::{Command, LeaseTime, QueueId};
 use tokio::time::Instant;
 
 /// The time from one burst to the next. The lease clock counts it, so the bursts of all nodes coincide: a confirm needs several nodes.
-const BURST_EVERY_MS: u64 = 100;
-/// The length of a burst. The consumers work on it for a little longer, and that must be over before half of the time.
-const BURST_MS: u64 = 36;
+const BURST_EVERY_MS: u64 = 1_000;
+/// The length of a burst. Consumers work on it for some 40 ms more, so shorter and more frequent bursts would fill half of the time.
+const BURST_MS: u64 = 360;
 /// Bytes a second of all backlogs between the bursts. Consumers that take less never pause.
-const LOW_RATE: u64 = 8 << 20;
+const LOW_RATE: u64 = 2 << 20;
 /// A message costs as much as so many bytes of its body do.
 const MESSAGE_BYTES: u64 = 512;
 /// So long after the last publish backlogs go at full speed.
-const QUIET_AFTER: Duration = Duration::from_millis(50);
+const QUIET_AFTER: Duration = Duration::from_millis(100);
 /// So often the rate of publishes is taken, and queues that are not read any more are forgotten.
 const MEASURE_EVERY: Duration = Duration::from_millis(100);
 /// A backlog goes so many times as fast as publishes do, at least.
@@ -164,12 +164,12 @@ mod tests {
 
     #[test]
     fn a_slow_reader_never_pauses() {
-        assert_eq!(reads(8_000, 0..1_000).len(), 1_000);
+        assert_eq!(reads(4_000, 0..1_000).len(), 1_000);
     }
 
     #[test]
     fn the_bursts_of_nodes_coincide_whenever_their_readers_began() {
-        let [early, late] = [0, 77].map(|first| reads(20_000_000, first..1_000));
+        let [early, late] = [0, 770].map(|first| reads(20_000_000, first..5_000));
         assert!(early.ends_with(&late[1..]));
     }
 

@@ -18,7 +18,7 @@ use crate::number;
 const SPEED_RATIO_MIN: f64 = 0.25;
 const MEDIAN_RATIO_MAX: f64 = 4.0;
 const ROUNDS: usize = 5;
-const OTHERS: &str = "bench e2e --rate 1000 -p 1 -c 1 --duration 1s --warmup 200ms";
+const OTHERS: &str = "bench e2e --rate 1000 -p 1 -c 1 --duration 2s --warmup 200ms";
 const READER: &str = "consume old --ack --raw --prefetch 1000";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -62,8 +62,8 @@ async fn measure(cluster: &Cluster, reader: &str, read: impl AsyncFn() -> u64) {
     let mut rounds = Vec::new();
     for _ in 0..ROUNDS {
         let [p50, p99] = others().await;
-        let (beside, latency) = with_reader(cluster, reader, &read, others()).await;
-        let (alone, ()) = with_reader(cluster, reader, &read, async { sleep(secs(1)).await }).await;
+        let (beside, latency) = with_reader(cluster, reader, &read, 2, others()).await;
+        let (alone, ()) = with_reader(cluster, reader, &read, 1, async {}).await;
         rounds.push([alone, beside, p50, latency[0], p99, latency[1]]);
     }
     assert!(
@@ -83,19 +83,23 @@ async fn measure(cluster: &Cluster, reader: &str, read: impl AsyncFn() -> u64) {
     assert_eq!(term().await, first_term, "there was an election");
 }
 
-/// Runs the command `reader` for as long as `load` takes. Returns its messages a second, and the load's result.
+/// Runs the command `reader` beside `load`. Returns its speed and the load's result. The speed is of whole `seconds`, since each has one burst.
 async fn with_reader<T>(
     cluster: &Cluster,
     reader: &str,
     read: impl AsyncFn() -> u64,
+    seconds: u64,
     load: impl Future<Output = T>,
 ) -> (f64, T) {
     let (before, began) = (read().await, Instant::now());
     let mut reader = command(cluster, reader);
     let reader = reader.stdout(Stdio::null()).stderr(Stdio::piped());
     let reader = reader.spawn().unwrap();
-    let measured = load.await;
-    let speed = (read().await - before) as f64 / began.elapsed().as_secs_f64();
+    let speed = async {
+        sleep(secs(seconds)).await;
+        (read().await - before) as f64 / began.elapsed().as_secs_f64()
+    };
+    let (speed, measured) = tokio::join!(speed, load);
     // SAFETY: it takes no pointers, and the child has not been waited for.
     unsafe { libc::kill(reader.id().unwrap() as i32, libc::SIGTERM) };
     // Printed by the test, or it would break the line with the test's result.
