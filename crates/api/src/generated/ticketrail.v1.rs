@@ -367,6 +367,9 @@ pub struct ClientConsumer {
     /// Set only if the queue has `single_active_consumer`: true for the active consumer, false for those on standby.
     #[prost(bool, optional, tag = "6")]
     pub active: ::core::option::Option<bool>,
+    /// The consumer group, if `queue` is a stream.
+    #[prost(string, tag = "7")]
+    pub group: ::prost::alloc::string::String,
 }
 /// Adds a learner.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

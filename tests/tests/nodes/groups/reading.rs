@@ -175,6 +175,21 @@ async fn a_seek_ends_the_leases_of_a_consumer_and_replays(cluster: &Cluster) {
         .map(|one| (&*one.queue, &*one.group, one.stream_count))
         .collect();
     assert_eq!(listed, [("orders", "billing", 1)]);
+    let mut served = Vec::new();
+    for place in 0..3 {
+        let clients = ok(cluster
+            .cluster(place)
+            .list_clients(v1::ListClientsRequest {})
+            .await)
+        .clients;
+        served.extend(
+            clients
+                .into_iter()
+                .flat_map(|client| client.consumers)
+                .map(|one| [one.queue, one.group]),
+        );
+    }
+    assert_eq!(served, [["orders", "billing"]]);
 
     let back = seek("billing", at(Kind::Offset(1)));
     let dry = v1::SeekGroupRequest {

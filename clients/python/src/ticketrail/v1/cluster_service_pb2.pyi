@@ -818,6 +818,7 @@ class ClientConsumer(google.protobuf.message.Message):
     PREFETCH_FIELD_NUMBER: builtins.int
     MESSAGES_FIELD_NUMBER: builtins.int
     ACTIVE_FIELD_NUMBER: builtins.int
+    GROUP_FIELD_NUMBER: builtins.int
     namespace: builtins.str
     """Namespace of the queue."""
     queue: builtins.str
@@ -830,6 +831,8 @@ class ClientConsumer(google.protobuf.message.Message):
     """Its number of unsettled messages."""
     active: builtins.bool
     """Set only if the queue has `single_active_consumer`: true for the active consumer, false for those on standby."""
+    group: builtins.str
+    """The consumer group, if `queue` is a stream."""
     def __init__(
         self,
         *,
@@ -839,9 +842,10 @@ class ClientConsumer(google.protobuf.message.Message):
         prefetch: builtins.int = ...,
         messages: builtins.int = ...,
         active: builtins.bool | None = ...,
+        group: builtins.str = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_active", b"_active", "active", b"active"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_active", b"_active", "active", b"active", "messages", b"messages", "namespace", b"namespace", "prefetch", b"prefetch", "queue", b"queue", "session_id", b"session_id"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_active", b"_active", "active", b"active", "group", b"group", "messages", b"messages", "namespace", b"namespace", "prefetch", b"prefetch", "queue", b"queue", "session_id", b"session_id"]) -> None: ...
     def WhichOneof(self, oneof_group: typing.Literal["_active", b"_active"]) -> typing.Literal["active"] | None: ...
 
 global___ClientConsumer = ClientConsumer

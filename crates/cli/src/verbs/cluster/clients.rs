@@ -155,7 +155,8 @@ fn consumer(consumer: &ClientConsumer) -> String {
         false => "stands by".to_owned(),
     });
     let held = (consumer.messages > 0).then(|| format!("{} held", show_count(consumer.messages)));
-    let remarks: Vec<String> = role.into_iter().chain(held).collect();
+    let group = (!consumer.group.is_empty()).then(|| format!("group {}", name(&consumer.group)));
+    let remarks: Vec<String> = group.into_iter().chain(role).chain(held).collect();
     match remarks.is_empty() {
         true => name(&consumer.queue),
         false => format!("{} ({})", name(&consumer.queue), remarks.join(", ")),
@@ -179,6 +180,7 @@ fn object(node: u64, client: &Client) -> Value {
         json!({
             "namespace": one.namespace,
             "queue": one.queue,
+            "group": Some(&one.group).filter(|group| !group.is_empty()),
             "session_id": hex(&one.session_id),
             "prefetch": one.prefetch,
             "messages": one.messages,

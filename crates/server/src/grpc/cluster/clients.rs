@@ -79,9 +79,11 @@ fn consumers_of(node: &Node, state: &State) -> HashMap<SocketAddr, Vec<v1::Clien
         };
         let consumers = found.entry(client).or_default();
         if consumers.len() < limits::CONSUMERS_TOLD_MAX {
+            let (name, group) = ticketrail_core::split_group(queue.name);
             consumers.push(v1::ClientConsumer {
                 namespace: queue.namespace.to_owned(),
-                queue: queue.name.to_owned(),
+                queue: name.to_owned(),
+                group: group.unwrap_or_default().to_owned(),
                 session_id: convert::id_to_proto(session.session.0),
                 prefetch: session.prefetch,
                 messages: session.held,
