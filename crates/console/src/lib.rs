@@ -25,6 +25,7 @@ mod login;
 mod pages;
 pub mod plan;
 mod playground;
+pub mod quota;
 mod redirect;
 pub mod retention;
 mod shared;

@@ -59,6 +59,7 @@ async fn list(context: &Context, queue: Option<&Source>) -> Result {
             .show
             .line(&lease::table(&rows.collect::<Vec<_>>()))?;
     }
+    super::namespace::warn_of_quota(context).await;
     let text = in_words(&held, others, queue);
     show::remark(&in_same_place(&text, &context.global));
     Ok(())

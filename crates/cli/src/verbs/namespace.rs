@@ -45,6 +45,7 @@ async fn list(context: &Context) -> Result {
     let namespaces = context.client.list_namespaces().await?;
     let mut rows = Vec::new();
     for namespace in namespaces {
+        tell_quota(context, &namespace);
         if context.show.is_json() {
             context.show.json(&object(&namespace))?;
         } else {
@@ -109,7 +110,33 @@ async fn quota(context: &Context, args: Quota) -> Result {
         Some(_) => show::lines(&table),
         None => format!("namespace `{}` has no quota", show::name(&namespace.name)),
     };
-    Ok(context.show.done(&text, &object(&namespace))?)
+    context.show.done(&text, &object(&namespace))?;
+    tell_quota(context, &namespace);
+    Ok(())
+}
+
+/// A full quota looks like workers that hang, so the commands that show these name it.
+pub(super) async fn warn_of_quota(context: &Context) {
+    if let Ok(namespace) = context
+        .client
+        .get_namespace(&context.global.namespace)
+        .await
+    {
+        tell_quota(context, &namespace);
+    }
+}
+
+fn tell_quota(context: &Context, namespace: &proto::Namespace) {
+    let (used, quota) = (
+        namespace.quota_use.unwrap_or_default(),
+        namespace.quota.unwrap_or_default(),
+    );
+    if let Some((_, words)) = ticketrail_console::quota::warning(used.bytes, quota.max_bytes, 0)
+        && !context.show.is_json()
+    {
+        let name = show::name(&namespace.name);
+        show::remark(&format!("warning: namespace `{name}`{words}"));
+    }
 }
 
 /// For each part of a quota: its name, how much is used, and the limit.

@@ -245,8 +245,20 @@ fn a_namespace_has_a_quota(shell: &Shell) {
         [&quota["queues"], &quota["max_queues"], &quota["max_bytes"]],
         [&json!(1), &json!(1), &json!(null)]
     );
+    shell.ok(&format!("{ADMIN} publish first tea --namespace shop"));
+    for command in [
+        "namespace quota shop --max-bytes 1",
+        "queue list",
+        "queue show first",
+        "lease list",
+    ] {
+        shell.says(
+            &format!("{ADMIN} --namespace shop {command}"),
+            &["`shop` has filled its quota"],
+        );
+    }
     shell.says(
-        &format!("{ADMIN} namespace quota shop --max-queues none"),
+        &format!("{ADMIN} namespace quota shop --max-queues none --max-bytes none"),
         &["has no quota"],
     );
 }

@@ -176,6 +176,7 @@ async fn list(context: &Context) -> Result {
     }
     let table = show::queue::table(&counted, |queue| workers.receivers(queue.incarnation));
     context.show.line(&table)?;
+    super::namespace::warn_of_quota(context).await;
     workers.tell_gap();
     let counts = counted.iter();
     let counts = counts.map(|(queue, stats)| (queue.name.as_str(), stats.parked));
@@ -202,6 +203,7 @@ async fn show(context: &Context, name: String) -> Result {
     let pairs = show::queue::pairs(&queue, &stats, receivers, until.as_deref());
     context.show.line(&show::pairs(&pairs))?;
     workers.show_of(context, queue.incarnation).await?;
+    super::namespace::warn_of_quota(context).await;
     parked::tell(context, &source, &queue, &stats).await;
     if stats.consumers > 0 {
         tell_blocked(context, &source, &queue).await;

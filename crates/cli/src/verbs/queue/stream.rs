@@ -44,6 +44,7 @@ pub(super) fn check_retention(settings: &QueueSettings) -> Result {
 pub(super) async fn show(context: &Context, queue: &Queue, stats: &QueueStats) -> Result {
     let pairs = show::queue::pairs(queue, stats, 0, None);
     context.show.line(&show::pairs(&pairs))?;
+    crate::verbs::namespace::warn_of_quota(context).await;
     let page = context.client.list_groups_page(&queue.name, "");
     let (page, workers) = tokio::join!(page, Workers::ask(context, None));
     let mut groups = page?.groups;

@@ -8,9 +8,6 @@ use ticketrail_client::proto::Namespace;
 use super::sentence::{Sentence, count};
 use super::{Kind, Need, Subject, Weight};
 
-const NEARLY_FULL_PERCENT: u128 = 90;
-const FULL_PERCENT: u128 = 99;
-
 pub(in crate::live) fn of_quotas(namespaces: &[Namespace], queues: &[QueueRow]) -> Vec<Need> {
     let mut loads: HashMap<&str, (u64, u64)> = HashMap::new();
     for row in queues {
@@ -47,19 +44,11 @@ pub(in crate::live) fn of_quotas(namespaces: &[Namespace], queues: &[QueueRow]) 
     needs
 }
 
-/// A quota is seldom used to its last byte. It is full when a usual message does not fit.
 fn of_bytes(used: u64, max: u64, mean_bytes: u64) -> Option<(Weight, String)> {
-    let percent = (100 * u128::from(used)).checked_div(max.into())?;
-    if percent >= FULL_PERCENT || used.saturating_add(mean_bytes) > max {
-        let words = format!(
-            " has filled its quota of bytes ({percent} % used): producers wait, and so do workers that publish. \
-             Remove messages, or raise it with ticketrail namespace quota"
-        );
-        return Some((Weight::Grave, words));
-    }
-    let words =
-        format!(" uses {percent} % of its quota of bytes: a message that does not fit must wait");
-    (percent >= NEARLY_FULL_PERCENT).then_some((Weight::Notable, words))
+    crate::quota::warning(used, max, mean_bytes).map(|warning| match warning {
+        (true, words) => (Weight::Grave, words),
+        (false, words) => (Weight::Notable, words),
+    })
 }
 
 fn of_count(used: u64, max: u64, things: &str) -> Option<(Weight, String)> {

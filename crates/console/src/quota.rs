@@ -1,0 +1,22 @@
+//! When the quota of a namespace is worth a warning, in the console and on the command line.
+
+const NEARLY_FULL_PERCENT: u128 = 90;
+const FULL_PERCENT: u128 = 99;
+
+/// Whether a quota of bytes is full, and the words that follow the name of its namespace. `None` while it has room.
+///
+/// A quota is seldom used to its last byte. It is full when a usual message does not fit.
+#[must_use]
+pub fn warning(used: u64, max: u64, mean_bytes: u64) -> Option<(bool, String)> {
+    let percent = (100 * u128::from(used)).checked_div(max.into())?;
+    if percent >= FULL_PERCENT || used.saturating_add(mean_bytes) > max {
+        let words = format!(
+            " has filled its quota of bytes ({percent} % used): producers wait, and so do workers that publish. \
+             Remove messages, or raise it with ticketrail namespace quota"
+        );
+        return Some((true, words));
+    }
+    let words =
+        format!(" uses {percent} % of its quota of bytes: a message that does not fit must wait");
+    (percent >= NEARLY_FULL_PERCENT).then_some((false, words))
+}
