@@ -72,7 +72,7 @@ class Diagnosis:
             is_cause = is_passing(error) or reason(error) in ("TLS_REQUIRED", "NOT_LOGGED_IN")
             if reason(error) and is_cause and error.code() is not grpc.StatusCode.DEADLINE_EXCEEDED:
                 # That is about this call. The one that failed may have been done.
-                return "a node says: " + NOTHING_DONE.sub("", sentence(error)).strip(";, ")
+                return "a node says: " + NOTHING_DONE.sub("", sentence(error)).strip(":;, ")
             if not is_ready(channel):
                 return what_listens(sentence(error))
         return NOT_YET

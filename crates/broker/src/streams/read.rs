@@ -124,12 +124,11 @@ impl OnBehalf {
             } = stream.kept;
             let stream_id = stream.state.stream_id(stream.id);
             if request.stream_id.is_some_and(|id| id != stream_id) {
-                let what = "the position is from before the stream was restored or created again, or from another stream";
-                let problem = Problem::position_out_of_range(what, first_offset.0, end_offset.0);
+                let problem = Problem::position_of_another_stream(first_offset.0, end_offset.0);
                 return Err(problem.with("stream_id", format!("{stream_id:016x}")));
             }
             Ok(StreamPage {
-stream_id,
+                stream_id,
                 stream: stream.id,
                 messages: Vec::new(),
                 next_offset: stream.offset(request.start, now)?,

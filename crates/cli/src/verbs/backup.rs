@@ -271,7 +271,7 @@ fn warn_of_offsets(contents: &BackupContents) {
     for ((namespace, stream), end) in &contents.stream_ends {
         let (namespace, stream) = (show::name(namespace), show::name(stream));
         show::remark(&format!(
-            "  stream `{stream}` of namespace `{namespace}` ends at offset {end}"
+            "  stream `{stream}` of namespace `{namespace}` continues at offset {end}"
         ));
     }
     show::remark(

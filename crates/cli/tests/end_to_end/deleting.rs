@@ -90,7 +90,7 @@ fn a_restore_names_the_end_of_each_stream(dev: &Dev, folder: &Path) {
     );
     has(
         &text,
-        "are used again\n  stream `log` of namespace `default` ends at offset 6\n",
+        "are used again\n  stream `log` of namespace `default` continues at offset 6\n",
     );
 }
 

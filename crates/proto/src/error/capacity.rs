@@ -31,14 +31,14 @@ pub(super) fn quota_full(namespace: &str, limit: u64, never_fits: bool) -> Probl
     let problem = if never_fits {
         let message = format!(
             "the quota of namespace `{namespace}`, {limit} bytes, is too small for this much at once; publish less at once, or ask an \
-             administrator to raise its `max_bytes` with SetQuota"
+             administrator to raise its `max_bytes` with SetQuota or `ticketrail namespace quota`"
         );
         Problem::new(Reason::QueueTooSmall, message)
     } else {
         let message = format!(
             "namespace `{namespace}` has reached its quota of {limit} bytes, so the message was refused. A worker that publishes before \
              it acknowledges frees no room, unless it does both in one transaction; try again when the namespace contains less, or \
-             ask an administrator to raise its `max_bytes` with SetQuota"
+             ask an administrator to raise its `max_bytes` with SetQuota or `ticketrail namespace quota`"
         );
         Problem::new(Reason::QueueFull, message).retry_after(FULL_RETRY)
     };
@@ -53,7 +53,7 @@ pub(super) fn quota_exceeded(namespace: &str, quota: &str, limit: u64) -> Proble
     };
     let message = format!(
         "namespace `{namespace}` has reached its quota of {what}, which is {limit}; delete some, or ask an administrator to raise its \
-         `{quota}` with SetQuota"
+         `{quota}` with SetQuota or `ticketrail namespace quota`"
     );
     with_quota(
         Problem::new(Reason::QuotaExceeded, message),

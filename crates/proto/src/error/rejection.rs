@@ -293,7 +293,7 @@ fn producer_problem(rejection: &Rejection) -> Problem {
         .with("sequence", sequence),
         Rejection::OutOfSequence { expected } => Problem::new(
             Reason::OutOfSequence,
-            format!("sequence {expected} must come next; send again from there"),
+            format!("sequence {expected} must come next: the producer skipped it, or the cluster was restored from a backup without it; send again from there"),
         )
         .with("expected_sequence", expected),
         Rejection::ProducerExists {

@@ -68,13 +68,30 @@ impl Problem {
     /// A position is not in what a stream keeps, from `first` to before `end`. `what` begins the sentence: "offset 7 was cut".
     #[must_use]
     pub fn position_out_of_range(what: &str, first: u64, end: u64) -> Self {
+        Self::bad_position(
+            what,
+            "choose a position in it, `earliest` or `latest`",
+            first,
+            end,
+        )
+    }
+
+    /// A stored position has another id than the stream, which keeps `first` to before `end`.
+    #[must_use]
+    pub fn position_of_another_stream(first: u64, end: u64) -> Self {
+        let what = "the position is from before the stream was restored or created again, or from another stream";
+        let remedy = "to miss nothing, read from `earliest`. After a restore you may also read from the offset that `ticketrail restore` \
+             has named for the stream, or from your own if that is lower";
+        Self::bad_position(what, remedy, first, end)
+    }
+
+    fn bad_position(what: &str, remedy: &str, first: u64, end: u64) -> Self {
         let keeps = match end.checked_sub(1).filter(|last| *last >= first) {
             Some(last) => format!("keeps offsets {first} to {last}"),
             None => "keeps no message".to_owned(),
         };
-        let message = format!(
-            "{what}: the stream {keeps}, and its next message gets offset {end}; choose a position in it, `earliest` or `latest`"
-        );
+        let message =
+            format!("{what}: the stream {keeps}, and its next message gets offset {end}; {remedy}");
         Self::new(Reason::PositionOutOfRange, message)
             .with("first_offset", first)
             .with("end_offset", end)

@@ -262,6 +262,7 @@ fn remarks(newest: &GetClusterResponse, answers: &Answers) -> Vec<String> {
     let voters = rows
         .iter()
         .filter(|row| row.node.is_some_and(|node| node.voter));
+    let all_have_answered = voters.clone().all(|row| row.own.is_some());
     let answers_now: Vec<bool> = voters.map(|row| row.error.is_none()).collect();
     let (up, all) = (
         answers_now.iter().filter(|up| **up).count(),
@@ -272,7 +273,7 @@ fn remarks(newest: &GetClusterResponse, answers: &Answers) -> Vec<String> {
             "only {up} of {all} voters answer: nothing can be stored"
         ));
     }
-    if all > 1 && up == all && newest.leader_node_id == 0 {
+    if all > 1 && all_have_answered && newest.leader_node_id == 0 {
         let told = "all voters are up, but none leads. If that lasts, check that they reach each other's peer addresses, \
             and that `election_timeout_ms` is at least ten times the round trip between them";
         remarks.push(told.to_owned());
