@@ -106,10 +106,10 @@ fn a_held_message_is_corrected_for_its_group_alone(dev: &Dev) {
     let events = |id: &str| dev.ok(&["message", "events", id]);
     let old = events(&head["message_id"].to_string());
     let new = events(told.split(' ').nth(1).unwrap());
-    assert_has(&old, "deleted");
+    assert_has(&old, "replaced by message");
     assert_eq!(old.matches("acknowledged").count(), 1, "{old}");
     assert_has(&new, "acknowledged");
-    assert!(!new.contains("deleted"), "{new}");
+    assert!(!new.contains("replaced by"), "{new}");
 }
 
 fn lines_have_their_keys_and_ids_in_fields(dev: &Dev, folder: &Path) {
