@@ -54,6 +54,8 @@ async fn pages_begin_in_the_users_namespace_and_claim_nothing_while_they_load(
     let note_all_frames = "window.shown = ''; new MutationObserver(() => { shown += document.body?.textContent; })\
         .observe(document, { subtree: true, childList: true })";
     browser.before_each_page(note_all_frames).await;
+    // A login stays on the page at which it was asked for.
+    browser.click("Overview").await;
     browser.click("Log out").await;
     browser.says("Or with a token").await;
     browser.write("Token", &token).await;
