@@ -32,11 +32,10 @@ pub trait AppliedSink: Send + Sync + 'static {
     /// `state` is as it is right after the entry.
     fn applied(&self, state: &State, applied: AppliedEntry<'_>);
 
-    /// A snapshot was put in the place of the state: entries in between were never applied here, and
-    /// what they answered and did is only seen in the state.
+    /// A snapshot replaced the state. The entries in between were never applied here, so their effects show only in the state.
     fn replaced(&self, state: &State, replaced: Replaced);
 
-    /// Whether somebody here waits for messages to become ready: the leader then tells at once what it commits.
+    /// Whether a client on this node waits for messages to become ready. If so, the leader reports its commits at once.
     fn polls(&self) -> bool;
 }
 
@@ -64,11 +63,11 @@ pub struct AppliedEntry<'a> {
     pub bodies: stored::Bodies,
     /// The commands.
     pub entry: &'a CoreEntry,
-    /// For each command, who waits for it.
+    /// The origin of each command, which waits for its outcome.
     pub origins: &'a [Option<Origin>],
     /// For each command, the answer.
     pub outcomes: &'a [Outcome],
-    /// What happened besides.
+    /// The side effects of the entry.
     pub events: &'a [Event],
     /// What happened to messages, for operators. Replicas do not compare it.
     pub trace: &'a [Traced],
@@ -79,7 +78,7 @@ pub struct AppliedEntry<'a> {
 /// Time on the node's own steady clock, since some moment before the start of the replica.
 pub(crate) type Clock = Arc<dyn Fn() -> Duration + Send + Sync>;
 
-/// Makes it durable that the state here is wrong.
+/// Durably records that this node's state is wrong.
 pub(crate) type OnDivergence = Box<dyn Fn() -> io::Result<()> + Send + Sync>;
 
 /// Makes it durable that only programs which know this version of the state machine may start from this disk.
@@ -137,7 +136,7 @@ impl AppliedState {
         }
     }
 
-    /// Where the checkpoint must be written anew: all rows, but for the changes that the state still has to tell.
+    /// Returns all rows if the checkpoint must be rewritten, except for the changes that the state has not reported yet.
     pub(crate) fn take_all_rows(&mut self) -> Option<Changes> {
         if !std::mem::take(&mut self.replaced) {
             return None;
@@ -197,7 +196,7 @@ impl ReplicaState {
             .expect("apply is total: it does not panic")
     }
 
-    /// Applies a committed entry. An error is for good, and the node must stop; but for a shortage, before which nothing was done.
+    /// Applies a committed entry. An error is permanent and the node must stop, unless it is a shortage: then nothing was done.
     pub(crate) fn apply(&self, entry: Entry) -> io::Result<Answer> {
         let applied = match entry.payload {
             EntryPayload::Normal(payload) => self.apply_commands(entry.log_id, &payload.0),
@@ -252,7 +251,7 @@ impl ReplicaState {
                 replaying: self.is_replay(id.index),
             },
         );
-        // After those who wait here: what it brings about is for others.
+        // Local waiters come first, because this step only serves other nodes.
         if self.leadership.borrow().is_leader {
             let (origins, events) = (&decoded.origins, &result.events);
             self.commits.applied(id.index, origins, events);
@@ -370,7 +369,7 @@ impl ReplicaState {
             applied.wake(last.index);
         }
         drop(applied);
-        // A large state takes its time to go.
+        // Dropping a large state takes time.
         drop(old);
     }
 
@@ -388,7 +387,7 @@ impl ReplicaState {
         waiter
     }
 
-    /// Says, once, why this node must stop.
+    /// Records why this node must stop. Only the first reason is kept.
     pub(crate) fn fail(&self, reason: &str) {
         self.failure.send_if_modified(|failure| {
             let first = failure.is_none();

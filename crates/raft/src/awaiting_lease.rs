@@ -43,7 +43,7 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    /// Whether nobody who came before waits.
+    /// Whether no earlier proposal is waiting.
     pub(crate) fn is_first(&self) -> bool {
         let state = self.queue.lock();
         state
@@ -52,7 +52,7 @@ impl Place {
             .is_none_or(|first| *first >= self.ticket)
     }
 
-    /// It was refused: it waits, at the place where it came.
+    /// Makes a refused proposal wait at its original place in the order.
     pub(crate) fn wait(&self) {
         self.queue.lock().waiting.insert(self.ticket);
     }

@@ -38,17 +38,17 @@ use crate::types::SnapshotMeta;
 /// How often the worker looks whether there is something to do.
 pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// One of the segments that the start took at their word is read so often.
+/// The interval between checks of segments that were not verified at startup, one segment each time.
 const CHECK_EVERY: Duration = Duration::from_millis(250);
-/// These reads take at most one part in so many of the time: a large stream has them go on for hours, and syncs need the disk, too.
+/// The checks take at most 1/N of the time: with a large stream they go on for hours, and syncs need the disk, too.
 const CHECK_SHARE: u32 = 4;
-/// One that the disk did not read is tried again after so long...
+/// The delay before a segment that could not be read is retried.
 const CHECK_AGAIN_AFTER: Duration = Duration::from_secs(10);
-/// ...so many times in all.
+/// The maximum number of attempts to read such a segment.
 const CHECKS_REFUSED_MAX: u32 = 5;
 
 /// A store that failed keeps its files open and its memory until the process ends. So the pause doubles with each one that is given up
-/// in a row, at most so often.
+/// in a row, at most this many times.
 const DOUBLINGS_MAX: u32 = 10;
 
 /// A new snapshot file is in its folder: openraft shall know it, and purge up to an entry.
@@ -75,7 +75,7 @@ pub(crate) struct Stored {
 pub(crate) struct Checkpointer {
     shared: Arc<ReplicaState>,
     log: Log,
-    /// None after it found no space: what it is worth then, only opening it anew tells.
+    /// None after the store ran out of space: only reopening it shows what it still holds.
     store: Option<Box<dyn CheckpointStore>>,
     opener: Box<dyn CheckpointOpener>,
     snapshot_files: Arc<SnapshotFiles>,
@@ -88,12 +88,12 @@ pub(crate) struct Checkpointer {
     recycled_at: Duration,
     /// When the next segment is to be read; none once all are.
     check_at: Option<Duration>,
-    /// So often in a row that could not be done.
+    /// How many segment checks in a row could not be done.
     checks_refused: u32,
     compactor: Compactor,
-    /// Nothing is written before: there was no space.
+    /// After running out of space, nothing is written before this time.
     no_space_until: Option<Duration>,
-    /// Since the last checkpoint that was written.
+    /// Stores that were abandoned since the last successful checkpoint.
     stores_given_up: u32,
 }
 
@@ -112,12 +112,12 @@ struct Drained {
     meta: SnapshotMeta,
     version: u32,
     mark: Mark,
-    /// If it is time to look for it.
+    /// The dead segments, if it was time to look for them.
     dead: Option<Dead>,
     export: Option<Exporting>,
 }
 
-/// What a state refers to nothing in.
+/// The segments that a state no longer refers to.
 #[derive(Default)]
 struct Dead {
     /// Log segments, as first and last entry.
@@ -180,7 +180,7 @@ impl Checkpointer {
         }
     }
 
-    /// Does what is due. `last`: the replica stops, so a checkpoint is due whenever it was.
+    /// Does the work that is due. `last` means that the replica stops, so a checkpoint is due regardless of the time.
     pub(crate) fn run_once(&mut self, last: bool) {
         if last {
             self.readers.exports.close();
@@ -243,7 +243,7 @@ impl Checkpointer {
         Ok(())
     }
 
-    /// Damage stops the log, and with it the node; so does what cannot be read again and again.
+    /// Checks one segment. Damage stops the log, and with it the node; so do repeated read failures.
     fn check_segment(&mut self) {
         let now = (self.shared.now)();
         if self.check_at.is_none_or(|at| now < at) {
@@ -284,7 +284,7 @@ impl Checkpointer {
         };
         let start = (self.shared.now)();
         if let Err(error) = self.write_checkpoint(&drained) {
-            // Who waits for an export asks again; the changes are kept, later ones gather behind them.
+            // Callers that wait for an export ask again. The changes are kept, and later ones gather behind them.
             drained.export = None;
             self.drained = Some(drained);
             return Err(error);
@@ -308,7 +308,7 @@ impl Checkpointer {
     /// The same rows may be written twice: what a store that found no space has kept of them does not
     /// matter.
     fn write_checkpoint(&mut self, drained: &Drained) -> Result<(), WriteError> {
-        // What was measured a moment ago may be gone.
+        // The free space that was measured a moment ago may be gone.
         if let Some(free) = self.opener.free_bytes() {
             self.shared.disk_space.set_free(free);
         }
@@ -365,7 +365,7 @@ impl Checkpointer {
         Ok(store)
     }
 
-    /// Gives those who wait the file that was just written, each with a hold of its own.
+    /// Hands the file that was just written to the waiting callers, each with its own hold.
     fn answer(&self, export: Exporting, drained: &Drained) {
         let file = self.snapshot_files.newest();
         let Some(file) = file.filter(|file| file.last_index() == drained.mark.index) else {
@@ -441,7 +441,7 @@ impl Checkpointer {
         })
     }
 
-    /// Takes those who wait for an export of this very state.
+    /// Takes the callers that wait for an export of exactly this state.
     fn export(&self, applied: &AppliedState, mark: Mark) -> Option<Exporting> {
         let waiting = self.readers.exports.take();
         if mark.index.is_none() {
@@ -457,7 +457,7 @@ impl Checkpointer {
         })
     }
 
-    /// The state is the durable checkpoint's: what is dead in it may go.
+    /// Recycles dead segments while the state equals the durable checkpoint.
     fn recycle_at_rest(&mut self) -> Result<(), WriteError> {
         if !self.recycle_is_due() {
             return Ok(());
@@ -477,7 +477,7 @@ impl Checkpointer {
     }
 
     fn recycle(&mut self, dead: &Dead) -> Result<(), WriteError> {
-        // One may have been taken since: then it stays due.
+        // A hold may have been taken since. Then recycling stays due.
         if self.readers.holds.any() {
             return Ok(());
         }

@@ -154,7 +154,7 @@ pub(crate) fn meta_to(last_applied: Option<LogId>, membership: &StoredMembership
     meta.encode_to_vec().into()
 }
 
-/// The other way.
+/// Decodes what `meta_to` encoded.
 pub(crate) fn meta_from(bytes: &Bytes) -> io::Result<SnapshotMeta> {
     let meta = store::CheckpointMeta::decode(bytes.clone());
     let meta = meta.map_err(|_| broken("the meta of a checkpoint"))?;

@@ -1,4 +1,4 @@
-//! Who waits on which peer for what is committed: for an answer, a delivery, a read, or in a long poll.
+//! Tracks which peers wait for a commit: for an answer, a delivery, a read, or a long poll.
 //!
 //! The leader tells such a peer of a commit at once, and the others a moment later (see `holding`).
 
@@ -11,7 +11,7 @@ use futures::task::AtomicWaker;
 use ticketrail_core::{Event, NodeId};
 use ticketrail_proto::stored::Origin;
 
-/// What is waited for on the peers.
+/// The commits that the peers wait for.
 #[derive(Default)]
 pub(crate) struct Commits(Mutex<State>);
 
@@ -33,7 +33,7 @@ struct Peer {
 #[derive(Default)]
 pub(crate) struct Waited {
     upto: AtomicU64,
-    /// Of the one stream of appends to that peer.
+    /// Wakes the single stream of appends to that peer.
     stream: AtomicWaker,
 }
 
@@ -61,7 +61,7 @@ impl Commits {
         self.0.lock().expect("no panic under this lock")
     }
 
-    /// An entry was applied here: who waits for it is told soon.
+    /// Records that an entry was applied here, so that the peers that wait for it are notified soon.
     pub(crate) fn applied(&self, index: u64, origins: &[Option<Origin>], events: &[Event]) {
         let mut state = self.lock();
         let mut last = None;
@@ -79,7 +79,7 @@ impl Commits {
         }
     }
 
-    /// Somebody on a peer reads what is committed up to there.
+    /// Records that a read on a peer waits for the commits up to `index`.
     pub(crate) fn read(&self, node: NodeId, index: u64) {
         self.lock().peers.entry(node).or_default().up_to(index);
     }
@@ -92,12 +92,12 @@ impl Commits {
         let begins = polls && !peer.polls;
         peer.polls = polls;
         if begins {
-            // It may have begun before that entry, and be heard of after it.
+            // The poll may have begun before that entry, and be reported after it.
             peer.up_to(ready);
         }
     }
 
-    /// Up to where somebody on a peer waits.
+    /// Returns the last entry that a peer waits for.
     pub(crate) fn waited(&self, node: NodeId) -> Arc<Waited> {
         Arc::clone(&self.lock().peers.entry(node).or_default().waited)
     }
@@ -118,7 +118,7 @@ fn owner(event: &Event) -> Option<NodeId> {
     }
 }
 
-/// Whether those who wait in a long poll, on whatever node, may have something of it.
+/// Whether the event may concern a long poll on any node.
 fn wakes_polls(event: &Event) -> bool {
     matches!(event, Event::Ready { .. } | Event::QueueDeleted { .. })
 }

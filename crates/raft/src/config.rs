@@ -1,4 +1,4 @@
-//! What a replica is told when it starts, and every limit of this crate.
+//! The configuration of a replica, and every limit of this crate.
 
 use std::time::Duration;
 
@@ -23,13 +23,13 @@ pub(crate) const APPLY_BYTES_MAX: usize = 4 << 20;
 /// Bytes that are being read from the disk at a time, or one entry: for messages, and as many for Raft.
 pub(crate) const READ_BYTES_MAX: usize = 4 << 20;
 
-/// Threads that read these.
+/// The maximum number of threads for these reads.
 pub(crate) const READ_THREADS_MAX: usize = 4;
 
-/// Every so many indexes the digest is kept for comparison.
+/// The distance between the log indexes at which the digest is kept for comparison.
 pub const DIGEST_EVERY: u64 = 100;
 
-/// So many of the kept digests, the newest.
+/// How many of the newest digests are kept.
 pub const DIGESTS_KEPT: usize = 256;
 
 /// How long a follower waits for a silent leader before an election, at least, unless the configuration says more.
@@ -38,7 +38,7 @@ pub const ELECTION_TIMEOUT_DEFAULT: Duration = Duration::from_millis(450);
 /// The longest time between heartbeats: a node that hears none for a second stops serving.
 pub const HEARTBEAT_MAX: Duration = Duration::from_millis(300);
 
-/// What a replica is told when it starts.
+/// The configuration of a replica.
 #[derive(Clone, Debug)]
 pub struct ReplicaConfig {
     /// The cluster.
@@ -47,38 +47,37 @@ pub struct ReplicaConfig {
     pub node_id: NodeId,
     /// This run of the node's process.
     pub boot_id: BootId,
-    /// Who is asked for a snapshot before Raft starts, when the state here is lost or wrong.
+    /// The peers that are asked for a snapshot before Raft starts, if the local state is lost or wrong.
     pub rejoin_from: Vec<NodeId>,
     /// What is known of the disk's past.
     pub past: Past,
     /// How long a follower waits for a silent leader before an election, at least. It waits up to a third longer, by chance.
     pub election_timeout: Duration,
-    /// An entry that peers do not acknowledge for so long is sent again.
+    /// How long peers have to acknowledge an entry before it is sent again.
     pub append_timeout_ms: u64,
     /// Largest entry in bytes; a larger proposal is refused.
     pub entry_bytes_max: usize,
     /// A checkpoint is written this often while something changes...
     pub checkpoint_every: Duration,
-    /// ...or when entries of so many bytes were applied since the last...
+    /// ...or when this many bytes of entries were applied since the last one...
     pub checkpoint_bytes: u64,
-    /// ...or when so many queues changed since: taking their rows holds up apply, and they stay in memory until
+    /// ...or when this many queues changed since: taking their rows holds up apply, and they stay in memory until
     /// they are written.
     pub checkpoint_queues: usize,
     /// A snapshot file is written this often while something changes...
     pub snapshot_every: Duration,
-    /// ...or when entries of so many bytes were applied since the last.
+    /// ...or when this many bytes of entries were applied since the last one.
     pub snapshot_bytes: u64,
-    /// How often segments of the log are looked at for whether they can be recycled.
+    /// How often the log is checked for segments that can be recycled.
     pub recycle_every: Duration,
     /// Applied entries that are kept for peers which lag, even where two snapshot files cover them.
     pub log_bytes_kept: u64,
-    /// A reader of a snapshot keeps what it reads, and the log from there on, until entries of so many
-    /// bytes were applied meanwhile; then it has to start again.
+    /// A reader of a snapshot pins that snapshot, and the log after it, until this many bytes of entries
+    /// have been applied. Then it has to start again.
     pub hold_bytes_max: u64,
-    /// Bytes of bodies that nothing refers to any more but that share a file with live ones: beyond so
-    /// many, files are compacted.
+    /// Files are compacted when more than this many bytes of dead bodies share files with live ones.
     pub dead_bytes_max: u64,
-    /// A snapshot is fetched from a peer at so many bytes per second at most.
+    /// The maximum rate at which a snapshot is fetched from a peer.
     pub fetch_bytes_per_second: u64,
     /// Bytes of one piece of a snapshot that a peer reads, or a single body.
     pub snapshot_piece_bytes: usize,
@@ -124,7 +123,7 @@ impl ReplicaConfig {
         (self.election_timeout / 9).min(HEARTBEAT_MAX)
     }
 
-    /// As openraft wants it.
+    /// Converts this to openraft's configuration.
     pub(crate) fn openraft(&self) -> Result<Config, openraft::ConfigError> {
         // A follower first waits for the leader's lease, which is `election_timeout_max`, and then for a time between the two.
         let third = u64::try_from(self.election_timeout.as_millis() / 3).unwrap_or(u64::MAX);

@@ -1,4 +1,4 @@
-//! Reads of what is not in memory. They run on threads beside the runtime's, so a disk that is slow or hangs holds up only who wants
+//! Reads of data that is not in memory. They run outside the runtime's threads, so a slow or hanging disk delays only callers that need
 //! its bytes. Raft and the readers of messages have a budget each: neither waits for the other.
 
 use std::io;
@@ -33,7 +33,7 @@ impl DiskReads {
         }
     }
 
-    /// Lets a thread do `read` with a stretch, in the order of the calls. An error: the runtime ends.
+    /// Runs `read` on a stretch on another thread, in the order of the calls. Fails if the runtime is shutting down.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         stretch: Stretch,
@@ -54,7 +54,7 @@ impl DiskReads {
         result.await.map_err(io::Error::other)
     }
 
-    /// Since the start.
+    /// Bytes read since the start.
     pub(crate) fn bytes_read(&self) -> u64 {
         self.bytes_read.load(Ordering::Relaxed)
     }

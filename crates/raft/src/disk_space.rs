@@ -13,15 +13,15 @@ use ticketrail_storage::disk::is_shortage;
 
 use crate::config::ReplicaConfig;
 
-/// What found no space is tried again after so long.
+/// The delay before a write that ran out of space is retried.
 pub(crate) const AGAIN_AFTER: Duration = Duration::from_secs(1);
 /// What a checkpoint may take beside its rows: sled writes whole leaves, and twice.
 const CHECKPOINT_SPACE_BYTES: u64 = 16 << 20;
 /// On a disk that is short, a snapshot file is written this often while something changes...
 const SHORT_SNAPSHOT_EVERY: Duration = Duration::from_secs(10);
-/// ...or when entries of so many bytes were applied since the last...
+/// ...or when this many bytes of entries were applied since the last one...
 const SHORT_SNAPSHOT_BYTES: u64 = 64 << 20;
-/// ...and so much is kept for peers which lag.
+/// ...and this many bytes of the log are kept for lagging peers.
 const SHORT_LOG_BYTES_KEPT: u64 = 64 << 20;
 
 /// What is known of the disk. Without anybody who measures it, there is always space.
@@ -49,7 +49,6 @@ impl DiskSpace {
         self.is_short.store(is_short, Ordering::Relaxed);
     }
 
-    /// So much is free.
     pub(crate) fn set_free(&self, bytes: u64) {
         self.free_bytes.store(bytes, Ordering::Relaxed);
     }
@@ -71,7 +70,7 @@ impl DiskSpace {
         self.waits.store(waits, Ordering::Relaxed);
     }
 
-    /// The bounds of now.
+    /// Returns the limits that apply now.
     pub(crate) fn pace(&self, config: &ReplicaConfig) -> Pace {
         let usual = Pace {
             snapshot_every: config.snapshot_every,

@@ -35,13 +35,13 @@ pub struct DigestCounts {
 struct State {
     /// Our own, oldest first.
     own: VecDeque<DigestAt>,
-    /// As the leader: what members told, by index.
+    /// On the leader: the digests that members reported, by index.
     told: BTreeMap<u64, BTreeMap<NodeId, u64>>,
-    /// As the leader: the newest that a majority has.
+    /// On the leader: the newest digest that a majority has.
     agreed: Option<DigestAt>,
     /// From a leader: what a majority has at indexes that are not applied here yet.
     expected: BTreeMap<u64, u64>,
-    /// Indexes of which it was said that nodes differ.
+    /// Indexes at which a difference between nodes was already reported.
     undecided: BTreeSet<u64>,
 }
 
@@ -62,22 +62,22 @@ impl Digests {
         &self.counts
     }
 
-    /// The last of our own, oldest first.
+    /// This replica's recent digests, oldest first.
     pub(crate) fn own(&self) -> Vec<DigestAt> {
         self.lock().own.iter().copied().collect()
     }
 
-    /// The newest of our own.
+    /// This replica's newest digest.
     pub(crate) fn newest(&self) -> Option<DigestAt> {
         self.lock().own.back().copied()
     }
 
-    /// What a majority has, to be told to followers.
+    /// The digest that a majority has, to be sent to followers.
     pub(crate) fn agreed(&self) -> Option<DigestAt> {
         self.lock().agreed
     }
 
-    /// Our own of an entry that was just applied; kept at multiples of [`DIGEST_EVERY`].
+    /// Records this replica's digest after an entry was applied; kept at multiples of [`DIGEST_EVERY`].
     pub(crate) fn applied(&self, index: u64, digest: impl Fn() -> u64) -> Result<(), Diverged> {
         if !index.is_multiple_of(DIGEST_EVERY) {
             return Ok(());
@@ -104,7 +104,7 @@ impl Digests {
         state.expected.clear();
     }
 
-    /// A leader told what a majority has.
+    /// Records the majority's digest, as a leader reported it.
     pub(crate) fn expect(&self, (index, agreed): DigestAt) -> Result<(), Diverged> {
         let mut state = self.lock();
         if let Some(own) = state.own_at(index) {
@@ -120,7 +120,7 @@ impl Digests {
         Ok(())
     }
 
-    /// As the leader: a member told its newest. `voters` is only asked when that is news, and not
+    /// On the leader: records a member's newest digest. `voters` is only called if that is new, and not
     /// under our lock: it looks at the applied state, under whose lock ours is taken.
     pub(crate) fn heard(
         &self,
@@ -152,7 +152,7 @@ impl Digests {
             state.agreed = Some((index, agreed));
             self.counts.agreed.fetch_add(1, Ordering::Relaxed);
         }
-        // One that differs may have told before there was a majority.
+        // A member that differs may have reported before there was a majority.
         let told = state.told.get(&index).into_iter().flatten();
         let differ = told
             .filter(|(node, digest)| **node != this_node && **digest != agreed)
@@ -169,7 +169,7 @@ impl Digests {
 }
 
 impl State {
-    /// Notes what a member told; whether that is news.
+    /// Records a member's digest. Returns whether it is new.
     fn note(&mut self, member: NodeId, (index, digest): DigestAt) -> bool {
         if self.agreed.is_some_and(|(agreed, _)| index < agreed) {
             return false;

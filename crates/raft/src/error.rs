@@ -9,10 +9,10 @@ pub enum StartError {
     /// A setting makes no sense.
     #[error("raft configuration: {0}")]
     Config(String),
-    /// The log, the checkpoint or the snapshot files.
+    /// A storage error in the log, the checkpoint or the snapshot files.
     #[error(transparent)]
     Storage(#[from] StorageError),
-    /// Likewise.
+    /// An I/O error in the log, the checkpoint or the snapshot files.
     #[error("the disk refuses {doing}: {source}")]
     Io {
         /// What was being done.
@@ -76,7 +76,7 @@ fn show(index: Option<u64>) -> String {
 /// Why a cluster was not formed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BootstrapError {
-    /// It was, before.
+    /// The cluster was already formed.
     #[error("this node is part of a cluster already")]
     AlreadyInitialized,
     /// This node is not one of the members.
@@ -93,7 +93,7 @@ pub enum ProposeError {
     /// It is not in the log and never will be.
     #[error("this node does not lead in that term")]
     NotLeader {
-        /// Who does, if known.
+        /// The leader, if known.
         leader: Option<NodeId>,
     },
     /// It is not in the log and never will be: it is empty, or not an entry, or larger than

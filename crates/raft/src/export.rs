@@ -12,7 +12,7 @@ use crate::snapshot_files::StoredSnapshot;
 /// Requests that may wait at a time.
 const WAITING_MAX: usize = 16;
 
-/// See the module.
+/// A consistent copy of the replica: a snapshot file, the places of its live bodies, and a hold on them.
 pub(crate) struct Export {
     /// The snapshot file.
     pub(crate) file: StoredSnapshot,
@@ -22,7 +22,7 @@ pub(crate) struct Export {
     pub(crate) hold: Hold,
 }
 
-/// Why there is none.
+/// Why an export was not made.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ExportError {
     /// Nothing was applied yet.
@@ -48,7 +48,7 @@ impl Asked {
     }
 }
 
-/// Who waits for an export.
+/// The callers that wait for an export.
 #[derive(Default)]
 pub(crate) struct Exports {
     waiting: Mutex<Waiting>,
@@ -85,12 +85,12 @@ impl Exports {
         self.lock().answers.iter().any(|answer| !answer.is_closed())
     }
 
-    /// Those who wait now, to be answered.
+    /// Takes the waiting callers, so that they can be answered.
     pub(crate) fn take(&self) -> Vec<oneshot::Sender<Exported>> {
         std::mem::take(&mut self.lock().answers)
     }
 
-    /// There will be no more.
+    /// Refuses all further exports.
     pub(crate) fn close(&self) {
         let mut waiting = self.lock();
         waiting.closed = true;

@@ -13,7 +13,7 @@ pub(crate) struct Counts {
     leader_changes: AtomicU64,
     checkpoints: Histogram,
     checkpoint_index: AtomicU64,
-    /// When the last one was written, in milliseconds of the replica's clock.
+    /// When the last checkpoint was written, in milliseconds of the replica's clock.
     checkpoint_at_ms: AtomicU64,
     snapshots: Histogram,
 }
@@ -60,7 +60,7 @@ pub struct Figures {
     pub checkpoints: HistogramCounts,
     /// The last entry that the newest checkpoint of this process covers; 0 before the first.
     pub checkpoint_index: u64,
-    /// Since the newest checkpoint of this process, or its start.
+    /// The time since the newest checkpoint of this process, or since its start.
     pub checkpoint_age: Duration,
     /// Durations of writing snapshot files, ns.
     pub snapshots: HistogramCounts,

@@ -9,21 +9,21 @@ use ticketrail_core::{Row, RowKey, State, digest};
 use ticketrail_proto::stored::{encode_row, encode_row_key};
 use ticketrail_storage::checkpoint::Changes;
 
-/// Parts grow by a row for so many that were taken. So there is a last one, however fast the state changes.
+/// Parts grow by one row for every N rows taken. So there is a last part, however fast the state changes.
 const GROWS_EVERY: usize = 64;
 
-/// See the top of the file.
+/// Collects the changes for one checkpoint from the state, part by part.
 #[derive(Default)]
 pub(crate) struct Gathering {
     /// It began with all rows of a state.
     pub(crate) is_whole: bool,
     /// Taken, and not encoded yet.
     part: Vec<(RowKey, Option<Row>)>,
-    /// Rows as they came first.
+    /// The first version of each row.
     first: Changes,
     /// Hashes of their keys.
     seen: BTreeSet<u64>,
-    /// Rows that may be among these, as they came last.
+    /// The latest version of rows that may already be in `first`.
     again: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
     taken: usize,
 }
@@ -38,7 +38,7 @@ impl Gathering {
         }
     }
 
-    /// Takes the next part; whether it is the last one.
+    /// Takes the next part. Returns whether it is the last one.
     pub(crate) fn take(&mut self, state: &mut State) -> bool {
         let rows_max = ROWS_PER_HOLD + self.taken / GROWS_EVERY;
         state.drain_some_changes(rows_max, |key, row| self.part.push((key, row)))

@@ -38,8 +38,7 @@ impl Holds {
         self.table.lock().expect("no panic under this lock")
     }
 
-    /// Holds the checkpoint that ends at entry `index`, taken when entries of so many bytes had been
-    /// applied.
+    /// Holds the checkpoint that ends at entry `index`, taken when `applied_bytes` of entries had been applied.
     pub(crate) fn take(self: &Arc<Self>, index: Option<u64>, applied_bytes: u64) -> Hold {
         let broken = Arc::new(AtomicBool::new(false));
         let mut table = self.lock();
@@ -63,7 +62,7 @@ impl Holds {
         !self.lock().held.is_empty()
     }
 
-    /// How far the log may be purged; the outer `None`: as far as anybody likes.
+    /// How far the log may be purged. The outer `None` means that there is no limit.
     pub(crate) fn purge_upto(&self) -> Option<Option<u64>> {
         self.lock().held.values().map(|held| held.index).min()
     }

@@ -1,4 +1,4 @@
-//! Futures that are begun in the order in which they were pushed, and whose results come in it.
+//! Futures that start, and return their results, in the order in which they were pushed.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -12,7 +12,7 @@ use tokio::task::coop::{Unconstrained, unconstrained};
 /// `FuturesOrdered` wakes its task again for each that begins, which costs as much as the request itself.
 pub struct InOrder<F: Future> {
     futures: VecDeque<Pin<Box<MaybeDone<Unconstrained<F>>>>>,
-    /// So many of them have been polled.
+    /// How many of the futures have been polled.
     begun: usize,
 }
 
@@ -33,13 +33,13 @@ impl<F: Future> InOrder<F> {
             .push_back(Box::pin(maybe_done(unconstrained(future))));
     }
 
-    /// How many have not given their result.
+    /// How many futures have not returned their result.
     #[must_use]
     pub fn len(&self) -> usize {
         self.futures.len()
     }
 
-    /// Nothing is waited for.
+    /// Whether no future is pending.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.futures.is_empty()

@@ -29,7 +29,7 @@ pub(crate) struct LogStore<R> {
 }
 
 impl<R: Runtime> LogStore<R> {
-    /// On an open log whose writer runs elsewhere.
+    /// Wraps an open log whose writer runs elsewhere.
     pub(crate) fn new(log: Log) -> Self {
         Self {
             log,
@@ -64,7 +64,7 @@ impl<R: Runtime> LogStore<R> {
         Ok(entries)
     }
 
-    /// On this thread: openraft asks for whole ranges only before it runs.
+    /// Reads on the calling thread: openraft asks for whole ranges only before it runs.
     fn read_all(&self, range: impl RangeBounds<u64>) -> io::Result<Vec<Entry>> {
         let state = self.log.state();
         let (start, end) = first_and_end(&range);

@@ -85,7 +85,7 @@ impl<R: Runtime> RaftSnapshotBuilder<Types<R>> for Builder {
     }
 }
 
-/// As openraft takes it.
+/// Converts a snapshot file to openraft's type.
 pub(crate) fn as_snapshot(stored: StoredSnapshot) -> FileSnapshot {
     Snapshot {
         meta: stored.meta().clone(),
@@ -171,8 +171,7 @@ impl<R: Runtime> RaftStateMachine<Types<R>> for Machine<R> {
 }
 
 impl<R> Machine<R> {
-    /// Not the one that a peer sent and that is still to be installed: openraft would take it for
-    /// installed.
+    /// The newest snapshot file, except one from a peer that is not installed yet: openraft would treat it as installed.
     fn newest(&self) -> Option<StoredSnapshot> {
         let applied = self.shared.lock().last;
         self.snapshot_files.newest_upto(applied)
@@ -192,7 +191,7 @@ impl<R> Machine<R> {
     }
 }
 
-/// Tries again while disk space or open files are short: to openraft each error is the end.
+/// Retries during a shortage of disk space or file descriptors, because openraft treats every error as fatal.
 async fn outlast_shortage<R: Runtime, T, F: Future<Output = io::Result<T>>>(
     attempt: impl Fn() -> F,
 ) -> io::Result<T> {

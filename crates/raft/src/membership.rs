@@ -31,13 +31,13 @@ pub enum MemberChange {
         /// Where it is reached.
         address: PeerAddress,
     },
-    /// A learner votes.
+    /// A learner becomes a voter.
     Promote(NodeId),
     /// A voter becomes a learner.
     Demote(NodeId),
     /// A learner is no member any more.
     RemoveLearner(NodeId),
-    /// The end of a change of voters that its leader did not live to see; else nothing.
+    /// Completes a change of voters that an earlier leader left unfinished. Otherwise does nothing.
     Finish,
 }
 
@@ -47,7 +47,7 @@ pub enum ChangeError {
     /// It was not made and never will be.
     #[error("this node does not lead")]
     NotLeader {
-        /// Who does, if known.
+        /// The leader, if known.
         leader: Option<NodeId>,
     },
     /// It was not made: the one before it is not committed yet.
@@ -79,7 +79,7 @@ pub(crate) async fn change<R: Runtime>(
         MemberChange::RemoveLearner(node) => ChangeMembers::RemoveNodes(ids(node)),
         MemberChange::Finish => ChangeMembers::AddVoterIds(BTreeSet::new()),
     };
-    // Who leaves the voters stays as a learner: so it hears of it.
+    // A node that leaves the voters stays as a learner, so that it learns of the change.
     match raft.change_membership(changes, true).await {
         Ok(_) => Ok(()),
         Err(RaftError::Fatal(_)) => Err(ChangeError::Stopped),

@@ -150,7 +150,7 @@ impl Line {
         Ok(response)
     }
 
-    /// A member told its newest digest.
+    /// Compares the newest digest that a member reported.
     fn compare(&self, member: NodeId, digest: Option<peer::Digest>) {
         let Some(digest) = digest.and_then(codec::digest_from_peer) else {
             return;
@@ -212,7 +212,7 @@ fn nonsense<R: Runtime>(what: &str) -> Failure<R> {
     RPCError::Network(NetworkError::new(&error))
 }
 
-/// As a node that is away: the next call comes after a pause.
+/// Fails as for an unreachable node, so that the next call comes after a pause.
 fn unverified<R: Runtime>() -> Failure<R> {
     RPCError::Unreachable(Unreachable::new(&io::Error::other(
         "a disk is not verified",
@@ -274,7 +274,7 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
         self.line.append(self.target, request).await
     }
 
-    /// Many at a time, answered in order (see `appending`).
+    /// Sends many appends at a time, which are answered in order (see `appending`).
     ///
     /// A conflict counts only for the first of a stream. For a later one the entry before it was
     /// just acknowledged: it overtook its predecessor on the way, and openraft, told of the success
@@ -364,7 +364,7 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
         }
     }
 
-    /// The peer fetches one by itself (see `transfer`).
+    /// The peer fetches the snapshot by itself (see `transfer`).
     async fn full_snapshot(
         &mut self,
         vote: Vote,

@@ -37,7 +37,7 @@ use crate::transfer::{TransferProgress, Transfers};
 use crate::transport::{PeerRequest, PeerResponse, Transport};
 use crate::types::{CommittedLeaderId, LogId, Payload, PeerAddress, Types, term_of};
 
-/// How often a read asks, where the answers that confirmed it were to something older.
+/// The maximum attempts to confirm a read, if the confirming answers belonged to older requests.
 const READ_ATTEMPTS: usize = 3;
 /// Pause between two tries of a proposal while this leader has no lease.
 const LEASE_PAUSE: Duration = Duration::from_millis(5);
@@ -361,7 +361,7 @@ impl<R: Runtime> Engine for Node<R> {
         let raft = self.raft.clone();
         let worker = self.worker.lock().expect("no panic under this lock").take();
         Box::pin(async move {
-            // An error is a wait that was too long, or an end that came by itself.
+            // An error means a timeout, or that Raft had already stopped.
             let _ = R::timeout(SHUTDOWN_MAX, raft.shutdown()).await;
             if let Some(mut worker) = worker {
                 worker.ask();

@@ -1,4 +1,4 @@
-//! Which peer answered what was sent when, to know that a read is confirmed.
+//! Tracks when the requests that each peer answered were sent, to know that a read is confirmed.
 //!
 //! A leader may answer a read when a majority has answered what was sent after the read began: then nobody led after it before.
 //! openraft times a request when it makes it, and takes an answer for one to all requests that end at the same entry. Those
@@ -13,11 +13,11 @@ use std::sync::{Mutex, MutexGuard};
 
 use ticketrail_core::NodeId;
 
-/// See the module.
+/// Tracks the newest request that each peer has answered.
 #[derive(Default)]
 pub(crate) struct Answered {
     moments: AtomicU64,
-    /// When what a peer answered was sent, the newest of it.
+    /// For each peer, when the newest request that it answered was sent.
     sent: Mutex<BTreeMap<NodeId, u64>>,
 }
 
@@ -26,7 +26,7 @@ impl Answered {
         self.sent.lock().expect("no panic under this lock")
     }
 
-    /// A moment after all that were given before.
+    /// Returns a logical time that is later than all returned before.
     pub(crate) fn now(&self) -> u64 {
         self.moments.fetch_add(1, Ordering::SeqCst)
     }

@@ -193,7 +193,7 @@ impl Replica {
             ),
         );
         let raft = raft.await.map_err(|error| {
-            // What apply or the log said is nearer to the cause.
+            // An error from apply or the log is closer to the cause.
             let nearer = shared.failure.borrow().clone();
             StartError::Raft(nearer.unwrap_or_else(|| error.to_string()))
         })?;
@@ -348,7 +348,7 @@ impl Replica {
         Figures::of(&self.shared.counts, &self.log, &self.body_reads, self.now())
     }
 
-    /// Most bytes of an entry that the log takes.
+    /// The maximum size of a log entry in bytes.
     #[must_use]
     pub fn entry_bytes_max(&self) -> usize {
         self.log.payload_bytes_max()
@@ -362,7 +362,7 @@ impl Replica {
         self.log.read_body(index)
     }
 
-    /// The same where it is in memory.
+    /// The payload of an applied entry, if it is in memory.
     #[must_use]
     pub fn cached_body(&self, index: u64) -> Option<Bytes> {
         self.log.cached_body(index)
@@ -415,7 +415,7 @@ impl Replica {
     /// A consistent copy of this node's state and bodies, made now, to be read in pieces.
     ///
     /// # Errors
-    /// In words: there is nothing yet, or too many read already, or the replica stopped.
+    /// A message that says why: there is no state yet, there are too many readers, or the replica stopped.
     pub async fn export(&self) -> Result<Source, String> {
         let asked = self.transfers.readers.exports.ask();
         let mut asked = asked.map_err(|error| error.to_string())?;

@@ -18,13 +18,13 @@ use crate::types::{LogId, SnapshotMeta, term_of};
 pub trait CheckpointOpener: Send + 'static {
     /// Opens it, empty where there is none.
     fn open(&mut self) -> Result<Box<dyn CheckpointStore>, CheckpointError>;
-    /// Moves what is there out of the way, for an operator to look at; says where to.
+    /// Moves the store aside for an operator to inspect. Returns its new location.
     fn set_aside(&mut self) -> io::Result<String>;
-    /// Puts away what is there and is not worth a look.
+    /// Discards a store that is not worth inspecting.
     fn discard(&mut self) -> io::Result<()> {
         self.set_aside().map(drop)
     }
-    /// The space that there is for it at this moment; none where that is not known.
+    /// The free space for the store at this moment, if known.
     fn free_bytes(&self) -> Option<u64> {
         None
     }
@@ -37,7 +37,7 @@ pub struct SledFolder {
 }
 
 impl SledFolder {
-    /// In this folder.
+    /// Uses this folder for the checkpoint.
     #[must_use]
     pub fn new(folder: &Path) -> Self {
         Self {
@@ -96,7 +96,7 @@ pub(crate) fn restore(
             go_on_behind(restored.meta.last_log_id, log);
             restored
         }
-        // That says nothing against the checkpoint.
+        // A shortage does not mean that the checkpoint is broken.
         Err(reason) if is_shortage(&reason) => {
             return Err(StartError::Io {
                 doing: "opening the checkpoint",
@@ -203,7 +203,7 @@ fn from_snapshot(
 ) -> Result<Restored, StartError> {
     let (state, meta) = read_newest(snapshot_files)?;
     if let Some(last) = meta.last_log_id {
-        // They are here if the install did not come to its end.
+        // The bodies are still waiting if the install did not finish.
         let bodies = log.adopt_bodies(last.index).map_err(io::Error::other);
         bodies.map_err(bodies_failed)?.show();
     }
@@ -518,7 +518,7 @@ mod tests {
         assert_eq!(disks.log.bodies_wait_for(), None);
         assert!(disks.snapshot_files.newest().is_none());
         assert_eq!(start(&disks).unwrap(), Some(5));
-        // One without bodies is told by its end.
+        // A snapshot without bodies is identified by its last index.
         let rows = rows_at(12);
         let file = push_all(&rows);
         disks.snapshot_files.write(meta_at(12), 1, file).unwrap();

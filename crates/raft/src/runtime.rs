@@ -9,7 +9,7 @@ use openraft_rt_tokio::TokioRuntime as Tokio;
 
 use crate::watched::WatchInOrder;
 
-/// See the module.
+/// Tokio's runtime, with our own watch channels for openraft.
 #[derive(Debug)]
 pub(crate) struct NodeRuntime(Tokio);
 

@@ -41,19 +41,19 @@ pub struct Stop {
 }
 
 impl Stop {
-    /// Asks.
+    /// Asks the worker to stop.
     pub fn ask(&self) {
         *self.asked.lock().expect("no panic under this lock") = true;
         self.changed.notify_all();
         self.notify.notify_one();
     }
 
-    /// Whether it was asked.
+    /// Whether the worker was asked to stop.
     pub fn asked(&self) -> bool {
         *self.asked.lock().expect("no panic under this lock")
     }
 
-    /// Until asked; for a worker that is a task.
+    /// Waits for the request to stop; for a worker that is a task.
     pub async fn wait(&self) {
         if !self.asked() {
             self.notify.notified().await;

@@ -127,12 +127,12 @@ impl SnapshotFiles {
         self.disk.sync_dir()
     }
 
-    /// Whether it was.
+    /// Whether the state on this disk is marked as wrong.
     pub(crate) fn is_marked_wrong(&self) -> io::Result<bool> {
         Ok(self.disk.list()?.iter().any(|name| name == WRONG))
     }
 
-    /// The state is another one now.
+    /// Removes the mark, after the state was replaced.
     pub(crate) fn unmark(&self) -> io::Result<()> {
         self.disk.remove(WRONG)?;
         self.disk.sync_dir()
@@ -165,7 +165,7 @@ impl SnapshotFiles {
         self.drop_incoming()
     }
 
-    /// As the folder tells: a file that could not be synced or read is on no list.
+    /// Uses the folder's listing, because a file that could not be synced or read is not in our list.
     fn remove(&self, last_index: u64) -> io::Result<()> {
         let _writing = self.writing.lock().expect("no panic under this lock");
         let names = snapshot::list(&*self.disk, GROUP)?.into_iter();
@@ -178,14 +178,14 @@ impl SnapshotFiles {
         Ok(())
     }
 
-    /// The newest that covers nothing beyond this entry.
+    /// The newest file that covers nothing beyond this entry.
     pub(crate) fn newest_upto(&self, last: Option<LogId>) -> Option<StoredSnapshot> {
         let files = self.files();
         let within = |file: &&StoredSnapshot| file.meta.last_log_id <= last;
         files.iter().find(within).cloned()
     }
 
-    /// The newest.
+    /// The newest file.
     pub(crate) fn newest(&self) -> Option<StoredSnapshot> {
         self.files().first().cloned()
     }
@@ -245,12 +245,12 @@ pub(crate) struct Incoming {
 }
 
 impl Incoming {
-    /// So many bytes came.
+    /// How many bytes were received.
     pub(crate) fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// The next ones.
+    /// Appends the next bytes.
     pub(crate) fn push(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.file.write_at(bytes, self.bytes)?;
         self.bytes += bytes.len() as u64;

@@ -1,4 +1,4 @@
-//! From what is on the disk, and if that is not enough from a peer, to the state that Raft starts with.
+//! Builds the state that Raft starts with: from the disk, and from a peer if the disk is not enough.
 
 use std::sync::atomic::Ordering;
 
@@ -58,7 +58,7 @@ fn marked_wrong(fetcher: &Fetcher) -> Result<bool, StartError> {
     marked.map_err(io("reading the snapshot files"))
 }
 
-/// The mark goes last: whatever moment a crash takes, the wrong state is not started with.
+/// The mark is removed last, so that no crash lets the node start with the wrong state.
 async fn replace_wrong<R: Runtime>(
     storage: &mut Storage,
     fetcher: &Fetcher,

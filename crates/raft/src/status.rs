@@ -17,7 +17,7 @@ pub struct Leadership {
     pub leader: Option<NodeId>,
     /// This node is the leader. Its state may lag until the first entry of the term is applied.
     pub is_leader: bool,
-    /// Since when it is so, on the clock of [`crate::Replica::now`].
+    /// When this last changed, on the clock of [`crate::Replica::now`].
     pub since: Duration,
 }
 
@@ -61,7 +61,7 @@ pub struct Status {
     pub digests: Vec<(u64, u64)>,
     /// Why this node's disk is not verified, and what it waits for. Until it is, the others cannot count on this node.
     pub disk_doubt: Option<String>,
-    /// The same of another node that is up.
+    /// Another running node whose disk is not verified, and what it waits for.
     pub peer_disk_doubt: Option<(NodeId, String)>,
     /// The voters that a majority with unverified disks stopped waiting for, and that are still away.
     pub went_on_without: Vec<NodeId>,

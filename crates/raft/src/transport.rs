@@ -30,7 +30,7 @@ pub enum PeerRequest {
 }
 
 impl PeerRequest {
-    /// Who speaks to whom.
+    /// The header, which names sender and receiver.
     #[must_use]
     pub fn header(&self) -> Option<&peer::Header> {
         match self {
@@ -71,7 +71,7 @@ pub enum PeerResponse {
 }
 
 impl PeerResponse {
-    /// Who speaks to whom.
+    /// The header, which names sender and receiver.
     #[must_use]
     pub fn header(&self) -> Option<&peer::Header> {
         match self {

@@ -9,7 +9,7 @@ use openraft::async_runtime::watch::{RecvError, SendError, Watch, WatchReceiver,
 use openraft::{OptionalSend, OptionalSync};
 use tokio::sync::Notify;
 
-/// Who set the value is gone: it changes no more.
+/// All setters are gone, so the value will not change again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the watched value changes no more")]
 pub struct WatchEnded;
@@ -31,7 +31,7 @@ impl<T> Shared<T> {
     }
 }
 
-/// What those who may set it hold together: when the last is gone, it changes no more.
+/// Shared by all setters. When the last one is dropped, the value can no longer change.
 struct Setters<T>(Arc<Shared<T>>);
 
 /// The value, and the right to set it.
@@ -43,7 +43,7 @@ pub struct Watcher<T> {
     seen: u64,
 }
 
-/// A look at the value; whoever sets it waits meanwhile.
+/// A read guard on the value. Setters wait while it is held.
 pub struct Look<'a, T>(RwLockReadGuard<'a, Versioned<T>>);
 
 impl<T> Deref for Look<'_, T> {
@@ -155,25 +155,25 @@ impl<T> Watcher<T> {
         Look(self.shared.read())
     }
 
-    /// The value, which is seen from now on.
+    /// Returns the value and marks it as seen.
     pub fn borrow_and_update(&mut self) -> Look<'_, T> {
         let look = self.shared.read();
         self.seen = look.version;
         Look(look)
     }
 
-    /// Takes the present value for seen.
+    /// Marks the current value as seen.
     pub fn mark_unchanged(&mut self) {
         self.seen = self.shared.read().version;
     }
 
-    /// Resolves when the value is one that was not seen, which it then is. Cancel safe.
+    /// Waits for an unseen value, and marks it as seen. Cancel safe.
     ///
     /// # Errors
-    /// It changes no more.
+    /// The value can no longer change.
     pub async fn changed(&mut self) -> Result<(), WatchEnded> {
         loop {
-            // Made before the look: it hears of all changes from here on.
+            // Created before the check, so that it catches all changes from here on.
             let changed = self.shared.changed.notified();
             {
                 let held = self.shared.read();
@@ -192,7 +192,7 @@ impl<T> Watcher<T> {
     /// Resolves when the value is as wanted.
     ///
     /// # Errors
-    /// It is not, and changes no more.
+    /// The value is not as wanted, and can no longer change.
     pub async fn wait_for(
         &mut self,
         mut wanted: impl FnMut(&T) -> bool,

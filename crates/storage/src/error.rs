@@ -12,7 +12,7 @@ pub enum StorageError {
         operation: &'static str,
         /// File inside the node's folder.
         file: String,
-        /// The refusal.
+        /// The operating system's error.
         source: io::Error,
     },
     /// Bytes that were once durable are damaged or gone. Never repaired by guessing.
@@ -30,7 +30,7 @@ pub enum StorageError {
         first_index: Option<u64>,
         /// Last log index that may be affected; `None` where it is unknown.
         last_index: Option<u64>,
-        /// What did not fit.
+        /// Which check failed.
         reason: String,
     },
     /// The folder belongs to another cluster or node.
@@ -97,7 +97,7 @@ impl StorageError {
         }
     }
 
-    /// Whether durable bytes are damaged, as opposed to a refusal that may pass.
+    /// Whether durable bytes are damaged, as opposed to an error that may be transient.
     pub fn is_data_loss(&self) -> bool {
         matches!(self, Self::DataLoss { .. })
     }

@@ -1,4 +1,4 @@
-//! The first sector of every file: what it is, in which version, and whose.
+//! The first sector of every file: its kind, its format version, and its owner.
 
 use crate::disk::{DiskFile, read_up_to};
 use crate::error::StorageError;

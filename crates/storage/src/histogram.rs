@@ -45,7 +45,7 @@ pub struct HistogramCounts {
 }
 
 impl Histogram {
-    /// An empty one; `bounds` are ascending and inclusive.
+    /// An empty histogram; `bounds` are ascending and inclusive.
     #[must_use]
     pub fn new(bounds: &'static [u64]) -> Self {
         Self {
@@ -55,7 +55,7 @@ impl Histogram {
         }
     }
 
-    /// An empty one of durations in nanoseconds.
+    /// An empty histogram of durations in nanoseconds.
     #[must_use]
     pub fn of_durations() -> Self {
         Self::new(DURATION_BOUNDS_NS)

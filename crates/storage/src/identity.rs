@@ -44,7 +44,7 @@ pub fn open(disk: &dyn Disk, owner: Identity) -> Result<DiskLock, StorageError> 
     open_as(disk, owner, 0, FIRST_FORMAT).map(|(lock, _)| lock)
 }
 
-/// As [`open`]; an empty folder gets this disk id. Answers the id that the folder has: it tells a node whose disk was lost
+/// As [`open`]; an empty folder gets this disk id. Returns the folder's id, which distinguishes a node whose disk was lost
 /// from one that was only away. 0 for a folder that was made without one. A folder whose format was raised beyond
 /// `format_max` is refused.
 pub fn open_as(
@@ -149,7 +149,7 @@ pub(crate) fn raise_format(disk: &dyn Disk, format: u32) -> Result<(), StorageEr
     }
 }
 
-/// What the file tells.
+/// The contents of the identity file.
 struct Found {
     owner: Identity,
     disk_id: u128,
@@ -184,7 +184,7 @@ fn read_whole(disk: &dyn Disk) -> Result<Option<Found>, StorageError> {
     }))
 }
 
-/// Under another name first: a crash leaves the old one or the new one.
+/// Writes under a temporary name first, so that a crash leaves either the old file or the new one.
 fn write(disk: &dyn Disk, identity: &Found) -> Result<(), StorageError> {
     let disk_id = identity.disk_id.to_le_bytes();
     let bytes = header::encode_as(identity.format, MAGIC, identity.owner, &disk_id);

@@ -261,7 +261,7 @@ fn what_lacks_a_body_is_no_use_for_the_next_snapshot() {
         }
     };
     fetch(&log, 300);
-    // An older one: what died between them is alive in it.
+    // An older snapshot: bodies that died between the two are still live in it.
     fetch(&log, 250);
     // Power went while the files were given other names, and the first alone has its own.
     let parts = names(&disk, "body-part-");

@@ -491,7 +491,7 @@ fn every_flipped_byte_is_noticed_or_lies_outside_live_data() {
             let opened = identity::open(&flipped, OWNER)
                 .and_then(|_lock| Log::open(Arc::new(flipped.clone()), config()))
                 .and_then(|(log, _, _)| {
-                    // What a start takes at its word is read right after it.
+                    // Segments that the start trusted are verified right after it.
                     while log.check_next_segment()? {}
                     Ok(log)
                 });

@@ -37,7 +37,7 @@ fn record(index: u64, length: usize) -> Record {
     }
 }
 
-/// Appends an entry; whether it was confirmed.
+/// Appends an entry. Returns whether it was confirmed.
 fn append(log: &Log, writer: &mut LogWriter, record: Record) -> bool {
     let (told, answer) = std::sync::mpsc::channel();
     log.append(

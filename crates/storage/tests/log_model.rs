@@ -90,7 +90,7 @@ fn open(disk: &SimDisk) -> (Log, LogWriter) {
     (log, writer)
 }
 
-/// Segments that starts took at their word.
+/// How many segments were trusted at startup without a scan.
 static TRUSTED: AtomicUsize = AtomicUsize::new(0);
 
 /// What a start finds that has to read every segment, since none has its trailer; in everything else it must find the same.
@@ -250,7 +250,7 @@ impl Run {
     }
 
     fn reopen(&mut self, crash: bool) {
-        // What is durable between two writes of one settling, `crash_points` looks at.
+        // `crash_points` tests what is durable between two writes of one settling.
         let crash = crash && !self.is_partly_written;
         if crash {
             self.disk.crash(self.rng.next());

@@ -36,7 +36,7 @@ fn append(log: &Log, written: &mut Vec<Bytes>, bytes: usize) {
     hear.recv().unwrap().unwrap();
 }
 
-/// Of the newest segment, which is the one made ahead unless the next is being made.
+/// The reserved bytes of the newest segment, which is the one made ahead unless the next is being made.
 fn reserved_bytes(disk: &OsDisk) -> u64 {
     let is_segment = |name: &String| name.starts_with("log-0");
     let newest = disk.list().unwrap().into_iter().rfind(is_segment).unwrap();

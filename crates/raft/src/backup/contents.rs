@@ -1,4 +1,4 @@
-//! A backup read as what it is: a state, and the bytes of every message in it.
+//! Reads the contents of a backup: a state, and the bytes of every message in it.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -18,7 +18,7 @@ const SURVEY_RUNS: usize = 1 << 16;
 /// What is in a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BackupContents {
-    /// What it is of.
+    /// The backup's manifest.
     pub manifest: BackupManifest,
     /// Work queues and streams, without the groups of these.
     pub queues: u64,
@@ -59,7 +59,7 @@ pub(super) type EachBody<'a> = dyn FnMut(u64, Bytes, &[Items]) -> Result<(), Bod
 
 /// Why a body cannot be taken.
 pub(super) enum BodyError {
-    /// It is not what it should be.
+    /// The body cannot be decoded.
     Broken(DecodeError),
     /// Another reason.
     Other(RestoreError),

@@ -1,4 +1,4 @@
-//! Backups: what makes a folder of bytes one, and a new cluster out of it.
+//! Backups: validating one, and creating a new cluster from it.
 //!
 //! A backup is a copy that a replica exported ([`crate::Replica::export`]): its snapshot file and the
 //! bodies that are live in it. `contents` reads all of it and checks that it is whole as what it is;
@@ -21,10 +21,10 @@ use crate::error::StartError;
 /// Why a backup is not good, or no cluster was made from it.
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError {
-    /// Its files.
+    /// The backup's files cannot be used.
     #[error(transparent)]
     Backup(#[from] BackupError),
-    /// Its files are whole, and what is in them is no copy of a cluster.
+    /// The files are intact, but do not contain a valid copy of a cluster.
     #[error("the backup is no copy of a cluster: {0}; use another one")]
     Broken(String),
     /// It was written by a newer version of this software.
@@ -53,7 +53,7 @@ pub enum RestoreError {
         /// One of its entries.
         found: String,
     },
-    /// The data folder.
+    /// An I/O operation on the data folder failed.
     #[error("{doing}: {source}; mend that, and restore again into an empty data folder")]
     Io {
         /// What was being done.
@@ -61,10 +61,10 @@ pub enum RestoreError {
         /// What went wrong.
         source: io::Error,
     },
-    /// Likewise.
+    /// The storage layer failed in the data folder.
     #[error("{0}; mend that, and restore again into an empty data folder")]
     Storage(#[from] StorageError),
-    /// Likewise.
+    /// The node's folders could not be opened.
     #[error("{0}; mend that, and restore again into an empty data folder")]
     Folders(#[from] StartError),
 }

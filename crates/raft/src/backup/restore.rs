@@ -48,7 +48,7 @@ pub struct Expired {
 }
 
 /// Makes the data folder `root` from the backup in `folder`, which is checked as a whole before
-/// anything is written. What it was the state of, see [`State::take_over`]. Blocks.
+/// anything is written. See [`State::take_over`] for what happens to the state. Blocks.
 ///
 /// # Errors
 /// [`RestoreError`]. After a failure what was written is removed; after a crash the folder is marked as unfinished.
@@ -75,7 +75,7 @@ pub fn restore_backup(
     taken.map_err(|halt| RestoreError::Broken(halt.reason))?;
     begin(root)?;
     if let Err(error) = write(root, &opened, first_member) {
-        // It may have filled the disk. What cannot be removed keeps its mark, and the first error is the one to tell.
+        // The restore may have filled the disk. If the cleanup fails, the mark stays, and the first error is the one reported.
         let _ = take_back(root);
         return Err(error);
     }
@@ -124,7 +124,7 @@ fn take_back(root: &Path) -> io::Result<()> {
     end(root)
 }
 
-/// An empty folder with the mark.
+/// Creates an empty folder that is marked as unfinished.
 fn begin(root: &Path) -> Result<(), RestoreError> {
     create_private_folder(root).map_err(while_doing("making the data folder"))?;
     if let Some(found) = something_in(root).map_err(while_doing("reading the data folder"))? {
@@ -150,8 +150,7 @@ fn end(root: &Path) -> io::Result<()> {
     File::open(root)?.sync_all()
 }
 
-/// The bodies, the end of the log, and a vote: so the first election is of a later term than the last
-/// entry's.
+/// Writes the bodies, the end of the log, and a vote, so that the first election has a later term than the last entry.
 fn fill_log(log: &Log, opened: &Opened, node: NodeId, last: LogId) -> Result<(), RestoreError> {
     let mut writer = log.body_writer()?;
     opened.each_body(&mut |index, payload, items| {
@@ -168,7 +167,7 @@ fn fill_log(log: &Log, opened: &Opened, node: NodeId, last: LogId) -> Result<(),
 /// Waits until the log's writer has done something.
 fn wait_for(ask: impl FnOnce(ticketrail_storage::Done)) -> Result<(), RestoreError> {
     let (told, hear) = mpsc::sync_channel(1);
-    // Nobody hears it any more only where this function has ended.
+    // The receiver is only gone if this function has returned.
     ask(Box::new(move |done| drop(told.send(done))));
     let done = hear
         .recv()

@@ -5,18 +5,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use ticketrail_core::LiveRun;
 use ticketrail_storage::{Holder, Holders, Log};
 
-/// What is kept of a run of messages beside their bytes: its record, key and place, at most so much.
+/// The maximum overhead of a stored run of messages: its record, key and place.
 const RUN_OVERHEAD_BYTES: u64 = 96;
-/// The same for each message.
+/// The overhead of each message.
 const MESSAGE_OVERHEAD_BYTES: u64 = 4;
 /// Live bytes that one job may always move.
 const MOVED_BYTES_MAX: u64 = 256 << 20;
 /// Live runs that one job may always remember.
 const RUNS_MAX: u64 = 256 << 10;
-/// Where it is more, a job takes one part in so many of all that is live. Each job surveys all of it, which takes hours beside a large
+/// A job takes 1/N of all live data if that exceeds the limits above. Each job surveys all of it, which takes hours with a large
 /// stream: jobs of a fixed size would free ever less each second.
 const JOB_SHARE: u64 = 32;
-/// So many small body segments of about the same size are made one.
+/// The number of small body segments of about the same size at which they are merged.
 const SMALL_FILES_MAX: usize = 8;
 
 /// The files that could be compacted, and what a survey found live in them.
@@ -78,7 +78,7 @@ impl Files {
         let holder = self.holders.holder(run.body.position.index);
         if let Some(weight) = holder.and_then(|holder| self.weights.get_mut(&holder)) {
             let overhead = RUN_OVERHEAD_BYTES + u64::from(run.count) * MESSAGE_OVERHEAD_BYTES;
-            // What several queues tell is kept once.
+            // A run that several queues report is stored only once.
             let share = (run.bytes + overhead) / u64::from(run.copies.max(1));
             weight.live_bytes = weight.live_bytes.saturating_add(share);
             weight.runs += 1;
@@ -168,7 +168,7 @@ fn small_files(files: &Files, stuck: &BTreeSet<Holder>) -> Vec<Holder> {
 mod tests {
     use super::*;
 
-    /// Of so many files of 64 MiB, each with so many messages of 1 KiB that were published one by one.
+    /// How many files are chosen among `files` of 64 MiB, each with `messages` of 1 KiB that were published one by one.
     fn chosen_among(files: u64, messages: u64) -> usize {
         let weight = Weight {
             bytes: 64 << 20,

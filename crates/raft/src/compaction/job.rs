@@ -1,4 +1,4 @@
-//! One job: from the chosen files to their bodies in new ones.
+//! One compaction job: moves the live bodies of the chosen files into new files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -50,7 +50,7 @@ impl From<StorageError> for JobError {
     }
 }
 
-/// See the module.
+/// A job that moves the live bodies of the chosen files into new files.
 pub(super) struct Job {
     chosen: BTreeSet<Holder>,
     holders: Holders,
@@ -62,10 +62,10 @@ pub(super) struct Job {
 enum Stage {
     /// Asking the state what is live in the chosen files.
     Collecting(SurveyCursor),
-    /// For a durable checkpoint that goes so far.
+    /// Waiting for a durable checkpoint that reaches this index.
     Waiting(u64),
     Moving(Box<BodyWriter>),
-    /// For those who read a checkpoint: what died since is not in the new files, which are read before the
+    /// Waiting for the readers of a checkpoint: bodies that died since are not in the new files, which are read before the
     /// old ones.
     Holding(Box<BodyWriter>),
     Freeing,
@@ -187,7 +187,7 @@ impl Job {
         Ok(Progress::Goes)
     }
 
-    /// What is wanted is in new files, durably so.
+    /// Frees the old files, once the live bodies are durable in new ones.
     fn free(&self, log: &Log) -> Result<Progress, JobError> {
         let before = self.bytes_of_chosen(log);
         let ranges: BTreeSet<(u64, u64)> = log
@@ -228,7 +228,7 @@ fn id_of(holder: &Holder) -> Option<u64> {
     }
 }
 
-/// In ascending order, without overlap: a message that moved while the survey ran may be told twice.
+/// Sorts the items and removes overlaps: a message that moved while the survey ran may be reported twice.
 pub(crate) fn normalise(items: &mut Vec<Items>) {
     items.sort_unstable();
     let mut merged: Vec<Items> = Vec::with_capacity(items.len());

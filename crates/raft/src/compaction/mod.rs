@@ -54,7 +54,7 @@ pub struct CompactionCounts {
     pub failures: AtomicU64,
 }
 
-/// See the module. Driven by the checkpoint's worker.
+/// Starts and runs compaction jobs. Driven by the checkpoint's worker.
 pub(crate) struct Compactor {
     shared: Arc<ReplicaState>,
     log: Log,
@@ -62,7 +62,7 @@ pub(crate) struct Compactor {
     look_every: Duration,
     looked_at: Duration,
     phase: Phase,
-    /// Snapshots that were installed before this phase began: it is about the state of then.
+    /// How many snapshots were installed before this phase began. The phase is only valid for the state of that time.
     installs: u64,
     /// Dead bytes below which another survey would find no more than the last one did.
     unproductive_upto: u64,
@@ -113,7 +113,7 @@ impl Compactor {
     /// # Errors
     /// Only when the log has stopped. What else goes wrong ends the job: the old files are still there.
     pub(crate) fn run_once(&mut self, around: Around) -> Result<(), String> {
-        // After `is_held`: who installs a snapshot holds what is here until it is counted.
+        // Read after `is_held`: a snapshot install keeps a hold until it is counted.
         let installs = self.shared.lock().installs;
         if std::mem::replace(&mut self.installs, installs) != installs {
             self.phase = Phase::Idle;
@@ -219,7 +219,7 @@ pub struct DiskUse {
     pub body_bytes: u64,
     /// What is live in purged log segments and body segments, estimated.
     pub live_bytes: u64,
-    /// The rest of them.
+    /// The dead bytes in these segments.
     pub dead_bytes: u64,
     /// What purged log segments and body segments may come to, with what is live now, before compaction
     /// frees the dead bytes in them.
@@ -229,7 +229,7 @@ pub struct DiskUse {
 }
 
 impl DiskUse {
-    /// Apply goes on meanwhile, so what is live is only about right.
+    /// Measures the disk use. Apply continues meanwhile, so the live bytes are approximate.
     pub(crate) fn of(log: &Log, shared: &ReplicaState, dead_bytes_max: u64) -> Self {
         let purged = log.state().purged.map(|purged| purged.index);
         let mut found = Self::default();

@@ -28,7 +28,7 @@ use crate::types::{Entry, LogId, Types};
 
 /// Longest time that anything is held. The runtime's timers add up to 1 ms, here and below.
 const HELD_MAX: Duration = Duration::from_millis(5);
-/// Entries of so many bytes cost more than their request, and are not held.
+/// Entries of this many bytes cost more than their request, and are not held.
 const HELD_BYTES_MAX: usize = 64 << 10;
 /// How long the others may take to commit an entry without a spare peer. Where commits take longer, no peer is spare.
 const COMMIT_WAIT_MAX: Duration = Duration::from_millis(1);
@@ -44,7 +44,7 @@ type Alarm<R> = (
 
 /// The requests of one stream to a peer, in their order, with those that were held joined to the next.
 pub(crate) struct Holding<R: Runtime, S> {
-    /// None after their end.
+    /// None once the stream has ended.
     requests: Option<S>,
     waited: Arc<Waited>,
     /// Nothing went out yet: openraft probes with what goes first.
@@ -68,7 +68,7 @@ struct Held<R: Runtime> {
     uncommitted: Option<Timed<R>>,
 }
 
-/// An entry, and since when something is waited for about it.
+/// An entry, and the time at which a wait for it began.
 struct Timed<R: Runtime> {
     index: u64,
     since: R::Instant,
@@ -114,7 +114,7 @@ impl<R: Runtime, S: Stream<Item = Append<R>> + Unpin> Holding<R, S> {
         Poll::Ready(self.release())
     }
 
-    /// Holds a request, or gives what goes out now.
+    /// Holds a request back, or returns the request to send now.
     fn hold(&mut self, request: Append<R>) -> Option<Append<R>> {
         let now = R::Instant::now();
         self.note_commit(request.leader_commit.map_or(0, |id| id.index), now);
@@ -155,7 +155,7 @@ impl<R: Runtime, S: Stream<Item = Append<R>> + Unpin> Holding<R, S> {
         }
     }
 
-    /// What is held, once somebody waits for it or its time is over.
+    /// Returns the held request once somebody waits for it or its time is up.
     fn poll_held(&mut self, context: &mut Context<'_>) -> Poll<Option<Append<R>>> {
         let Some(held) = &self.held else {
             return Poll::Pending;

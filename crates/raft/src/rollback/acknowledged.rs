@@ -8,7 +8,7 @@ use ticketrail_storage::Log;
 
 use crate::codec;
 
-/// The newest of each node.
+/// The newest acknowledgement of each node.
 #[derive(Default)]
 pub(crate) struct Acknowledgements(Mutex<BTreeMap<u64, Acknowledged>>);
 
@@ -40,7 +40,7 @@ impl Acknowledgements {
 pub(super) struct Held {
     pub(super) term: u64,
     index: u64,
-    /// Of its last entry.
+    /// The term of the disk's last entry.
     entry_term: u64,
 }
 
@@ -57,7 +57,7 @@ impl Held {
         }
     }
 
-    /// What it has forgotten, in words.
+    /// Describes what the disk has lost, if anything.
     pub(super) fn lacks(self, had: &Acknowledged) -> Option<String> {
         // A later leader has all that was committed, unless an operator let the cluster go on without it. To stop for that mends nothing.
         if self.entry_term > had.term {

@@ -14,7 +14,7 @@ use ticketrail_storage::Log;
 use super::RollbackGuard;
 use super::acknowledged::Held;
 
-/// The earliest of each voter that is still away.
+/// The earliest absence of each voter that is still away.
 #[derive(Default)]
 pub(super) struct Absences(Mutex<BTreeMap<u64, Absence>>);
 
@@ -43,7 +43,7 @@ impl RollbackGuard {
         if all.is_empty() {
             return Vec::new();
         }
-        // Empty until Raft has told them.
+        // Empty until Raft has reported the voters.
         let voters = self.voters();
         all.retain(|node, one| (voters.is_empty() || voters.contains(node)) && !self.is_back(one));
         for one in all.values_mut().filter(|one| one.boundary.is_empty()) {
@@ -73,7 +73,7 @@ impl RollbackGuard {
         let Some(committed) = self.committed() else {
             return false;
         };
-        // Raft takes committed entries for equal, unseen. Terms only grow along a log, which also judges entries that are not in this one.
+        // Raft assumes that committed entries are equal. Terms only grow along a log, so entries that this log lacks can be judged, too.
         let differs = |id: &LogId| match id.index <= committed.index {
             true => {
                 (self.log.term_of(id.index)).map_or(id.term > committed.term, |own| own != id.term)

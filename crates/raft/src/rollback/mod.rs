@@ -38,9 +38,9 @@ use crate::types::LogId;
 pub struct Past {
     /// Why the disk may not be as the last process left it, as a clause; none where it surely is.
     pub doubt: Option<&'static str>,
-    /// What [`crate::Replica::acknowledged`] told at some time in the last process.
+    /// What [`crate::Replica::acknowledged`] returned at some time in the last process.
     pub acknowledged: Vec<peer::Acknowledged>,
-    /// What [`crate::Replica::absences`] told at that time.
+    /// What [`crate::Replica::absences`] returned at that time.
     pub absences: Vec<peer::Absence>,
     /// The wall clock at this start, since 1970.
     pub started_at: Duration,
@@ -72,7 +72,7 @@ struct Standing {
     waits_for: BTreeSet<u64>,
     /// Why it must stop.
     refusal: Option<String>,
-    /// What the node had, and this disk lacks. It is kept over restarts, since who told it may be away then.
+    /// What the node had, and this disk lacks. It is kept over restarts, since the peer that reported it may be away then.
     evidence: Option<peer::Acknowledged>,
     /// What the others have said of themselves since this process started.
     answers: BTreeMap<u64, Answer>,
@@ -86,7 +86,7 @@ struct Standing {
     peer_doubt: Option<(NodeId, String, Duration)>,
 }
 
-/// See the module.
+/// Protects the cluster from a disk that was rolled back to an older state.
 pub(crate) struct RollbackGuard {
     shared: Arc<ReplicaState>,
     log: Log,
@@ -143,7 +143,7 @@ impl RollbackGuard {
         self.standing.lock().expect("no panic under this lock")
     }
 
-    /// Takes in what a node knows to be acknowledged, and holds this disk to it.
+    /// Records the acknowledgements that a node reports, and checks this disk against them.
     pub(crate) fn hear(&self, teller: NodeId, all: &[peer::Acknowledged]) {
         for one in all {
             if one.node_id != self.shared.node_id.0 {
@@ -249,7 +249,7 @@ impl RollbackGuard {
         if !request.absences.is_empty() && term >= Held::by(&self.log).term {
             self.note_absences(&request.absences);
         }
-        // A leader of a term that is over hears that from Raft.
+        // Raft itself tells an outdated leader that its term is over.
         if self.may_follow(term) || term < Held::by(&self.log).term {
             return Ok(());
         }
@@ -259,7 +259,7 @@ impl RollbackGuard {
         }
     }
 
-    /// What the next process shall know.
+    /// The acknowledgements to keep for the next process.
     pub(crate) fn to_keep(&self) -> Vec<peer::Acknowledged> {
         let mut all = self.acknowledged.all();
         all.extend(self.lock().evidence.filter(|_| !self.accept_loss));

@@ -16,7 +16,7 @@ use crate::node::Node;
 use crate::runtime_traits::Runtime;
 use crate::types::Vote;
 
-/// A voter or a leader counts as away after so long.
+/// How long a voter or a leader may be silent before it counts as away.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 
 /// Gives an unverified node a floor once its wait is over. To be called after each round of questions to these voters.

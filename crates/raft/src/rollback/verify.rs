@@ -22,20 +22,20 @@ use crate::types::log_id;
 
 const ASK_EVERY: Duration = Duration::from_millis(50);
 const ANSWER_WAIT_MAX: Duration = Duration::from_millis(500);
-/// A verified node looks so often whether it still is.
+/// How often a verified node checks that it is still verified.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// A node that is refused answers for so long: others that started with it need its word to go on without it.
+/// How long a refused node keeps answering: others that started with it need its answer to go on without it.
 const LINGER: Duration = Duration::from_secs(2);
-/// What another node said of its wait is passed on to clients for so long.
+/// How long another node's report of its wait is passed on to clients.
 const PEER_DOUBT_AGE_MAX: Duration = Duration::from_secs(2);
-/// A wait is logged after so long, and then at twice the distance each time.
+/// The delay before a wait is first logged. The interval doubles each time.
 const TELL_AFTER: Duration = Duration::from_secs(2);
 
 /// What a node said of itself since this process started.
 #[derive(Clone, Default)]
 pub(super) struct Answer {
     holds: Floor,
-    /// Empty from a release that does not say.
+    /// Empty if the peer's release does not report its voters.
     voters: BTreeSet<u64>,
     is_verified: bool,
 }
@@ -146,7 +146,7 @@ fn floor(answers: &BTreeMap<u64, Answer>) -> Result<Floor, BTreeSet<u64>> {
 }
 
 impl RollbackGuard {
-    /// Takes what comes with the answer to a pre-vote.
+    /// Records the data that comes with the answer to a pre-vote.
     pub(crate) fn hear_answer(&self, from: NodeId, answer: &peer::PreVoteResponse) {
         self.hear(from, answer.acknowledged.as_slice());
         let mut standing = self.lock();
@@ -182,7 +182,7 @@ impl RollbackGuard {
         })
     }
 
-    /// Takes what comes with a pre-vote.
+    /// Records the data that comes with a pre-vote.
     pub(crate) fn hear_question(&self, from: NodeId, question: &peer::PreVoteRequest) {
         self.hear(from, question.acknowledged.as_slice());
         if !question.doubt.is_empty() {
@@ -248,7 +248,7 @@ impl RollbackGuard {
 mod tests {
     use super::*;
 
-    /// Of answers as node, last index, number of voters, and whether it is verified.
+    /// The floor's index for these answers. Each is: node, last index, number of voters, and whether it is verified.
     fn index_of(answers: &[(u64, u64, u64, bool)]) -> Result<u64, Vec<u64>> {
         let answer = |&(node, index, voters, is_verified): &(u64, u64, u64, bool)| {
             let holds = Floor {

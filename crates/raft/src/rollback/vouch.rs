@@ -10,10 +10,10 @@ use super::RollbackGuard;
 use crate::codec;
 use crate::log_store::id_of;
 
-/// Tells the voters in force: two sets while they are being changed.
+/// Returns the voters in force: two sets while they are being changed.
 type Voters = Box<dyn Fn() -> Vec<BTreeSet<u64>> + Send + Sync>;
 
-/// Who waits for a floor.
+/// The members that wait for a floor.
 #[derive(Default)]
 pub(crate) struct Vouching {
     /// Set once Raft runs.
@@ -37,13 +37,13 @@ impl Vouching {
 }
 
 impl RollbackGuard {
-    /// All who vote, as this node's log has it.
+    /// All voters, according to this node's log.
     pub(crate) fn voters(&self) -> BTreeSet<u64> {
         let sets = self.vouching.voters.get().map(|voters| voters());
         sets.into_iter().flatten().flatten().collect()
     }
 
-    /// Completes a request of this leader. Answers what the target acknowledges by a success.
+    /// Completes a request of this leader. Returns what the target acknowledges if it answers with success.
     pub(crate) fn complete(
         &self,
         target: NodeId,
@@ -58,7 +58,7 @@ impl RollbackGuard {
             committed_index: index.min(committed),
         };
         request.acknowledged.extend(self.acknowledged.of(target.0));
-        // With heartbeats all learn of all, so that the evidence outlives this leader.
+        // Heartbeats carry the acknowledgements of all members, so that the evidence outlives this leader.
         if request.entries.is_empty() {
             let durable = self.log.state().durable_index.unwrap_or(0);
             request
@@ -98,7 +98,7 @@ impl RollbackGuard {
         })
     }
 
-    /// Takes the answer to a request that [`RollbackGuard::complete`] said `sent` of. False where the member takes no part yet.
+    /// Handles the answer to a request for which [`RollbackGuard::complete`] returned `sent`. False if the member takes no part yet.
     pub(crate) fn takes_part(
         &self,
         sent: Acknowledged,

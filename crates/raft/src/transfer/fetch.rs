@@ -28,7 +28,7 @@ use crate::transport::{PeerRequest, PeerResponse, Transport, TransportError};
 const PIECE_MAX: Duration = Duration::from_secs(3);
 /// A connection that breaks is tried again after this pause...
 const AGAIN_AFTER: Duration = Duration::from_millis(200);
-/// ...so many times, for the same piece.
+/// ...up to this many times for the same piece.
 const AGAIN_MAX: u32 = 25;
 
 /// Why a fetch failed. What it had fetched of the bodies is of use for the next.
@@ -50,10 +50,10 @@ pub(crate) enum FetchError {
     /// What it sent is not what it should be.
     #[error("node {from} sent a broken snapshot: {what}")]
     Broken { from: NodeId, what: String },
-    /// Our own disk.
+    /// An I/O error on this node's disk.
     #[error("the snapshot cannot be written: {0}")]
     Disk(#[from] io::Error),
-    /// Likewise.
+    /// A storage error on this node's disk.
     #[error("the snapshot cannot be written: {0}")]
     Storage(#[from] StorageError),
     /// This node stops.
@@ -112,7 +112,7 @@ impl Fetcher {
         let fetched = self.fetch_opened::<R>(&opened, last_index_min).await;
         if let Err(error) = &fetched {
             self.discard_or_warn::<R>(None).await;
-            // What came of it is of use for the next, unless the disk has no space for it.
+            // The next fetch can reuse what was received, unless the disk has no space for it.
             if matches!(error, FetchError::Disk(_) | FetchError::Storage(_)) {
                 let log = self.log.clone();
                 let discarded = R::blocking(move || log.discard_snapshot_parts(u64::MAX)).await;
@@ -376,7 +376,7 @@ fn refusal(from: NodeId, refused: peer::SnapshotRefused) -> FetchError {
     }
 }
 
-/// Checks a piece that was asked for from index `next` on; from where to read on.
+/// Checks a piece that was requested from index `next` on. Returns the index to continue from.
 fn check_bodies(piece: &peer::BodyPiece, next: u64) -> Result<u64, String> {
     if crc_of(&piece.bodies) != piece.crc32c {
         return Err(format!("the bodies from {next} on fail their check"));
@@ -410,7 +410,7 @@ impl<R: Runtime> Pace<R> {
         }
     }
 
-    /// Waits until so many more bytes are allowed.
+    /// Waits until the rate limit allows `bytes` more.
     async fn keep(&mut self, bytes: u64) {
         self.bytes += bytes;
         let due_us = u128::from(self.bytes) * 1_000_000 / u128::from(self.rate);

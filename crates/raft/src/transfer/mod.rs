@@ -57,13 +57,13 @@ pub struct TransferCounts {
 /// How far a transfer is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TransferProgress {
-    /// Bytes that are through.
+    /// Bytes transferred so far.
     pub bytes_done: u64,
-    /// About how many there are; 0 while that is not known.
+    /// The estimated total bytes; 0 while that is not known.
     pub bytes_total: u64,
 }
 
-/// The same while it grows.
+/// The progress counters of a running transfer.
 #[derive(Debug, Default)]
 pub(crate) struct Progress {
     done: AtomicU64,

@@ -25,9 +25,9 @@ use crate::types::{LogId, SnapshotMeta, Types, Vote};
 const ASK_EVERY: Duration = Duration::from_millis(100);
 /// Longest wait for one answer.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
-/// A peer that does not answer so many times in a row is left to Raft's own pauses.
+/// After this many unanswered calls in a row, the peer is left to Raft's own backoff.
 const SILENT_MAX: u32 = 5;
-/// The log is kept for so long after the peer has installed the snapshot: Raft has to ask it for what
+/// How long the log is kept after the peer has installed the snapshot: Raft has to ask it for what
 /// follows.
 const LINGER: Duration = Duration::from_secs(10);
 
@@ -246,8 +246,8 @@ mod tests {
         }
     }
 
-    /// Offers to a peer that answers so, `None`: not at all. Whether it came to an end, whether the log
-    /// was held at each call, and whether it is afterwards.
+    /// Offers a snapshot to a peer with these answers (`None`: no answer). Returns whether the offer finished, whether the log
+    /// was held at each call, and whether it is held afterwards.
     async fn offer(answers: &[Option<OfferOutcome>]) -> (bool, Vec<bool>, bool) {
         let (disk, config) = (SimDisk::new(1), ReplicaConfig::new(7, LEADER, BootId(1)));
         let disk = Arc::new(disk);

@@ -30,7 +30,7 @@ enum State {
     Idle,
     /// Under way, for the leader of this vote.
     Running(Vote),
-    /// It failed; the next offer is told, once.
+    /// The fetch failed. The answer to the next offer reports that, once.
     Failed(String),
 }
 
@@ -181,7 +181,7 @@ enum Installed {
     Refused,
 }
 
-/// An error tells nothing of the snapshot, and Raft has ended: a start looks what is there.
+/// After an error, Raft has stopped and the snapshot's fate is unknown: the next start checks what is on disk.
 async fn install<R: Runtime>(
     node: &Arc<Node<R>>,
     stored: StoredSnapshot,

@@ -20,7 +20,7 @@ use crate::runtime_traits::Runtime;
 
 /// Peers that may read at a time.
 const OPEN_MAX: usize = 2;
-/// A snapshot that is not read from for so long is closed.
+/// How long a snapshot may go unread before it is closed.
 const IDLE_MAX: Duration = Duration::from_secs(60);
 
 const BUSY: &str = "SNAPSHOT_BUSY";
@@ -29,7 +29,7 @@ const GONE: &str = "SNAPSHOT_GONE";
 const BROKEN: &str = "SNAPSHOT_BROKEN";
 pub(super) const TOO_NEW: &str = "SNAPSHOT_TOO_NEW";
 
-/// See the module.
+/// The snapshots that peers are reading from this node.
 pub(crate) struct Serving {
     log: Log,
     now: Clock,
@@ -86,7 +86,7 @@ fn refused(reason: &str, message: impl ToString) -> Refused {
     }
 }
 
-/// What a reader is told whose program would misread the state.
+/// The refusal for a reader whose program would misread the state.
 pub(crate) fn too_new(reader: NodeId, known: u32, version: u32) -> Refused {
     let message = format!(
         "the cluster's state machine is at version {version}, the program of node {reader} knows up to {known}: \

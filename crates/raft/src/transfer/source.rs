@@ -26,13 +26,13 @@ pub enum SourceError {
     /// It was read for too long: what it refers to may be gone.
     #[error("the snapshot was read for too long and is not kept any more")]
     Gone,
-    /// The disk.
+    /// The snapshot file could not be read.
     #[error("the snapshot's file cannot be read: {0}")]
     File(io::Error),
-    /// Likewise.
+    /// A body could not be read.
     #[error("a body of the snapshot cannot be read: {0}")]
     Body(#[from] StorageError),
-    /// The place is not in it.
+    /// The requested position is outside the snapshot.
     #[error("the snapshot ends before byte {0}")]
     Beyond(u64),
 }
@@ -47,7 +47,7 @@ pub struct Bodies {
 }
 
 impl Bodies {
-    /// Takes those that fit; where to read on in this run, unless it is done.
+    /// Takes the bodies that fit. Returns where to continue in this run, unless it is done.
     fn take(&mut self, stored: Vec<(u64, Bytes)>, bytes_left: &mut usize) -> Option<u64> {
         let mut next = None;
         for (index, body) in stored {
@@ -107,7 +107,7 @@ impl Source {
         self.body_bytes
     }
 
-    /// Bytes of the file, at most so many; none at its end. The frames in it are checked with this
+    /// Reads up to `bytes_max` of the file; nothing at its end. The frames in it are checked with this
     /// node's identity.
     ///
     /// # Errors
@@ -153,7 +153,7 @@ impl Source {
                 next = run_on;
             }
         }
-        // Asked last: what was read before it was broken was whole.
+        // Checked last: everything that was read before the hold broke is complete.
         if self.export.hold.is_broken() {
             return Err(SourceError::Gone);
         }

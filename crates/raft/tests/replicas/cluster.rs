@@ -134,7 +134,7 @@ async fn a_lost_checkpoint_is_rebuilt_from_snapshot_and_log() {
     cluster.agreed().await;
 }
 
-/// An answer that is late is none to a request of which openraft only thinks that it was sent.
+/// A late answer must not count for a request that openraft only believes was sent.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_late_answer_confirms_no_read_of_a_leader_that_is_cut_off() {
     let cluster = Cluster::start(3).await;

@@ -23,10 +23,10 @@ use ticketrail_storage::LogConfig;
 use tokio::sync::watch;
 
 pub(crate) const CLUSTER: u128 = 0x7161;
-/// Longest wait for what must come.
+/// The timeout for anything that a test expects to happen.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Nobody else is there.
+/// A transport without peers.
 pub(crate) struct Alone;
 
 impl Transport for Alone {
@@ -54,7 +54,7 @@ pub(crate) async fn stop(replica: Replica, folders: Folders) {
 pub(crate) struct Wires {
     nodes: Mutex<BTreeMap<NodeId, Replica>>,
     cut: Mutex<BTreeSet<NodeId>>,
-    /// Whose answers to entries do not arrive for now.
+    /// The nodes whose answers to appends are held back for now.
     late: watch::Sender<BTreeSet<NodeId>>,
     /// Calls that did not get through.
     pub(crate) calls_lost: AtomicU64,

@@ -89,7 +89,7 @@ async fn propose(replica: &Replica, command: Command) {
     replica.propose(term, entry(&[command])).await.unwrap();
 }
 
-/// All that was applied is in a checkpoint.
+/// Waits until everything that was applied is in a checkpoint.
 async fn written(replica: &Replica) {
     eventually("a checkpoint", async || {
         assert!(replica.failure().borrow().is_none());
@@ -109,7 +109,7 @@ async fn a_store_that_never_closes_is_given_up_for_a_new_one() {
     finds_no_space_once(u64::MAX).await;
 }
 
-/// `locked`: so many opens after that find it held.
+/// `locked`: how many opens after the failure find the store locked.
 async fn finds_no_space_once(locked: u64) {
     let (root, disk, opener) = (TempDir::new().unwrap(), SimDisk::new(1), Opener::default());
     *opener.store.lock().unwrap() = MemoryCheckpoint::on(&disk);

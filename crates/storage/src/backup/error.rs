@@ -4,7 +4,7 @@ use std::io;
 
 use crate::error::StorageError;
 
-/// See the module.
+/// Why a backup cannot be written or used.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
     /// The operating system refused an operation.
@@ -14,7 +14,7 @@ pub enum BackupError {
         operation: &'static str,
         /// File inside the folder.
         file: String,
-        /// The refusal.
+        /// The operating system's error.
         source: io::Error,
     },
     /// There is something in the folder already.
@@ -40,7 +40,7 @@ pub enum BackupError {
         "`{file}` of the backup is missing; copy the whole folder again, or use another backup"
     )]
     Missing {
-        /// Which.
+        /// The missing file.
         file: &'static str,
     },
     /// Bytes are not what they were when they were written.
@@ -50,12 +50,12 @@ pub enum BackupError {
     Damaged {
         /// File inside the folder.
         file: String,
-        /// Where.
+        /// The offset of the damage.
         offset: u64,
-        /// What does not fit.
+        /// Which check failed.
         reason: String,
     },
-    /// A file is whole, perhaps, but not the one that the manifest tells of.
+    /// A file may be intact, but is not the one that the manifest describes.
     #[error(
         "`{file}` of the backup {what}: it was cut off, or is another backup's; copy the whole folder again, or use \
          another backup"
@@ -63,7 +63,7 @@ pub enum BackupError {
     NotTheManifests {
         /// File inside the folder.
         file: &'static str,
-        /// What tells.
+        /// How the file differs.
         what: String,
     },
     /// It was written by a newer version of this software.
@@ -81,7 +81,7 @@ pub enum BackupError {
 }
 
 impl BackupError {
-    /// Whether it is for want of space on the disk.
+    /// Whether the cause is a full disk.
     pub fn is_disk_full(&self) -> bool {
         matches!(self, Self::Io { source, .. } if crate::disk::is_full(source))
     }
@@ -103,7 +103,7 @@ impl BackupError {
         }
     }
 
-    /// What a shared reader says of a file of the backup.
+    /// Converts a storage error about a file of the backup.
     pub(super) fn of(file: &'static str) -> impl FnOnce(StorageError) -> Self {
         move |error| match error {
             StorageError::Io {

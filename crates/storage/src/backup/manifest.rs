@@ -6,7 +6,7 @@ use crate::log::LogPosition;
 
 use super::{BackupError, MANIFEST, MANIFEST_MAGIC};
 
-/// What a backup is of, and what belongs to it.
+/// Describes the origin of a backup, and its files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BackupManifest {
     /// The cluster, and the node that the copy was made on.

@@ -16,7 +16,7 @@ use super::{
     RECORD_HEADER_BYTES, STATE, record_crc,
 };
 
-/// A backup that came to its end.
+/// A finished backup.
 pub struct Backup {
     disk: Arc<dyn Disk>,
     manifest: BackupManifest,
@@ -60,7 +60,7 @@ impl Backup {
         Self { disk, manifest }
     }
 
-    /// What it is of.
+    /// The backup's manifest.
     pub fn manifest(&self) -> &BackupManifest {
         &self.manifest
     }
@@ -145,14 +145,14 @@ fn must_be(file: &'static str, found: Seal, seal: Seal) -> Result<(), BackupErro
     Err(BackupError::NotTheManifests { file, what })
 }
 
-/// The bodies of a backup. What it gave is good only when it came to its end without an error.
+/// Reads the bodies of a backup. They are valid only once the reader has reached the end without an error.
 pub struct BackupBodies {
     file: Arc<dyn DiskFile>,
     manifest: BackupManifest,
     owner: Identity,
-    /// Of what was read so far.
+    /// Length and checksum of the bytes read so far.
     seal: Seal,
-    /// Read, and not given yet.
+    /// Bytes that were read and not returned yet.
     piece: Bytes,
     count: u64,
     last: Option<u64>,
@@ -200,7 +200,7 @@ impl BackupBodies {
         BackupError::damaged(BODIES, self.seal.bytes - self.piece.len() as u64, reason)
     }
 
-    /// Reads on until there are so many bytes, or the file ends.
+    /// Reads until `wanted` bytes are buffered, or the file ends.
     fn fill(&mut self, wanted: usize) -> Result<(), BackupError> {
         if self.piece.len() >= wanted {
             return Ok(());

@@ -11,7 +11,7 @@ use crate::disk::{Disk, DiskFile};
 pub(super) struct Unfinished {
     pub(super) disk: Arc<dyn Disk>,
     files: Vec<&'static str>,
-    /// The folder, where it was not there before.
+    /// The folder, if this backup created it.
     made: Option<PathBuf>,
 }
 
@@ -34,7 +34,7 @@ impl Unfinished {
         Ok(())
     }
 
-    /// The backup is whole: all stays.
+    /// Keeps all files, because the backup is complete.
     pub(super) fn keep(&mut self) {
         self.files.clear();
         self.made = None;

@@ -99,7 +99,7 @@ impl BackupWriter {
         })
     }
 
-    /// The next bytes of the node's snapshot file.
+    /// Appends the next bytes of the node's snapshot file.
     ///
     /// # Errors
     /// `Io`.
@@ -107,7 +107,7 @@ impl BackupWriter {
         self.state.push(bytes)
     }
 
-    /// The payload of an entry; indexes grow.
+    /// Appends the payload of an entry. Indexes must increase.
     ///
     /// # Errors
     /// `Io`, also for an index that does not grow or lies beyond the last entry, or a payload that is too long.

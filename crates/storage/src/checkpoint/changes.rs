@@ -1,10 +1,10 @@
 //! What changed since the last write: there may be hundreds of thousands of rows, so they are packed.
 
-/// Of one piece, unless a row alone is larger.
+/// The size of one piece, unless a single row is larger.
 const PIECE_BYTES: usize = 1 << 20;
 /// Lengths of key and value in front of them.
 const LENGTHS_BYTES: usize = 8;
-/// As the length of a value: the row is removed.
+/// The value length that marks a row as removed.
 const REMOVED: u32 = u32::MAX;
 
 /// Changes of rows, each key at most once. One takes little more memory than its bytes.

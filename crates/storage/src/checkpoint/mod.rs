@@ -41,7 +41,7 @@ pub enum CheckpointError {
     Io {
         /// What was being done, as a verb phrase.
         operation: &'static str,
-        /// The refusal.
+        /// The store's error.
         source: io::Error,
     },
     /// The store panicked.
@@ -55,7 +55,7 @@ pub enum CheckpointError {
     /// What the store gave back is not what was put in.
     #[error("the checkpoint is damaged: {reason}")]
     Damaged {
-        /// What did not fit.
+        /// Which check failed.
         reason: String,
     },
 }
@@ -93,7 +93,7 @@ pub fn set_aside(folder: &Path) -> io::Result<PathBuf> {
 
 /// Removes a checkpoint folder, and frees its space also where a store still has its files open.
 pub fn discard(folder: &Path) -> io::Result<()> {
-    // Under another name first: no start finds half of it.
+    // Renamed first, so that no start finds a half-removed folder.
     let discarded = folder.with_extension("discarded");
     if discarded.exists() {
         std::fs::remove_dir_all(&discarded)?;

@@ -1,4 +1,4 @@
-//! Panics of the store that become errors. Whoever ends the process at a panic asks here first.
+//! Turns panics of the store into errors. A panic hook that ends the process checks here first.
 
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind};

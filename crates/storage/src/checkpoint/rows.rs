@@ -1,4 +1,4 @@
-//! How rows are told from damage: every value carries a CRC-32C over key and value, and the meta carries the number of rows and
+//! How damaged rows are detected: every value carries a CRC-32C over key and value, and the meta carries the number of rows and
 //! the sum of their checksums, so that a row which is missing, or is an older one, is noticed too.
 
 use bytes::Bytes;
@@ -17,13 +17,13 @@ pub(crate) struct Tally {
 }
 
 impl Tally {
-    /// Counts a stored row in.
+    /// Adds a stored row to the tally.
     pub(crate) fn add(&mut self, key: &[u8], stored: &[u8]) {
         self.rows = self.rows.wrapping_add(1);
         self.sum = self.sum.wrapping_add(weight(key, stored));
     }
 
-    /// Counts a stored row out.
+    /// Removes a stored row from the tally.
     pub(crate) fn remove(&mut self, key: &[u8], stored: &[u8]) {
         self.rows = self.rows.wrapping_sub(1);
         self.sum = self.sum.wrapping_sub(weight(key, stored));

@@ -29,7 +29,7 @@ const LOCK_WAIT_MAX: Duration = Duration::from_secs(5);
 /// How long closing is waited for.
 const CLOSE_WAIT_MAX: Duration = Duration::from_secs(5);
 const LOCK_POLL: Duration = Duration::from_millis(5);
-/// Of one batch, of which sled makes a copy.
+/// The maximum rows in one batch, which sled copies.
 const BATCH_ROWS: usize = 4_096;
 
 /// A folder kept by sled.
@@ -68,12 +68,12 @@ impl SledCheckpoint {
         guarded("read", || self.db().get(META_KEY))
     }
 
-    /// Nothing of it is on disk before the next flush.
+    /// Applies a batch. None of it is on disk before the next flush.
     fn apply(&self, batch: sled::Batch) -> Result<(), CheckpointError> {
         guarded("write", || self.db().apply_batch(batch))
     }
 
-    /// All that was applied since the last flush, or nothing.
+    /// Writes everything that was applied since the last flush, atomically.
     fn flush(&self) -> Result<(), CheckpointError> {
         guarded("flush", || self.db().flush().map(|_| ()))
     }
@@ -170,7 +170,7 @@ impl Drop for SledCheckpoint {
             drop(caught(move || drop(db)));
             drop(closing);
         };
-        // After a flush that failed, the next one waits for ever: not here. The folder stays locked then, which the next open tells.
+        // After a failed flush the next one hangs, so another thread closes. The folder then stays locked, which the next open reports.
         let waiting = thread::Builder::new().name("sled-closing".to_owned());
         drop(waiting.spawn(close));
         if !self.is_unfinished {

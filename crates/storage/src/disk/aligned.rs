@@ -2,10 +2,10 @@
 
 use std::ops::{Deref, DerefMut};
 
-/// Where the memory of a direct write must begin: what any disk asks for.
+/// The memory alignment of a direct write, which is enough for any disk.
 pub(super) const MEMORY_ALIGN: usize = 4096;
 
-/// A growing row of bytes that begins at a multiple of [`MEMORY_ALIGN`].
+/// A growable byte buffer that begins at a multiple of [`MEMORY_ALIGN`].
 #[derive(Default)]
 pub(crate) struct AlignedBytes {
     /// Padding, then the bytes. It never grows by itself, which would move it.
@@ -52,7 +52,7 @@ impl DerefMut for AlignedBytes {
     }
 }
 
-/// Whether these bytes begin where those of a direct write must.
+/// Whether these bytes are aligned for a direct write.
 pub(super) fn is_aligned(bytes: &[u8]) -> bool {
     bytes.as_ptr().addr().is_multiple_of(MEMORY_ALIGN)
 }

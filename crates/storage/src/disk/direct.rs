@@ -12,7 +12,7 @@ use super::aligned::{AlignedBytes, is_aligned};
 /// Larger writes are faster through the page cache, by half at 512 KiB.
 pub(super) const BYTES_MAX: usize = 128 << 10;
 
-/// The second, direct way to a file that is open already.
+/// A second descriptor, for direct I/O, of a file that is already open.
 #[derive(Default)]
 pub(super) struct Direct(Mutex<Way>);
 
@@ -27,7 +27,7 @@ enum Way {
 }
 
 impl Direct {
-    /// Gives back its descriptor until the next write.
+    /// Closes the descriptor until the next write.
     pub(super) fn close(&self) {
         let mut way = self.way();
         if matches!(*way, Way::Open(_)) {
@@ -62,7 +62,7 @@ impl Direct {
         };
         match file.write_all_at(aligned, offset) {
             Ok(()) => Ok(true),
-            // Larger blocks than the write has: refused before anything was written.
+            // The disk's blocks are larger than the write's. It was refused before anything was written.
             Err(error) if error.raw_os_error() == Some(libc::EINVAL) => {
                 *way = Way::None;
                 Ok(false)
@@ -94,7 +94,7 @@ mod tests {
     use crate::disk::aligned::MEMORY_ALIGN;
     use crate::disk::{DURABLE_BYTES, Disk, OsDisk};
 
-    /// A page cache that is passed by has nothing to sync: only the disk's own word makes such a write durable.
+    /// A direct write leaves nothing to sync in the page cache: only the disk's confirmation makes it durable.
     #[cfg(target_os = "linux")]
     #[test]
     #[ignore = "needs a file system with O_DIRECT, such as ext4 or XFS"]

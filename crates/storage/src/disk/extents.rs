@@ -38,7 +38,7 @@ struct Extent {
     reserved: [u32; 3],
 }
 
-/// Takes the space for the first `len` bytes. `false`: the file system cannot.
+/// Allocates the first `len` bytes. Returns `false` if the file system does not support that.
 #[cfg(target_os = "linux")]
 pub(super) fn reserve(file: &File, len: u64) -> io::Result<bool> {
     let len = libc::off_t::try_from(len).map_err(io::Error::other)?;
@@ -73,7 +73,7 @@ pub(super) fn reserved(file: &File, from: u64) -> Vec<Range<u64>> {
     within.filter(|range| !range.is_empty()).collect()
 }
 
-/// As far as the file system tells of them.
+/// The ranges with this flag, as far as the file system reports them.
 fn with_flag(file: &File, mut from: u64, flag: u32) -> Vec<Range<u64>> {
     let mut found = Vec::new();
     loop {

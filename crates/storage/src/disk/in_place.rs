@@ -1,6 +1,5 @@
-//! File systems that copy on write: there, space that a file has taken does not hold. What is written over goes to another place first, and
-//! where the disk is full that fails, though the log's segments were written ahead for just this. Btrfs leaves files alone that it is asked
-//! to; others do not.
+//! On a copy-on-write file system, allocated space is no guarantee. An overwrite goes to a new place first, which fails on a full
+//! disk, although the log's segments were written ahead to prevent that. Btrfs can turn copy-on-write off for a file; others cannot.
 
 use std::ffi::{c_int, c_long};
 use std::fs::File;
@@ -12,7 +11,7 @@ use std::path::Path;
 const BTRFS: i64 = 0x9123_683e;
 const EXT4: i64 = 0xef53;
 const XFS: i64 = 0x5846_5342;
-/// The others that are known to copy.
+/// The other file systems that are known to copy on write.
 const COPIES: [(i64, &str); 2] = [(0x2fc1_2fc1, "ZFS"), (0xca45_1a4e, "bcachefs")];
 
 /// Files that are made in a folder with this flag are written over in place.
@@ -25,11 +24,11 @@ const fn request(number: u64) -> u64 {
     (size_of::<c_long>() as u64) << 16 | (b'f' as u64) << 8 | number
 }
 
-/// Has the files that will be made in a folder written over in place, where its file system copies on write and can be asked. Where it
-/// cannot, tells what it is called.
+/// Turns copy-on-write off for new files in a folder. If the file system copies on write and that cannot be turned off,
+/// returns the file system's name.
 ///
 /// # Errors
-/// The folder cannot be looked at.
+/// The folder cannot be inspected.
 pub fn write_in_place(folder: &Path) -> io::Result<Option<&'static str>> {
     let folder = File::open(folder)?;
     let kind = kind_of(&folder)?;
@@ -40,7 +39,7 @@ pub fn write_in_place(folder: &Path) -> io::Result<Option<&'static str>> {
     Ok(copies.map(|(_, name)| *name))
 }
 
-/// Whether a file is one of those. On btrfs one that was made before its folder was asked is not; the others cannot be asked at all.
+/// Whether a file is overwritten in place. False on btrfs if it predates its folder's flag. Always true elsewhere: others cannot be asked.
 pub(super) fn is_written_in_place(file: &File) -> io::Result<bool> {
     Ok(kind_of(file)? != BTRFS || flags_of(file).is_ok_and(|flags| flags & FS_NOCOW_FL != 0))
 }
@@ -91,7 +90,7 @@ mod tests {
 
     #[test]
     fn an_ordinary_file_system_needs_nothing() {
-        // Of the test's machine; another one says its name.
+        // The result depends on the test machine: a file system that always copies is returned by name.
         let found = write_in_place(&std::env::temp_dir()).unwrap();
         assert!(found.is_none_or(|name| !name.is_empty()));
         assert!(write_in_place(Path::new("/no/such/folder")).is_err());

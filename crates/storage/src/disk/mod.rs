@@ -61,17 +61,17 @@ pub trait DiskFile: Send + Sync {
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
     /// Makes what was written, and the length, durable (fdatasync).
     fn sync_data(&self) -> io::Result<()>;
-    /// Writes all of `bytes` and returns when these are durable; of what was written before and not synced it says nothing. Up
-    /// to [`DURABLE_BYTES`] at a time it holds up other syncs on the same disk the least.
+    /// Writes all of `bytes` and returns when they are durable. Earlier unsynced writes may stay unsynced. Writes of up
+    /// to [`DURABLE_BYTES`] delay other syncs on the same disk the least.
     fn write_durable(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         self.write_at(bytes, offset)?;
         self.sync_data()
     }
-    /// Whether what is written over needs no fresh space.
+    /// Whether overwriting needs no fresh space.
     fn is_written_in_place(&self) -> io::Result<bool> {
         Ok(true)
     }
-    /// What it shares with a snapshot or a copy, from an offset on: writing over that takes fresh space, once.
+    /// The ranges from an offset on that are shared with a snapshot or a copy. Overwriting them takes fresh space, once.
     fn shared_ranges(&self, _from: u64) -> Vec<Range<u64>> {
         Vec::new()
     }

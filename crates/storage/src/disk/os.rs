@@ -16,8 +16,8 @@ use super::{Disk, DiskFile, DiskLock, disk_space, extents, in_place, write_in_pl
 /// Name of the file whose lock says that a process holds the folder.
 pub(super) const LOCK_FILE: &str = "lock";
 
-/// How long a lock is waited for: whoever looks at a process's open files, as `lsof` does, keeps one that
-/// was just closed, and its lock with it, for a moment.
+/// How long to wait for the lock. A tool that inspects a process's open files, such as `lsof`, briefly keeps a file
+/// that was just closed, and with it the lock.
 const LOCK_WAIT_MAX: Duration = Duration::from_millis(500);
 const LOCK_POLL: Duration = Duration::from_millis(5);
 
@@ -31,7 +31,7 @@ pub fn create_private_folder(folder: &Path) -> io::Result<()> {
 #[derive(Debug, Clone)]
 pub struct OsDisk {
     root: PathBuf,
-    /// Kept open, so that no sync fails for want of open files.
+    /// Kept open, so that no sync fails for lack of file descriptors.
     folder: Arc<File>,
 }
 
@@ -47,7 +47,7 @@ impl OsDisk {
         {
             File::open(parent)?.sync_all()?;
         }
-        // Whoever wants to know where that cannot be had asks again.
+        // A caller that needs to know whether this had an effect calls it again.
         write_in_place(&root)?;
         let folder = Arc::new(File::open(&root)?);
         Ok(Self { root, folder })
@@ -144,7 +144,7 @@ impl DiskFile for OsFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        // Whoever syncs by itself has done with small durable writes for now: a log's segment is complete.
+        // An explicit sync means that small durable writes are over for now: a log segment is complete.
         self.direct.close();
         self.file.sync_data()
     }

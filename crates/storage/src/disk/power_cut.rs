@@ -244,7 +244,7 @@ impl DiskFile for CutFile {
         self.file.sync_data()
     }
 
-    /// No more than it must: what was written elsewhere in the file stays unsynced.
+    /// Syncs only these bytes: other writes to the file stay unsynced.
     fn write_durable(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         let mut unsynced = self.lock();
         self.file.write_all_at(bytes, offset)?;

@@ -1,12 +1,12 @@
-//! Refusals that pass: nothing is broken, and the same may work later.
+//! Transient errors: nothing is broken, and a retry may succeed.
 //!
-//! They are known by their words. The number of an error is lost on its way through sled, and "too many open files" has no
+//! They are recognised by their text. The error number is lost on its way through sled, and "too many open files" has no
 //! [`io::ErrorKind`] that would be kept.
 
 use std::fmt::Display;
 use std::io;
 
-/// Whether an error, however it is wrapped, is for want of space or of open files.
+/// Whether an error, however it is wrapped, is caused by a lack of space or of file descriptors.
 pub fn is_shortage(error: &impl Display) -> bool {
     let text = error.to_string();
     text.contains(&io::ErrorKind::StorageFull.to_string())

@@ -11,7 +11,7 @@ use std::path::Path;
 pub struct DiskSpace {
     /// Bytes that this process may still write.
     pub free_bytes: u64,
-    /// All bytes.
+    /// The total size in bytes.
     pub total_bytes: u64,
 }
 
@@ -31,7 +31,7 @@ pub fn disk_space(folder: &Path) -> io::Result<DiskSpace> {
     })
 }
 
-/// The disk, or this user's part of it, is full: nothing is broken, and it may work later.
+/// Whether the error means that the disk, or this user's quota, is full. Nothing is broken, and a retry may succeed.
 pub fn is_full(error: &io::Error) -> bool {
     matches!(
         error.kind(),

@@ -7,16 +7,16 @@ use crate::disk::DURABLE_BYTES;
 
 /// Larger batches are written through the page cache.
 const SMALL_BYTES: u64 = DURABLE_BYTES as u64;
-/// After so many small batches in a row, more of them are expected.
+/// After this many small batches in a row, more of them are expected.
 const SMALL_IN_A_ROW: u32 = 16;
 
-/// See the module.
+/// Tracks whether the log's recent batches were large or small.
 #[derive(Default)]
 pub(super) struct BatchSizes {
     /// The batches of the active segment, and their bytes.
     count: u64,
     bytes: u64,
-    /// So many small batches are still missing for [`SMALL_IN_A_ROW`].
+    /// How many more small batches are needed to reach [`SMALL_IN_A_ROW`].
     small_missing: u32,
 }
 

@@ -1,4 +1,4 @@
-//! Reading after a start what it took at its word, so that damage is told before somebody wants what is damaged.
+//! Verifies the segments that the start did not read, so that damage is reported before the data is needed.
 
 use std::io;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ pub(crate) fn next_segment(shared: &Shared) -> Result<bool, StorageError> {
         let run = runs.find(|run| run.segment.epoch == epoch);
         (epoch, run.map(|run| Arc::clone(&run.segment)))
     };
-    // One that was recycled since is wanted by nobody any more.
+    // A segment that was recycled since needs no check.
     if let Some(segment) = segment {
         check(&segment).inspect_err(|error| {
             if error.is_data_loss() {
@@ -29,7 +29,7 @@ pub(crate) fn next_segment(shared: &Shared) -> Result<bool, StorageError> {
             }
         })?;
     }
-    // Only now: one that could not be read is still to be.
+    // Removed only now, so that a segment that could not be read stays on the list.
     shared.lock().unchecked.retain(|other| *other != epoch);
     Ok(true)
 }

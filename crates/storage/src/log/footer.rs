@@ -24,14 +24,14 @@ const HEAD_BYTES: usize = 32;
 const PLACE_BYTES: usize = 8;
 const TERM_BYTES: usize = 16;
 
-/// See the module.
+/// The index of a complete segment: the place and term of each entry, and what its truncations removed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Footer {
     /// Number of the segment's first batch.
     pub(crate) first_sequence: u64,
     /// The lowest index from which on a truncation in it removed everything before it.
     pub(crate) truncated_from: Option<u64>,
-    /// 0 where it holds no entries.
+    /// The index of the first entry; 0 if there is none.
     pub(crate) first_index: u64,
     /// Offset and whole length of each entry's record.
     places: Vec<(u32, u32)>,
@@ -39,7 +39,7 @@ pub(crate) struct Footer {
     terms: Vec<(u64, u64)>,
 }
 
-/// An entry as a footer tells it.
+/// An entry as a footer records it.
 pub(crate) struct FooterEntry {
     pub(crate) index: u64,
     pub(crate) term: u64,
@@ -104,7 +104,7 @@ impl Footer {
             })
     }
 
-    /// Length of [`Footer::encode`] with so many more entries, each of a term of its own.
+    /// Length of [`Footer::encode`] with `more_entries` added, each of a term of its own.
     pub(crate) fn encoded_bytes(&self, more_entries: usize) -> usize {
         HEAD_BYTES
             + (self.places.len() + more_entries) * PLACE_BYTES

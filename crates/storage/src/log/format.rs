@@ -88,7 +88,7 @@ pub(crate) struct FoundRecord {
 }
 
 impl FoundRecord {
-    /// As the footer of a segment tells it, at whose offset `base` the bytes begin that were parsed.
+    /// The footer entry for this record. `base` is the segment offset at which the parsed bytes begin.
     pub(crate) fn entry(&self, base: u64) -> FooterEntry {
         FooterEntry {
             index: self.index,
@@ -121,7 +121,7 @@ pub(crate) fn batch_bytes(body_bytes: u64) -> u64 {
     align_up(BATCH_HEADER_BYTES as u64 + body_bytes)
 }
 
-/// Bytes that the seal of a segment with a footer of so many bytes takes.
+/// The size of a segment's seal with a footer of `footer_bytes`.
 pub(crate) fn seal_bytes(footer_bytes: usize) -> u64 {
     batch_bytes((RECORD_HEADER_BYTES + footer_bytes) as u64)
 }
@@ -264,8 +264,8 @@ fn encode_header(crc_seed: u32, header: &BatchHeader) -> [u8; BATCH_HEADER_BYTES
     bytes
 }
 
-/// Reads the header of a batch that should lie at `at` of a segment and whose bytes these are; `None` unless it is whole, of this
-/// epoch and at home there.
+/// Decodes the header of a batch that should lie at offset `at` of a segment. Returns `None` unless it is intact, of this
+/// epoch, and names that offset.
 pub(crate) fn decode_header(
     crc_seed: u32,
     epoch: u64,

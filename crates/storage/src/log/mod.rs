@@ -111,7 +111,7 @@ pub struct LogConfig {
     pub segment_bytes: u64,
     /// Bytes of newest entries kept in memory, `64 MiB`. What is not durable yet is kept beyond it.
     pub cache_bytes: usize,
-    /// Most bytes that one write and sync takes together, `8 MiB`.
+    /// The maximum bytes of one write and sync, `8 MiB`.
     pub drain_bytes_max: usize,
     /// Unused segment files that are kept for later, `16`: a replica frees about 1 GiB at once, and what is
     /// not kept has to be written in full again (measured with `4`: 1.8 bytes written per byte and node,
@@ -264,7 +264,7 @@ impl Log {
         reader::read_range(&self.shared, range, max_bytes)
     }
 
-    /// The first of these entries, without waiting for the disk: `max_bytes` of those in memory, or where about so many lie, up to 1 MiB.
+    /// Returns up to `max_bytes` of the range's first entries from memory, or where about as much (at most 1 MiB) is on disk. No I/O.
     ///
     /// # Errors
     /// `NoSuchEntry` where no segment has an entry that the log holds.
@@ -289,7 +289,7 @@ impl Log {
         reader::read_body(&self.shared, index)
     }
 
-    /// The same where it is in memory. Never waits for the disk.
+    /// The payload of an entry, if it is in memory. Never waits for the disk.
     pub fn cached_body(&self, index: u64) -> Option<Bytes> {
         Some(self.shared.lock().cache.get(index)?.payload.clone())
     }
@@ -327,7 +327,7 @@ impl Log {
         }
     }
 
-    /// The same for the bodies of the snapshot that ends at entry `last_index`: it goes on behind what came of an earlier one that was cut off.
+    /// Starts to write the bodies of the snapshot that ends at entry `last_index`. Resumes an earlier, interrupted transfer.
     ///
     /// # Errors
     /// `Stopped` when the log has stopped.
@@ -346,7 +346,7 @@ impl Log {
         }
     }
 
-    /// Removes what came of a snapshot that was cut off, where the state has come as far by itself: up to entry `applied`.
+    /// Removes the parts of an interrupted snapshot transfer if the state, now at entry `applied`, has caught up by itself.
     ///
     /// # Errors
     /// `Io`: a start removes the rest.
@@ -408,11 +408,11 @@ impl Log {
         self.shared.lock().segments()
     }
 
-    /// Reads one of the segments that the start took at their word, every byte of it. Returns whether there was one: to be called
+    /// Verifies every byte of one segment of which the start read only the footer. Returns whether there was one: to be called
     /// from time to time after a start, until there is none.
     ///
     /// # Errors
-    /// `DataLoss` where it is damaged, and then the log is stopped; `Io` where it cannot be read: it is the next one again.
+    /// `DataLoss` if it is damaged, which stops the log; `Io` if it cannot be read, and then the next call retries it.
     pub fn check_next_segment(&self) -> Result<bool, StorageError> {
         check::next_segment(&self.shared)
     }
@@ -441,7 +441,7 @@ impl Log {
         self.spare_segments() as u64 * self.shared.segment_bytes()
     }
 
-    /// What it lacks now.
+    /// What the log lacks now.
     pub fn wants(&self) -> LogWants {
         self.shared.wants.lock().clone()
     }

@@ -13,15 +13,15 @@ use super::{Record, bodies};
 use crate::disk::read_up_to;
 use crate::error::StorageError;
 
-/// Most bytes that one read takes from a segment, unless a single entry is larger.
+/// The maximum bytes that one read takes from a segment, unless a single entry is larger.
 pub(super) const READ_BYTES_MAX: u64 = 1 << 20;
 
-/// Most entries that are read together with one that is wanted.
+/// The maximum number of entries that are read along with a requested one.
 const ENTRIES_AHEAD_MAX: usize = 1_024;
 
-/// Consecutive entries, or the way to them.
+/// Consecutive entries, or their location on disk.
 pub enum Located {
-    /// They are at hand; none where the log does not hold the first one.
+    /// The entries are in memory; empty if the log does not hold the first one.
     InMemory(Vec<Record>),
     /// They have to be read.
     OnDisk(Stretch),
@@ -146,7 +146,7 @@ impl Stretch {
         })
     }
 
-    /// Its first entry alone.
+    /// Shortens the stretch to its first entry.
     #[must_use]
     pub fn first_only(mut self) -> Self {
         self.entries.truncate(1);
@@ -160,14 +160,14 @@ impl Stretch {
         }
     }
 
-    /// Whether an entry lies behind these in the same file, so near that one read of so many bytes takes all.
+    /// Whether an entry follows these in the same file, close enough that one read of `bytes_max` covers all.
     pub(super) fn takes(&self, place: &Place, bytes_max: u64) -> bool {
         let (Some((_, start, _)), Some((_, last, length))) =
             (self.entries.first(), self.entries.last())
         else {
             return false;
         };
-        // Behind a gap it costs less to read by itself.
+        // After a larger gap, a separate read is cheaper.
         let gap_max = 64 << 10;
         let end = u64::from(last + length);
         let offset = u64::from(place.offset);

@@ -1,7 +1,7 @@
-//! Writes the space ahead of the log once more as it is, where it is not the file's own written blocks.
+//! Rewrites the space ahead of the log with the same bytes, wherever the file does not have written blocks of its own.
 //!
-//! * What a snapshot or a copy has come to **share** is taken back so, while the disk has space.
-//! * What is only **reserved** gets its zeros so, once the batches are small (see `batch_sizes`).
+//! * Blocks that a snapshot or a copy has come to **share** become the file's own again, while the disk has space.
+//! * Blocks that are only **reserved** are filled with zeros, once the batches are small (see `batch_sizes`).
 //!
 //! The writer does that itself, a piece between two batches, so nobody else writes to these files meanwhile.
 
@@ -15,14 +15,14 @@ use super::batch_sizes::BatchSizes;
 use super::shared::Shared;
 use crate::disk::{DURABLE_BYTES, DiskFile, is_full, read_up_to};
 
-/// The files are looked at so often.
+/// How often the files are checked.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// File systems share whole blocks.
 const BLOCK_BYTES: u64 = 4096;
 /// The last space of a disk is left to checkpoints, and to the entries themselves.
 const LEFT_FREE_BYTES: u64 = 32 << 20;
 
-/// See the module.
+/// Rewrites the shared or reserved blocks ahead of the log, piece by piece.
 #[derive(Default)]
 pub(super) struct Rewriter {
     looked_at: Option<Instant>,
@@ -87,7 +87,7 @@ impl Rewriter {
         }
     }
 
-    /// Writes one piece. What finds no space is left to the next look.
+    /// Writes one piece. If there is no space, it is left for the next check.
     pub(super) fn write_piece(&mut self, shared: &Shared, sizes: &BatchSizes) -> io::Result<()> {
         let is_shared = !self.shared.is_empty();
         let next = match is_shared {

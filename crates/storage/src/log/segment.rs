@@ -127,7 +127,7 @@ pub(crate) struct SegmentMaker {
     segment_bytes: u64,
     next_epoch: u64,
     spares: Arc<Spares>,
-    /// So much is left free on the disk by a file that is made anew.
+    /// How many bytes a new file must leave free on the disk.
     leaves_bytes: u64,
     /// A file that is made anew gets its space without zeros, where the file system can do that.
     reserves: bool,
@@ -152,8 +152,8 @@ impl SegmentMaker {
         }
     }
 
-    /// From now on a file is made anew only where as much again stays free. For whoever tries again and
-    /// again on a full disk: what it writes and removes is missed by others meanwhile.
+    /// From now on, a new file is only created if as much space again stays free. This is for retries on a full disk:
+    /// each failed attempt takes space from other writers until its file is removed.
     pub(crate) fn leave_space(&mut self) {
         self.leaves_bytes = self.segment_bytes;
     }
@@ -163,8 +163,8 @@ impl SegmentMaker {
         self.reserves = are_large;
     }
 
-    /// A segment with no batch in it, durable with its header and name. `piece_at`: how much is written at a time, after so
-    /// many bytes.
+    /// Creates an empty segment, durable with its header and name. `piece_at` maps the bytes written so far to the size of the
+    /// next write.
     pub(crate) fn make(&mut self, piece_at: &dyn Fn(u64) -> usize) -> io::Result<Arc<SegmentFile>> {
         let epoch = self.next_epoch;
         self.next_epoch += 1;
@@ -232,7 +232,7 @@ impl SegmentMaker {
         match self.prewrite(&*file, piece_at) {
             Ok(()) => Ok((name, file)),
             Err(error) => {
-                // What a full disk has taken of it would be missed elsewhere. Failing too, it is removed at the next start.
+                // On a full disk, the partial file takes space that others need. If this fails too, the next start removes it.
                 let _ = self.disk.remove(&name);
                 Err(error)
             }

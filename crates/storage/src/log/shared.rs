@@ -260,7 +260,7 @@ impl Shared {
         self.lock().work_hook = Some(hook);
     }
 
-    /// Nothing more is to be written than what is there.
+    /// Whether the log accepts no more writes beyond those already queued.
     pub(crate) fn is_closed(&self) -> bool {
         self.lock().closed
     }
@@ -273,7 +273,7 @@ impl Shared {
     }
 }
 
-/// An error for each of several listeners.
+/// Copies an error, so that each of several listeners gets one.
 pub(crate) fn copy_of(error: &io::Error) -> io::Error {
     match error.raw_os_error() {
         Some(code) => io::Error::from_raw_os_error(code),

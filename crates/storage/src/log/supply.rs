@@ -12,14 +12,14 @@ use super::segment::{SegmentFile, SegmentMaker};
 use super::shared::Shared;
 use crate::disk::{DURABLE_BYTES, is_full, is_shortage};
 
-/// A full disk is tried again so often, and who waits for a segment looks so often whether to give up.
+/// How often a full disk is retried, and how often a caller that waits for a segment checks whether to give up.
 const AGAIN_AFTER: Duration = Duration::from_millis(250);
 
-/// Pieces in which a segment is written ahead: those of [`DURABLE_BYTES`] hold up the log's own syncs the least (they take 0.6 ms
-/// meanwhile, p99 1.2 ms; beside large writes to the page cache it is 7 and 60 ms), these take less time in all. While the segment
-/// is behind the one that is filled meanwhile...
+/// The write size for preparing a segment while that lags behind the filling of the active one. Writes of [`DURABLE_BYTES`] delay
+/// the log's own syncs the least (these then take 0.6 ms, p99 1.2 ms; beside large writes to the page cache, 7 and 60 ms), but larger
+/// writes finish sooner.
 const BEHIND_BYTES: usize = 1 << 20;
-/// ...and while the log waits for it.
+/// The write size while the log is waiting for the segment.
 const AWAITED_BYTES: usize = 4 << 20;
 
 /// The log has no segment to write to.
@@ -34,7 +34,7 @@ pub(super) enum Supply {
     },
     /// Made ahead by a thread.
     Background(Arc<Shelf>),
-    /// Only while one becomes the other.
+    /// A placeholder during the switch between the other two variants.
     Moving,
 }
 
@@ -42,7 +42,7 @@ pub(super) enum Supply {
 pub(super) struct Shelf {
     state: Mutex<ShelfState>,
     changed: Condvar,
-    /// So much of the active segment is filled, or [`AWAITED`].
+    /// How many bytes of the active segment are filled, or [`AWAITED`].
     filled: AtomicU64,
 }
 
@@ -92,7 +92,7 @@ impl Shelf {
             }
             if std::mem::take(&mut state.spares_in_doubt) {
                 drop(state);
-                // Each is looked at once more before it is used.
+                // Each spare is checked again before it is used.
                 let _ = maker.sort_out_spares();
                 continue;
             }
@@ -223,7 +223,7 @@ impl Supply {
         }
     }
 
-    /// Has the spares looked at, which may share their space with a snapshot or a copy.
+    /// Requests a check of the spares, which may share their space with a snapshot or a copy.
     pub(super) fn doubt_spares(&self) {
         if let Self::Background(shelf) = self {
             shelf.lock().spares_in_doubt = true;
@@ -231,7 +231,7 @@ impl Supply {
         }
     }
 
-    /// So much of the active segment is filled: the next one is to be made as fast.
+    /// Reports how much of the active segment is filled, so that the next one is prepared at the same pace.
     pub(super) fn keep_up_with(&self, filled: u64) {
         if let Self::Background(shelf) = self {
             shelf.filled.store(filled, Ordering::Relaxed);

@@ -1,4 +1,4 @@
-//! What the log lacks, for those who tell people.
+//! What the log lacks, for reports to operators.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -13,7 +13,7 @@ pub struct LogWants {
     pub times_shared: u64,
 }
 
-/// The same, as the writer keeps it.
+/// The current `LogWants`, which the writer updates.
 #[derive(Default)]
 pub(crate) struct Wants(Mutex<LogWants>);
 

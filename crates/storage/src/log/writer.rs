@@ -19,7 +19,7 @@ use super::{Done, LogConfig, Record};
 use crate::disk::DiskFile;
 use crate::vote::VoteFile;
 
-/// After so long without work a marker is written: from then on, damage to the last batch is told from a torn write.
+/// The idle time after which a marker is written. From then on, damage to the last batch can be distinguished from a torn write.
 const IDLE_MARK_AFTER: Duration = Duration::from_millis(20);
 
 /// Space that every batch leaves for the marker after it.
@@ -81,7 +81,7 @@ impl Active {
         self.has_space(MARKER_BYTES, 0)
     }
 
-    /// With what completes the segment.
+    /// Whether the bytes and entries fit, leaving the space that is needed to complete the segment.
     fn has_space(&self, bytes: u64, more_entries: usize) -> bool {
         let seal = format::seal_bytes(self.footer.encoded_bytes(more_entries));
         self.end + bytes + seal + TRAILER_BYTES <= self.segment.bytes
@@ -343,7 +343,7 @@ impl LogWriter {
         Ok(())
     }
 
-    /// Makes sure that the active segment has space for so much more in the batch, rolling over where it has not.
+    /// Makes sure that the active segment has space for this addition to the batch, and rolls over if not.
     fn make_space(
         &mut self,
         record_bytes: usize,
@@ -424,7 +424,7 @@ impl LogWriter {
         self.write_batch(kind, |file, bytes, at| file.write_at(bytes, at))
     }
 
-    /// Writes the batch, before which nothing of the segment waits for a sync.
+    /// Writes the batch durably. No earlier write to the segment may still be unsynced.
     fn flush_durable(&mut self, kind: BatchKind) -> io::Result<()> {
         let start = Instant::now();
         self.write_batch(kind, |file, bytes, at| file.write_durable(bytes, at))?;

@@ -35,7 +35,7 @@ const KIND_MANIFEST: u32 = 1;
 const KIND_ROWS: u32 = 2;
 const KIND_END: u32 = 3;
 
-/// What a snapshot is of.
+/// Describes what a snapshot covers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Manifest {
     /// Raft group, 0 for now.
@@ -191,7 +191,7 @@ impl std::fmt::Debug for Snapshot {
 }
 
 impl Snapshot {
-    /// What the snapshot is of.
+    /// The snapshot's manifest.
     pub fn manifest(&self) -> &Manifest {
         &self.manifest
     }

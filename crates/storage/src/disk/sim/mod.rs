@@ -21,7 +21,7 @@ use self::machine::{FileState, Inner, Pending, write_into};
 pub use self::rng::SplitMix;
 use super::{Disk, DiskFile, DiskLock};
 
-/// What a drive writes whole or not at all, in bytes.
+/// How many bytes a drive writes atomically.
 pub const SECTOR_BYTES: usize = 512;
 
 /// Kinds of operations that a fault can hit.
@@ -40,9 +40,9 @@ pub enum OpKind {
 /// A rule by which operations fail.
 #[derive(Debug, Clone)]
 pub struct Fault {
-    /// Which operations.
+    /// The kind of operations that fail.
     pub kind: OpKind,
-    /// Only files whose name starts so; empty for all. A folder sync has the name "".
+    /// Only files with this name prefix fail; empty for all. A folder sync has the name "".
     pub name_prefix: String,
     /// How many matching operations pass before the first failure.
     pub skip: u64,
@@ -149,7 +149,7 @@ impl SimDisk {
         self.lock_inner().faults.push(fault);
     }
 
-    /// A planted bug: syncs of files whose name starts so are answered and do nothing; it outlives crashes.
+    /// A planted bug: syncs of files with this name prefix succeed and do nothing. The setting survives crashes.
     pub fn lie_about(&self, name_prefix: &str) {
         self.lock_inner().lies_of = Some(name_prefix.to_owned());
     }
@@ -164,7 +164,7 @@ impl SimDisk {
         self.lock_inner().capacity_bytes = bytes;
     }
 
-    /// Whether creating, opening and listing fail with `EMFILE`. Returns how it was.
+    /// Sets whether creating, opening and listing fail with `EMFILE`. Returns the previous setting.
     pub fn set_out_of_files(&self, is_out: bool) -> bool {
         std::mem::replace(&mut self.lock_inner().is_out_of_files, is_out)
     }
@@ -416,7 +416,7 @@ impl DiskFile for SimFile {
         self.sync(0..u64::MAX)
     }
 
-    /// No more than it must: what was written elsewhere in the file stays unsynced.
+    /// Syncs only these bytes: other writes to the file stay unsynced.
     fn write_durable(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         self.write_at(bytes, offset)?;
         self.sync(offset..offset + bytes.len() as u64)

@@ -14,7 +14,7 @@ use crate::identity::Identity;
 use crate::log::format::{self, RECORD_HEADER_BYTES, RecordKind};
 use crate::log::segment::SegmentFile;
 
-/// Length of the end of a file.
+/// Length of a file's trailer.
 pub(super) const TRAILER_BYTES: usize = 16;
 /// Length of one place in the footer.
 const PLACE_BYTES: usize = 12;
@@ -23,11 +23,11 @@ const TRAILER_MAGIC: u32 = u32::from_le_bytes(*b"TRBE");
 /// What the names in a folder say about body segments.
 #[derive(Default)]
 pub(crate) struct BodyNames {
-    /// By growing id.
+    /// Finished segments, by ascending id.
     pub(crate) finished: Vec<u64>,
-    /// Likewise.
+    /// Segments that wait for their snapshot to be installed, by ascending id.
     pub(crate) incoming: Vec<Incoming>,
-    /// Of snapshots that were cut off, by growing id.
+    /// Segments of interrupted snapshot transfers, by ascending id.
     pub(crate) parts: Vec<PartFile>,
     pub(crate) unfinished: Vec<String>,
 }

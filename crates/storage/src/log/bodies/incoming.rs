@@ -14,7 +14,7 @@ use crate::log::shared::Shared;
 
 const PREFIX: &str = "body-of-";
 
-/// One of them.
+/// A body segment that waits for its snapshot to be installed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Incoming {
     /// Last entry of the snapshot.
@@ -36,7 +36,7 @@ impl Incoming {
     }
 }
 
-/// A number as names of files have it.
+/// Formats a number for a file name.
 pub(super) fn hex(number: u64) -> String {
     format!("{number:016x}")
 }
@@ -54,7 +54,7 @@ pub struct AdoptedBodies {
 }
 
 impl AdoptedBodies {
-    /// From now on they are read, before all older ones.
+    /// Makes the segments readable. They take precedence over all older ones.
     pub fn show(self) {
         let mut state = self.shared.lock();
         for segment in self.segments {
@@ -63,7 +63,7 @@ impl AdoptedBodies {
     }
 }
 
-/// Gives those that wait for this snapshot their lasting names, durably so.
+/// Durably renames the segments that wait for this snapshot to their final names.
 pub(crate) fn adopt(
     shared: &Arc<Shared>,
     owner: Identity,
@@ -71,7 +71,7 @@ pub(crate) fn adopt(
 ) -> Result<AdoptedBodies, StorageError> {
     let waiting = shared.lock().incoming.clone();
     let of_it = || waiting.iter().filter(|waits| waits.snapshot == snapshot);
-    // All are whole before any is the log's.
+    // All segments are checked before the log adopts any.
     let open = |waits: &Incoming| file::open(&*shared.disk, owner, waits.id, &waits.name());
     let segments = of_it().map(open).collect::<Result<Vec<_>, _>>()?;
     for waits in of_it() {
@@ -91,7 +91,7 @@ pub(crate) fn adopt(
     })
 }
 
-/// Removes all that wait.
+/// Removes all waiting segments.
 pub(crate) fn discard(shared: &Shared) -> Result<(), StorageError> {
     let waiting = shared.lock().incoming.clone();
     for incoming in &waiting {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::BodySegment;
 
-/// See the top of the file.
+/// Body segments, arranged in layers within which no index ranges overlap.
 #[derive(Clone, Default)]
 pub(super) struct Layers(Vec<Layer>);
 
@@ -14,7 +14,7 @@ pub(super) struct Layers(Vec<Layer>);
 pub(super) struct Layer(Vec<Arc<BodySegment>>);
 
 impl Layers {
-    /// Into the first layer in which its range is free.
+    /// Adds a segment to the first layer in which its range is free.
     pub(super) fn add(&mut self, segment: Arc<BodySegment>) {
         for layer in &mut self.0 {
             let at = layer.before(segment.first_index());

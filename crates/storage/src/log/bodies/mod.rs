@@ -48,9 +48,9 @@ const NEW_PREFIX: &str = "body-new-";
 pub struct BodySegmentInfo {
     /// Number of the file, growing, never used twice while the process runs.
     pub id: u64,
-    /// First and last index in it; there are gaps between.
+    /// The first index in the segment. There are gaps between it and the last.
     pub first_index: u64,
-    /// See `first_index`.
+    /// The last index in the segment.
     pub last_index: u64,
     /// How many entries it holds.
     pub entries: u64,
@@ -66,7 +66,7 @@ fn new_name(id: u64) -> String {
     format!("{NEW_PREFIX}{id:016x}")
 }
 
-/// Another one than a log segment's of the same number.
+/// The checksum seed of a body segment. It differs from that of a log segment with the same number.
 pub(crate) fn seed(owner: Identity, id: u64) -> u32 {
     crc32c::crc32c_append(format::seed(owner, id), MAGIC.0)
 }
@@ -74,7 +74,7 @@ pub(crate) fn seed(owner: Identity, id: u64) -> u32 {
 /// A finished body segment and the place of everything in it.
 pub(crate) struct BodySegment {
     pub(crate) file: Arc<SegmentFile>,
-    /// Growing.
+    /// The indexes of the entries, ascending.
     pub(crate) indexes: Vec<u64>,
     /// Where the record of each starts, and where the last one ends.
     pub(crate) offsets: Vec<u32>,
@@ -153,7 +153,7 @@ impl BodyTable {
         self.segments.iter().map(|segment| segment.info()).collect()
     }
 
-    /// Takes out those with these ids.
+    /// Removes and returns the segments with these ids.
     pub(crate) fn take(&mut self, ids: &[u64]) -> Vec<Arc<BodySegment>> {
         let (gone, kept) = std::mem::take(&mut self.segments)
             .into_iter()

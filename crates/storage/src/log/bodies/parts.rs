@@ -1,8 +1,8 @@
 //! Body segments of a snapshot that was cut off: whole, and worth keeping, since an entry's payload is the same in the next snapshot.
 //!
-//! They hold all that was live up to their last entry when they were written. What is live of that in a later snapshot is in them, too:
-//! so whoever fetches one goes on behind that entry. They are never read before that. A state that has come as far as the snapshot was to
-//! bring it needs none.
+//! They hold everything that was live up to their last entry when they were written. That includes whatever of it is live in a later
+//! snapshot, so the next fetch resumes after that entry. They are never read before that. A state that has reached the snapshot's
+//! last entry needs none of them.
 
 use std::io;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::log::shared::Shared;
 
 const PREFIX: &str = "body-part-";
 
-/// One of them.
+/// A complete body segment from an interrupted snapshot transfer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Part {
     pub(crate) file: PartFile,
@@ -25,13 +25,13 @@ pub(crate) struct Part {
     pub(crate) last_index: u64,
 }
 
-/// What the name of one says.
+/// The fields of a part's file name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct PartFile {
     /// The last entry of the snapshot that it came with.
     pub(crate) snapshot: u64,
     pub(crate) id: u64,
-    /// The last entry in the one before it, 0 in the first: a crash may take away any of them, and what is behind the gap is of no use.
+    /// The last entry of the previous part, or 0 for the first. A crash may lose any part, and those after the gap are useless.
     pub(crate) behind: u64,
 }
 
@@ -52,7 +52,7 @@ impl PartFile {
     }
 }
 
-/// Those that a start finds; what is not whole, or does not follow the one before it, is removed with all after it.
+/// Finds the parts at startup. One that is incomplete, or does not follow the previous one, is removed with all after it.
 pub(crate) fn find_parts(
     disk: &Arc<dyn Disk>,
     owner: Identity,
@@ -97,7 +97,7 @@ fn remove(disk: &dyn Disk, file: PartFile) -> Result<(), StorageError> {
     }
 }
 
-/// Removes them where the state has come as far as their snapshot by itself.
+/// Removes the parts if the state has caught up with their snapshot by itself.
 pub(crate) fn discard_parts(shared: &Shared, applied: u64) -> Result<(), StorageError> {
     let mut state = shared.lock();
     let wanted = state.parts.last().map(|part| part.file.snapshot);

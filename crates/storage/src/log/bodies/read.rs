@@ -13,9 +13,9 @@ use crate::log::segment::Place;
 use crate::log::shared::Shared;
 use crate::log::state::State;
 
-/// Most bytes that one call answers with, whatever it asks for.
+/// The maximum bytes that one call returns, whatever it asks for.
 const BYTES_MAX: usize = 16 << 20;
-/// Most entries of one call: they are looked up under the log's lock.
+/// The maximum entries per call: they are looked up under the log's lock.
 const ENTRIES_MAX: usize = 4096;
 
 pub(crate) fn read_bodies(

@@ -29,10 +29,10 @@ pub struct BodyWriter {
     written: Vec<Written>,
     last_index: Option<u64>,
     bytes: u64,
-    /// Names that were given, in vain unless all were.
+    /// The new names of the files renamed so far. They are useless unless all files get renamed.
     named: Vec<String>,
     finished: bool,
-    /// The last entry of the snapshot that they are of: what is complete is worth keeping then, whatever becomes of the rest.
+    /// The last entry of the snapshot that the bodies belong to. If set, complete files are worth keeping even if the rest fails.
     snapshot: Option<u64>,
 }
 
@@ -54,7 +54,7 @@ struct Current {
     indexes: Vec<u64>,
     offsets: Vec<u32>,
     buffer: Vec<u8>,
-    /// Where the buffer goes.
+    /// The file offset at which the buffer is written.
     at: u64,
     synced_to: u64,
 }
@@ -75,7 +75,7 @@ impl BodyWriter {
         }
     }
 
-    /// For the bodies of the snapshot that ends there: goes on with what came of an earlier one that was cut off.
+    /// A writer for the bodies of a snapshot. It resumes from the parts of an earlier, interrupted transfer.
     pub(crate) fn for_snapshot(
         shared: Arc<Shared>,
         owner: Identity,
@@ -90,7 +90,7 @@ impl BodyWriter {
         for part in parts {
             // A later snapshot lacks what died until then, and may be alive in this one.
             follows &= part.file.snapshot <= snapshot;
-            // They were whole a moment ago; else all behind is fetched again.
+            // The parts were intact a moment ago. If one is not, everything from there on is fetched again.
             let segment = open_part(&*disk, owner, part.file).ok();
             let Some(segment) = segment.filter(|_| follows) else {
                 follows = false;
@@ -159,10 +159,10 @@ impl BodyWriter {
         self.bytes
     }
 
-    /// Syncs, names and shows what was pushed: it is readable, and survives a crash, when this returns. Tells the ids of the files.
+    /// Syncs and renames what was pushed: it is readable, and survives a crash, when this returns. Returns the ids of the files.
     ///
     /// # Errors
-    /// `Io`; nothing is shown then, and whatever a start may find of it is whole.
+    /// `Io`. Nothing becomes readable then, and any of the files that a start may find is complete.
     pub fn finish(mut self) -> Result<Vec<u64>, StorageError> {
         let ids = self.complete_as(name)?;
         let segments: Vec<BodySegment> = self
@@ -200,7 +200,7 @@ impl BodyWriter {
         Ok(())
     }
 
-    /// Syncs what was pushed, and gives it names, durably so. Tells the ids.
+    /// Syncs what was pushed, and durably renames the files. Returns their ids.
     fn complete_as(&mut self, name: impl Fn(u64) -> String) -> Result<Vec<u64>, StorageError> {
         self.complete()?;
         let disk = self.shared.disk.clone();

@@ -1,6 +1,6 @@
 //! What a start accepts.
 //!
-//! A complete segment is taken at its word: its trailer and footer are read, what is between them when it is wanted, and by
+//! A complete segment is trusted: only its trailer and footer are read. The rest is read on demand, and by
 //! [`crate::Log::check_next_segment`] after the start. The others are read in order of epoch, batch by batch. Where a batch fails, everything behind it is searched for whole batches of
 //! the same segment: if any of them, or any in a later segment, carries a mark beyond the failure, then what failed had been durable,
 //! and the start stops with `DataLoss`. Otherwise it is a torn tail of writes that were never acknowledged: it is copied aside,
@@ -64,7 +64,7 @@ pub(crate) struct Recovered {
     pub(crate) report: Recovery,
 }
 
-/// Most bytes of a torn tail that are kept aside.
+/// The maximum bytes of a torn tail that are kept aside.
 const KEPT_ASIDE_BYTES_MAX: u64 = 16 << 20;
 const CUT_PREFIX: &str = "cut-";
 

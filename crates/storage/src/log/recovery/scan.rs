@@ -119,7 +119,7 @@ impl<'a> Scan<'a> {
         Ok(())
     }
 
-    /// Takes a complete segment for what its footer says.
+    /// Accepts a complete segment on the basis of its footer.
     fn trust(
         &mut self,
         segment: Arc<SegmentFile>,
@@ -130,7 +130,7 @@ impl<'a> Scan<'a> {
         self.check_sequence(&name, epoch, DATA_START, footer.first_sequence)?;
         let table = &mut self.state.table;
         table.apply(TableChange::Segment(segment.clone()));
-        // What a truncation in it removed of itself is not in the footer any more.
+        // The footer no longer lists this segment's own truncated entries.
         if let Some(from) = footer.truncated_from {
             self.truncate(from);
         }
@@ -294,7 +294,7 @@ fn read_seal(segment: &SegmentFile) -> io::Result<Option<(BatchHeader, Footer)>>
     Ok(footer.map(|footer| (seal, footer)))
 }
 
-/// Whether a footer tells just what was found.
+/// Whether a footer matches exactly what the scan found.
 pub(crate) fn is_footer_of(found: &Footer, record: &FoundRecord, bytes: &[u8]) -> bool {
     bytes[record.payload_range()] == found.encode()[..]
 }
