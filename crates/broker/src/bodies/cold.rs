@@ -1,9 +1,9 @@
 //! Entries that are not in memory. Other threads read and decode them, a piece of a file at a time, into a cache of their own: a backlog
 //! takes no memory from what is new.
 //!
-//! A reader is known by its trail. Who wants an entry shortly behind a piece that was read goes through a backlog, and gets a larger piece
-//! each time; from the largest size on, the next one is read while this one is in use. So any number of readers are read ahead for, also
-//! calls that keep nothing from one to the next. Where they are too many for the cache their trails leave it, and pieces are small again.
+//! Sequential reads are detected by their trail of cached pieces. A request for an entry shortly after a cached piece is taken for a
+//! backlog read, and gets a larger piece each time; at the largest size, the next piece is read while this one is in use. So read-ahead
+//! works for any number of readers, even stateless calls. With too many readers the trails are evicted, and pieces are small again.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,9 +20,9 @@ use crate::runtime::Enclose;
 /// Bytes of the first piece that is more than one entry, and of the largest.
 const PIECE_BYTES_MIN: usize = 32 << 10;
 const PIECE_BYTES_MAX: usize = 512 << 10;
-/// Each piece of a trail is so many times the one before.
+/// The factor by which each piece of a trail is larger than the one before.
 const PIECE_GROWTH: usize = 4;
-/// Who passes over more bytes than about so many is served better entry by entry.
+/// A reader that skips more than about this many bytes is better served entry by entry.
 const GAP_BYTES_MAX: u64 = 128 << 10;
 /// About what a decoded entry takes beside its payload.
 const ENTRY_BYTES: usize = 512;
@@ -30,14 +30,14 @@ const ENTRY_BYTES: usize = 512;
 /// The entries of a piece from the first one on, as far as they can be read; or what is wrong with the first one.
 type Read = Result<Arc<[Entry]>, String>;
 
-/// See the top of the file.
+/// Reads entries from the disk, with read-ahead, and caches them.
 pub(super) struct Cold {
     replica: Replica,
     enclose: Enclose,
     pieces: Mutex<Pieces>,
 }
 
-/// What was read last, and what is being read: all who want an entry wait for one read.
+/// The cached pieces and the reads in progress. All callers that want an entry wait for the same read.
 #[derive(Default)]
 struct Pieces {
     by_entry: BTreeMap<u64, Arc<Piece>>,
@@ -48,7 +48,7 @@ struct Pieces {
 
 /// One read of the disk.
 struct Piece {
-    /// Growing; at least one.
+    /// The indexes of its entries, ascending; at least one.
     indexes: Vec<u64>,
     /// What it takes of the cache.
     bytes: usize,
@@ -71,14 +71,14 @@ impl Cold {
         }
     }
 
-    /// An entry that has been read.
+    /// Returns an entry if it has already been read.
     pub(super) fn at_hand(&self, index: u64) -> Option<Entry> {
         let piece = self.pieces().by_entry.get(&index).cloned()?;
         let entries = piece.read.clone().now_or_never()?.ok()?.ok()?;
         self.take(&piece, &entries, index)
     }
 
-    /// An entry, however long the disk takes. For who gives up and comes again the read goes on.
+    /// Reads an entry, however long the disk takes. The read continues if the caller gives up, so a retry can use it.
     pub(super) async fn read(&self, index: u64) -> Result<Entry, String> {
         loop {
             let piece = self.piece_with(index).ok_or("no file holds it")?;
@@ -124,7 +124,7 @@ impl Cold {
         Some(entry.clone())
     }
 
-    /// Has a stretch read, unless a piece with its first entry is there.
+    /// Starts reading a stretch, unless a piece already contains its first entry.
     fn begin(&self, stretch: Stretch, asked_bytes: usize) -> Arc<Piece> {
         let indexes: Vec<u64> = stretch.indexes().collect();
         let mut pieces = self.pieces();
@@ -160,7 +160,7 @@ impl Cold {
     }
 }
 
-/// Blocks. What is wrong with entries behind the first one is told when they are wanted.
+/// Blocks. An error in an entry after the first is only reported when that entry is requested.
 fn read_and_decode(stretch: Stretch) -> Read {
     let records = stretch.read().or_else(|_| stretch.first_only().read());
     let mut entries = Vec::new();
@@ -175,12 +175,12 @@ fn read_and_decode(stretch: Stretch) -> Read {
 }
 
 impl Pieces {
-    /// How much is read for who wants an entry; 0: that entry alone.
+    /// How many bytes to read when this entry is requested; 0: that entry alone.
     fn bytes_to_ask(&self, index: u64) -> usize {
         let Some((before, piece)) = self.by_entry.range(..index).next_back() else {
             return 0;
         };
-        // What lies between is taken to be like that piece.
+        // The entries in the gap are assumed to be as large as those of that piece.
         let ends = piece.indexes.first().zip(piece.indexes.last());
         let span = ends.map_or(1, |(first, last)| last - first + 1);
         let gap_bytes = (index - before - 1).saturating_mul(piece.bytes as u64) / span;
@@ -190,7 +190,7 @@ impl Pieces {
         }
     }
 
-    /// Also one that is larger than the whole cache, until the next one comes.
+    /// Caches a piece. Even one that is larger than the whole cache stays until the next one comes.
     fn keep(&mut self, piece: &Arc<Piece>) {
         while self.bytes + piece.bytes > self.bytes_max
             && let Some(oldest) = self.oldest_first.front().cloned()

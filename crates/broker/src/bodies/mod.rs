@@ -25,14 +25,14 @@ pub(crate) use self::recent::RecentEntries;
 pub(crate) use self::sieve::{Sieve, Sieves};
 use crate::runtime::Enclose;
 
-/// Most bytes of new entries that are kept decoded, where consumers get them; as many are kept of what came from the disk.
+/// The cache size for decoded new entries that consumers get. The cache for entries from the disk has the same size.
 pub(crate) const DELIVERED_BYTES_MAX: usize = 32 * 1024 * 1024;
-/// The same where somebody looks through a queue: that must not take the place of what is delivered.
+/// The cache size for browsing a queue. The cache is separate, so that browsing does not evict what is being delivered.
 pub(crate) const BROWSED_BYTES_MAX: usize = 8 * 1024 * 1024;
-/// Who has waited for the disk in vain asks again after so long.
+/// The retry delay for a client whose read from the disk timed out.
 const LATE_RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// See the module.
+/// Finds the bytes of messages, in memory or on the disk.
 pub(crate) struct Bodies {
     replica: Replica,
     recent: Arc<RecentEntries>,
@@ -49,12 +49,12 @@ pub(crate) struct Entry {
     bytes: usize,
 }
 
-/// Why a message is not there.
+/// Why a message was not read.
 #[derive(Debug)]
 pub(crate) enum NotRead {
     /// The disk has not answered yet.
     Late,
-    /// It never will be.
+    /// The message will never be readable.
     Unreadable(Unreadable),
 }
 
@@ -77,11 +77,11 @@ pub(crate) struct Unreadable {
 pub(crate) struct Browser<'a> {
     bodies: &'a Bodies,
     last: Option<(u64, Arc<EntryBodies>)>,
-    /// Of all entries that it read.
+    /// The total size of the entries that it read.
     bytes: usize,
     /// One of them came from the disk.
     is_cold: bool,
-    /// It waits for the disk until then.
+    /// The deadline for reads from the disk.
     until: Instant,
 }
 
@@ -96,7 +96,7 @@ impl Bodies {
         }
     }
 
-    /// For who reads many messages, and waits for the disk until then.
+    /// Returns a reader for many messages, which waits for the disk no longer than `until`.
     pub(crate) fn browser(&self, until: Instant) -> Browser<'_> {
         Browser {
             bodies: self,
@@ -107,12 +107,12 @@ impl Bodies {
         }
     }
 
-    /// For searches.
+    /// The sieves that searches use.
     pub(crate) fn sieves(&self) -> &Sieves {
         &self.sieves
     }
 
-    /// An entry, where that takes no wait.
+    /// Returns an entry if it is available without waiting.
     pub(crate) fn at_hand(&self, index: u64) -> Option<Entry> {
         if let Some(entry) = self.recent.get(index) {
             return Some(entry);
@@ -274,7 +274,7 @@ impl Browser<'_> {
 }
 
 impl NotRead {
-    /// The same for a client.
+    /// Converts this into an error for a client.
     pub(crate) fn told(self) -> Problem {
         match self {
             Self::Unreadable(unreadable) => unreadable.told(),
@@ -288,7 +288,7 @@ impl NotRead {
 }
 
 impl Unreadable {
-    /// The same for a client, once it is told in this node's log.
+    /// Logs the failure on this node, and converts it into an error for a client.
     pub(crate) fn told(self) -> Problem {
         let Self { index, why } = self;
         tracing::error!(

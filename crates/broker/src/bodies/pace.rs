@@ -18,19 +18,19 @@ const BURST_EVERY_MS: u64 = 1_000;
 const BURST_MS: u64 = 360;
 /// Bytes a second of all backlogs between the bursts. Consumers that take less never pause.
 const LOW_RATE: u64 = 2 << 20;
-/// A message costs as much as so many bytes of its body do.
+/// The fixed cost of a message, expressed in body bytes.
 const MESSAGE_BYTES: u64 = 512;
-/// So long after the last publish backlogs go at full speed.
+/// How long after the last publish backlogs return to full speed.
 const QUIET_AFTER: Duration = Duration::from_millis(100);
-/// So often the rate of publishes is taken, and queues that are not read any more are forgotten.
+/// How often the publish rate is measured, and queues that are no longer read are forgotten.
 const MEASURE_EVERY: Duration = Duration::from_millis(100);
-/// A backlog goes so many times as fast as publishes do, at least.
+/// The minimum rate of a backlog, as a multiple of the publish rate.
 const CATCH_UP: f64 = 2.0;
 /// Shorter pauses add up until they are worth a timer.
 const PAUSE_MIN: Duration = Duration::from_millis(2);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
-/// See the top of the file.
+/// Throttles the delivery of backlogs while messages are being published.
 #[derive(Default)]
 pub(crate) struct Pace(Mutex<Rates>);
 
@@ -122,7 +122,7 @@ fn until_burst(now: LeaseTime) -> Duration {
 mod tests {
     use super::*;
 
-    /// MB a second that each of so many backlogs is read with, where 10 are set and a reader could take 500.
+    /// The read rate of each backlog in MB/s, if the setting is 10 and a reader could take 500.
     fn speeds<const QUEUES: usize>(published_bytes_per_ms: u64) -> [u64; QUEUES] {
         let (pace, start) = (Pace::default(), Instant::now());
         let mut readers = [(start, 0); QUEUES];

@@ -10,7 +10,7 @@ use super::Entry;
 /// Most entries that are kept.
 const ENTRIES_MAX: usize = 4 * 1_024;
 
-/// See the module. The entry that was kept first is forgotten first.
+/// A cache of decoded new entries. The entry that was added first is evicted first.
 pub(crate) struct RecentEntries {
     kept: Mutex<Kept>,
     bytes_max: usize,
@@ -24,7 +24,7 @@ struct Kept {
 }
 
 impl RecentEntries {
-    /// Keeps entries of so many bytes together.
+    /// Creates a cache of at most `bytes_max` bytes.
     pub(crate) fn new(bytes_max: usize) -> Self {
         Self {
             kept: Mutex::default(),

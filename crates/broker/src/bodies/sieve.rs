@@ -22,9 +22,9 @@ use crate::input::search_text::SearchText;
 
 /// Bytes of one read. They take a core for about a tenth of a millisecond.
 const STRETCH_BYTES: usize = 128 << 10;
-/// Words of entries and matches that a sieve notes, together: about 2 MiB. With more it begins anew.
+/// The maximum of bitmap words and matches that a sieve notes, together: about 2 MiB. Beyond it the sieve starts over.
 const NOTES_MAX: usize = 65_536;
-/// A search that found no free place asks again after so long.
+/// The retry delay for a search that found no free sieve.
 const BUSY_RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// The sieves of a node. Their number bounds the searches that run at once.
@@ -34,7 +34,7 @@ pub(crate) struct Sieves {
     kept: Mutex<VecDeque<(String, Notes)>>,
 }
 
-/// See the top of the file.
+/// Scans the log for the text of one search, and remembers the matches.
 pub(crate) struct Sieve<'a> {
     sieves: &'a Sieves,
     replica: &'a Replica,

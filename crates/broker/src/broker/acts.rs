@@ -24,13 +24,13 @@ struct Told {
 }
 
 impl OnBehalf {
-    /// The entry for a command; none for one that is not administrative, or whose call says its own words.
+    /// The audit entry for a command; `None` if it is not administrative, or its call writes the entry itself.
     pub(crate) fn act_of(&self, command: &Command) -> Option<Act> {
         let told = told(command)?;
         Some(self.act(told.action, &told.namespace, &told.name, told.detail))
     }
 
-    /// The same for a command that is one of many of its call, which `action` names.
+    /// The audit entry for one of the many commands of a call, which `action` names.
     pub(crate) fn act_of_part(&self, action: &'static str, command: &Command) -> Option<Act> {
         let told = told(command)?;
         let detail = match told.detail.is_empty() {

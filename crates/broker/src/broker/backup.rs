@@ -11,7 +11,7 @@ use super::on_behalf::OnBehalf;
 use crate::access::On;
 use crate::runtime::half_way;
 
-/// Who asks for a copy and gets none asks again after so long.
+/// The retry delay for a client whose export was refused.
 const EXPORT_AGAIN_AFTER: Duration = Duration::from_secs(1);
 /// How long an act waits for its entry in the audit log.
 const NOTE_WAIT_MAX: Duration = Duration::from_secs(2);
@@ -40,8 +40,8 @@ impl OnBehalf {
         })
     }
 
-    /// Writes an entry into the audit log if that goes quickly; whether it did. A backup or a change of the members may be the way
-    /// out of a cluster that cannot write, so these go on without it. The node's log has the act then.
+    /// Writes an audit entry if that goes quickly, and returns whether it did. A backup or a membership change may be needed to
+    /// rescue a cluster that cannot write, so these proceed without the entry. The act is then in the node's log.
     pub async fn try_to_note(&self, act: Act, deadline: Instant) -> bool {
         let until = half_way(deadline).min(Instant::now() + NOTE_WAIT_MAX);
         let Err(problem) = self.note(act.clone(), until).await else {

@@ -23,7 +23,7 @@ impl Broker {
         self.parts.cluster.view()
     }
 
-    /// How this node is. Asks nobody.
+    /// The health of this node. Contacts no other node.
     #[must_use]
     pub fn health(&self) -> Health {
         self.parts.cluster.health()
@@ -41,8 +41,8 @@ impl Broker {
         self.parts.cluster.finding(status, member)
     }
 
-    /// As the leader: since when each other member has not answered; since this node leads where it never did. Other nodes do not
-    /// hear all of them, and tell of none.
+    /// On the leader: how long each other member has been silent, counted from the election if it never answered. Other nodes do not
+    /// hear from all members, and return an empty map.
     #[must_use]
     pub fn silences(&self) -> BTreeMap<NodeId, Duration> {
         self.parts.cluster.silences()
@@ -61,9 +61,8 @@ impl Broker {
         self.parts.cluster.change_members(request, deadline).await
     }
 
-    /// If this node leads and another voter answers, asks the most complete of them to lead, and waits
-    /// until another one does: who leads now. For a node that stops, which then costs the others no
-    /// election timeout.
+    /// If this node leads and another voter answers, asks the most up-to-date voter to lead, waits until another node does, and
+    /// returns the new leader. A stopping node calls this to spare the others an election timeout.
     ///
     /// # Errors
     /// None has taken over in time.
@@ -77,7 +76,7 @@ impl Broker {
         self.parts.cluster.standing(node, disk)
     }
 
-    /// Has the log take an id for a disk; for a node that has no part in the cluster yet.
+    /// Binds a node id to a disk in the log, for a node that is not part of the cluster yet.
     ///
     /// # Errors
     /// `NODE_ID_USED`; no leader in time.
@@ -97,7 +96,7 @@ impl Broker {
         self.parts.cluster.tls_rule()
     }
 
-    /// The same as a linearizable read: it sees every policy that was confirmed before this call.
+    /// Reads the TLS policy linearizably: it sees every policy that was confirmed before this call.
     ///
     /// # Errors
     /// No leader in time.
@@ -106,7 +105,7 @@ impl Broker {
         Ok(self.tls_rule())
     }
 
-    /// Notes that a peer's process was heard of, and its wall clock (0: not told).
+    /// Records a sign of life from a peer's process, and its wall clock (0: not reported).
     pub fn observe_peer(&self, peer: PeerProcess, wall_ms: u64) {
         self.log().peers.heard(peer, wall_ms);
     }
@@ -121,7 +120,7 @@ impl Broker {
 }
 
 impl OnBehalf {
-    /// Gives this cluster a TLS policy, and says whether it had another one or none. The server has checked that all nodes can enforce it.
+    /// Sets the cluster's TLS policy, and returns whether that changed it. The server has checked that all nodes can enforce it.
     ///
     /// # Errors
     /// The caller is no administrator; `NOT_YET` while the cluster is being upgraded; no leader in time.

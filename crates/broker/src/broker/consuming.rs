@@ -45,7 +45,7 @@ impl OnBehalf {
             let on = On::name(&namespace, &queue);
             match request.session {
                 None => caller.require(Right::Configure, on).await?,
-                // Who comes back makes no queue, unless his session has ended: then he must not get a name that he could not choose.
+                // A resuming client creates a queue only if its session has ended. It must not then get a name that it could not choose.
                 Some(_) => {
                     request.exclusive =
                         caller.may(Right::Configure, on) && caller.may(Right::Consume, on);
@@ -57,7 +57,7 @@ impl OnBehalf {
         attached.map_err(|problem| self.with_groups(problem, &namespace, &queue))
     }
 
-    /// A session of the caller that he wants to come back to on this queue. To be asked before [`Self::consume`], which would make it.
+    /// Looks up a session that the caller wants to resume on this queue. Call it before [`Self::consume`], which would create it.
     ///
     /// # Errors
     /// The caller may not consume there; no such queue; the session has ended, or is another user's; no leader in time.
@@ -137,7 +137,7 @@ impl OnBehalf {
             .await
     }
 
-    /// The same for ranges that name reasons.
+    /// Settles ranges of leases that carry failure reasons.
     ///
     /// # Errors
     /// As [`Self::settle`].
@@ -155,7 +155,7 @@ impl OnBehalf {
             .await
     }
 
-    /// The words about a group again, now with the other groups that the caller may watch.
+    /// Rebuilds an error about a group, so that it names the other groups that the caller may watch.
     fn with_groups(&self, problem: Problem, namespace: &str, queue: &str) -> Problem {
         match problem.reason() {
             Reason::GroupNotFound => self.not_found(namespace, queue),
@@ -169,7 +169,7 @@ impl OnBehalf {
 }
 
 impl Broker {
-    /// A settlement of a stream, if all nodes understand it: a stream does not wait for that.
+    /// Checks that all nodes understand this kind of settlement. A stream does not wait for an upgrade.
     ///
     /// # Errors
     /// `NOT_YET`: the cluster is being upgraded.
@@ -182,7 +182,7 @@ impl Broker {
         self.parts.deliverer.farewell.begin();
     }
 
-    /// Resolves when that has begun.
+    /// Resolves when the node has begun to stop.
     pub(crate) async fn farewell_begun(&self) {
         self.parts.deliverer.farewell.begun().await;
     }

@@ -1,4 +1,4 @@
-//! Numbers for those who watch a node: what its broker did since the start, and what waits now.
+//! Metrics of a node: what its broker did since the start, and what waits now.
 
 use std::sync::atomic::Ordering;
 
@@ -16,7 +16,7 @@ pub struct BrokerFigures {
     pub publishes: HistogramCounts,
     /// From a settle's arrival to its answer, ns.
     pub settles: HistogramCounts,
-    /// The same of all other commands, ns.
+    /// From the arrival of any other command to its answer, ns.
     pub other_commands: HistogramCounts,
     /// Commands of each entry that this node proposed.
     pub entry_commands: HistogramCounts,
@@ -35,7 +35,7 @@ pub struct BrokerFigures {
 }
 
 impl Broker {
-    /// The broker in numbers, for those who watch it. Cheap, and never waits.
+    /// Returns the broker's metrics. Cheap, and never waits.
     #[must_use]
     pub fn figures(&self) -> BrokerFigures {
         let log = self.log();

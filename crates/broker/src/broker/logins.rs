@@ -40,7 +40,7 @@ impl Broker {
         self.log_in_for_status(credentials, source, deadline).await
     }
 
-    /// The same, but a node that cannot catch up goes by the users on its disk. It is for what the node tells of itself, and which
+    /// Logs in, but a node that cannot catch up relies on the users on its disk. This is for the node's own status, which
     /// operators need most while there is no leader. Use the caller for nothing else before [`Self::knows_users`].
     ///
     /// # Errors
@@ -94,7 +94,7 @@ impl Broker {
         self.access().directory.is_current()
     }
 
-    /// Waits until it has.
+    /// Waits until this node has caught up with the log.
     ///
     /// # Errors
     /// No leader in time.

@@ -62,7 +62,7 @@ impl Broker {
         &self.parts.access
     }
 
-    /// Messages that somebody looks at or works on.
+    /// The source of bodies for messages that are browsed or worked on.
     pub(crate) fn browsed(&self) -> &Bodies {
         &self.parts.browsed
     }
@@ -72,13 +72,13 @@ impl Broker {
         (self.parts.entropy)()
     }
 
-    /// Who is let in.
+    /// This node's admission control.
     #[must_use]
     pub fn admission(&self) -> &Arc<Admission> {
         &self.parts.admission
     }
 
-    /// The replica below.
+    /// The underlying Raft replica.
     #[must_use]
     pub fn replica(&self) -> &Replica {
         &self.log().replica

@@ -31,7 +31,7 @@ impl Broker {
 }
 
 impl OnBehalf {
-    /// Who calls.
+    /// The user who makes the calls.
     #[must_use]
     pub fn caller(&self) -> &Caller {
         &self.caller

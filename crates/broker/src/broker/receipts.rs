@@ -27,7 +27,7 @@ enum Verdict {
 }
 
 impl OnBehalf {
-    /// For the deliveries of a queue to the caller. Those of a group name its stream.
+    /// Returns the maker of receipts for a queue's deliveries to the caller. The receipts of a group name its stream.
     #[must_use]
     pub fn receipts(&self, cluster_id: u128, namespace: &str, queue: &str) -> Receipts {
         Receipts::new(cluster_id, self.caller().key(), namespace, queue)
@@ -37,7 +37,7 @@ impl OnBehalf {
     /// `anonymous` may consume its queue: a program that begins to log in finishes its work.
     ///
     /// # Errors
-    /// It is none of this cluster, or another user's.
+    /// It is not a receipt of this cluster, or belongs to another user.
     pub fn read_receipt(
         &self,
         cluster_id: u128,
@@ -57,10 +57,10 @@ impl OnBehalf {
         read.ok_or_else(|| Problem::invalid_field(field(), must))
     }
 
-    /// The same for the queue of `receipts`.
+    /// Reads a receipt that must belong to the queue of `receipts`.
     ///
     /// # Errors
-    /// It is none of this cluster, another user's, or of another queue.
+    /// It is not a receipt of this cluster, or belongs to another user or queue.
     pub fn read_receipt_of(
         &self,
         receipts: &Receipts,
@@ -75,7 +75,7 @@ impl OnBehalf {
         Ok(receipt)
     }
 
-    /// The same on a stream that consumes the queue `own`. A receipt may be of another group, or of a queue that had the name before.
+    /// Reads a receipt on a stream that consumes the queue `own`. It may be of another group, or of a queue that had the name before.
     /// The stream's right says nothing about these.
     ///
     /// # Errors
@@ -102,8 +102,8 @@ impl OnBehalf {
         Ok(receipt)
     }
 
-    /// Refuses a caller who can settle nothing in this queue or stream, before it is looked for. Without a queue it says whether a caller
-    /// whose receipts cannot be read lacks the right, too, which he is told first; then an empty namespace is any.
+    /// Refuses a caller who can settle nothing in this queue or stream, before the lookup. Without a queue, it checks whether a caller
+    /// with unreadable receipts also lacks the permission, which is reported first; an empty namespace then means any.
     ///
     /// # Errors
     /// The caller may not consume there.
@@ -147,7 +147,7 @@ impl OnBehalf {
         }
         self.log().read_barrier(deadline).await?;
         match self.worst(ranges) {
-            // The queue is gone, which the state machine tells.
+            // If the queue is gone, the state machine reports that.
             Verdict::Allowed | Verdict::Unknown => Ok(()),
             Verdict::Refused(namespace, queue) => self.check_consumer(&namespace, &queue),
         }
@@ -168,7 +168,7 @@ impl OnBehalf {
         })
     }
 
-    /// A user knows the queue of a receipt that he got. Without a login, receipts with one id after the other would spell out all names.
+    /// A user knows the queue of their own receipt. Without a login, forged receipts with consecutive ids would reveal all queue names.
     fn check_consumer(&self, namespace: &str, queue: &str) -> Result<(), Problem> {
         let (caller, on) = (self.caller(), On::queue(namespace, queue));
         if !caller.is_anonymous() || caller.may(Right::Watch, on) {

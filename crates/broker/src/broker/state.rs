@@ -16,7 +16,7 @@ use crate::log::route::Urgency;
 use crate::log::sight::Sight;
 use crate::log::submit::unexpected;
 
-/// What a mutation answers: where it stands, and its result.
+/// The answer to a mutation: its position in the log, and its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Written<T> {
     /// Commit position; `None` where nothing had to be written.
@@ -154,19 +154,19 @@ impl OnBehalf {
         self.log().problem_for(&self.sight(), rejection)
     }
 
-    /// The same for a command of this namespace.
+    /// Why a command in this namespace was refused, without names that are hidden from the caller.
     #[must_use]
     pub fn problem_in(&self, namespace: &str, rejection: &Rejection) -> Problem {
         self.log().problem_in(&self.sight(), namespace, rejection)
     }
 
-    /// The same for an item of a publish.
+    /// Why an item of a publish was refused, without names that are hidden from the caller.
     #[must_use]
     pub fn refusal_for(&self, namespace: &str, rejection: &Rejection) -> Problem {
         self.log().refusal_for(&self.sight(), namespace, rejection)
     }
 
-    /// What is missing: the group, its stream or the queue, or their namespace already. The caller's right is checked before.
+    /// The error that names what is missing: the group, its stream, the queue, or the namespace. Check the caller's right first.
     #[must_use]
     pub fn not_found(&self, namespace: &str, queue: &str) -> Problem {
         self.log().not_found_for(&self.sight(), namespace, queue)
@@ -215,7 +215,7 @@ impl OnBehalf {
         })
     }
 
-    /// The same with the bytes of messages, and the whole outcome.
+    /// Submits a command whose rights are checked, with the bytes of its messages, and returns the whole outcome.
     pub(crate) async fn submit_checked(
         &self,
         namespace: &str,

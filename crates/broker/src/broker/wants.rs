@@ -11,7 +11,7 @@ use super::on_behalf::OnBehalf;
 use crate::access::on::On;
 use crate::log::sight::name_of;
 
-/// All that a caller needs in one namespace, in the order in which it is told what it lacks.
+/// The rights that a caller needs in one namespace, in the order in which missing ones are reported.
 #[derive(Debug)]
 pub(crate) struct Wants {
     namespace: String,
@@ -22,7 +22,7 @@ pub(crate) struct Wants {
 #[derive(Debug)]
 enum Want {
     On(Right, String),
-    /// Who has neither is told of the first.
+    /// Either right suffices. If the caller has neither, the error names the first.
     Either((Right, String), (Right, String)),
     Everywhere(Right),
     Admin,
@@ -34,13 +34,13 @@ impl Wants {
         Self::of(namespace, Want::On(right, name.to_owned()))
     }
 
-    /// Another one.
+    /// Adds another required right.
     pub(crate) fn and(mut self, right: Right, name: &str) -> Self {
         self.all.push(Want::On(right, name.to_owned()));
         self
     }
 
-    /// To declare, change or delete a queue or a group.
+    /// The rights to declare, change or delete a queue or a group.
     pub(crate) fn to_manage(namespace: &str, name: &str) -> Self {
         match split_group(name) {
             (_, None) => Self::on(Right::Configure, namespace, name),
@@ -48,7 +48,7 @@ impl Wants {
         }
     }
 
-    /// Who binds something gets the messages of the exchange, and fills the destination with them.
+    /// The rights to bind: a binding takes the messages of the exchange, and fills the destination with them.
     pub(crate) fn to_bind(namespace: &str, binding: &Binding) -> Self {
         let to = name_of(&binding.to);
         Self::on(Right::Configure, namespace, to)
@@ -102,7 +102,7 @@ impl Wants {
         }
     }
 
-    /// To change the labels of something that exists.
+    /// The rights to change the labels of something that exists.
     pub(crate) fn to_label(namespace: &str, subject: &Labelled) -> Self {
         match subject {
             Labelled::Namespace => Self::of(namespace, Want::Everywhere(Right::Operate)),
@@ -145,7 +145,7 @@ impl OnBehalf {
             Command::DeleteBinding(c) => {
                 Wants::on_either_end(Right::Configure, &c.namespace, &c.binding)
             }
-            // Who creates something gives it its first labels.
+            // The right to create something includes setting its first labels.
             Command::CreateLabelled(c) => self.wants_of(&plain_command(c.creation.clone())),
             Command::UpdateLabels(c) => Wants::to_label(&c.namespace, &c.subject),
             Command::PurgeQueue(c) => operate(&c.namespace, &c.queue),

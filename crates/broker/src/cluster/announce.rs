@@ -16,10 +16,10 @@ use crate::runtime::Entropy;
 
 /// How long one attempt of these commands may take before it is tried again.
 const START_ATTEMPT: Duration = Duration::from_secs(5);
-/// Whether there is a cluster is looked for so often.
+/// How often to check whether the cluster has been founded.
 const FOUNDED_LOOK: Duration = Duration::from_millis(10);
 
-/// The first entry of a new cluster, from whoever leads; then the word that this boot is here.
+/// Proposes the first entry of a new cluster if this node leads, then announces this boot in the log.
 pub(crate) async fn announce(cluster: Arc<Cluster>, access: Arc<Access>, entropy: Entropy) {
     let mut leadership = cluster.log.leadership.clone();
     while !cluster.log.is_founded() {

@@ -13,8 +13,8 @@ use crate::log::peers::GONE_AFTER;
 
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-/// Whether a leader may tell who is gone: not before it has listened for the full time, and not
-/// after it was paused itself, when all that the others said is still to be read.
+/// Decides whether a leader may declare processes gone: not before it has listened for the full time, and not
+/// after it was paused itself, when the messages of the others are still unread.
 #[derive(Debug, Default)]
 struct Judge {
     listening_since: Option<Instant>,
@@ -22,7 +22,7 @@ struct Judge {
 }
 
 impl Judge {
-    /// It waits for its next look.
+    /// Notes that the task begins to wait for its next check.
     fn pauses(&mut self, now: Instant) {
         self.paused_at = Some(now);
     }

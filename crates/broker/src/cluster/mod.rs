@@ -1,6 +1,6 @@
 //! The upkeep of the cluster: its members, their health, the version of their programs, and their TLS policy.
 //!
-//! `members` changes who belongs to the cluster, and `health` says whether a node is well. Three tasks work without a client: `announce` founds
+//! `members` changes the membership, and `health` says whether a node is healthy. Three tasks work without a client: `announce` founds
 //! the cluster and says that this process is here, `lost_nodes` notices processes that are gone, and `upgrade` raises the version of the state machine.
 //!
 //! Start at `announce`, or at the subject that you look for.

@@ -9,7 +9,7 @@ use super::Cluster;
 use crate::log::submit::unexpected;
 
 impl Cluster {
-    /// Whether that changed the rule.
+    /// Sets the policy, and returns whether that changed the rule.
     pub(crate) async fn set_tls_policy(
         &self,
         act: &Act,

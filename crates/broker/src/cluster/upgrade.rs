@@ -55,8 +55,8 @@ pub(crate) async fn raise_version(cluster: Arc<Cluster>, admission: Arc<Admissio
     }
 }
 
-/// The newest version that the programs of all members know; none while one of them does not answer. Whoever says to be a member
-/// and does not follow the log is none: a process on another disk, say.
+/// The newest version that the programs of all members know; `None` while one of them does not answer. A process that claims to be
+/// a member but does not follow the log does not count: one on another disk, say.
 fn known_by_all(cluster: &Cluster) -> Option<u32> {
     let members = cluster.log.replica.status().members;
     let follows = |member: &Member| !is_away(member, SILENCE_MAX);

@@ -25,7 +25,7 @@ pub struct NodeView {
 pub struct ClusterView {
     /// Its identity.
     pub cluster_id: u128,
-    /// Raft's side.
+    /// The Raft status.
     pub status: Status,
     /// The nodes.
     pub nodes: Vec<NodeView>,
@@ -37,7 +37,7 @@ pub struct ClusterView {
     pub digest: u64,
     /// State machine version.
     pub version: u32,
-    /// Above all that a node ever had.
+    /// An id above all that any node ever had.
     pub next_node: NodeId,
 }
 
@@ -79,8 +79,8 @@ impl Cluster {
         })
     }
 
-    /// As the leader: since when each other member has not answered; since this node leads where it never did. Other nodes do not
-    /// hear all of them, and tell of none.
+    /// On the leader: how long each other member has been silent, counted from the election if it never answered. Other nodes do not
+    /// hear from all members, and return an empty map.
     pub(crate) fn silences(&self) -> BTreeMap<NodeId, Duration> {
         let led_for = self.log.led_for();
         let members = match self.log.leadership.borrow().is_leader {

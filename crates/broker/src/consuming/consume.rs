@@ -36,29 +36,29 @@ use crate::hub::sessions::SessionEvent;
 pub enum ConsumerEvent {
     /// Messages, in queue order as far as one batch goes.
     Deliveries(Vec<Delivery>),
-    /// Leases ended without its doing.
+    /// Leases ended without the consumer settling them.
     LeasesLost {
         /// The queue's incarnation.
         queue: QueueId,
-        /// The first.
+        /// The offset of the first message.
         first_offset: Offset,
-        /// How many.
+        /// The number of messages.
         count: u32,
         /// An operator ended them.
         revoked: bool,
     },
-    /// It is over.
+    /// The consumer has ended.
     Ended(ConsumerEnd),
 }
 
-/// Why a consumer is over.
+/// Why a consumer has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ConsumerEnd {
     /// It was closed, here or by its session's end.
     Session(SessionEnd),
     /// Another connection serves the session now.
     Moved,
-    /// It did not read what was delivered, or was taken for lost: come back to the session.
+    /// It did not read its deliveries, or was presumed lost. The client should resume the session.
     CutOff,
     /// The bytes of a message cannot be read on this node, or not in time; an auto-ack failed; or its user has lost the right.
     Failed(Problem),
@@ -66,9 +66,9 @@ pub enum ConsumerEnd {
 
 /// An attached consumer. Dropping it without [`ConsumerHandle::close`] is a broken connection.
 pub struct Consumer {
-    /// For whoever settles and steers while another waits for deliveries.
+    /// Lets one task settle and control the consumer while another waits for deliveries.
     pub handle: ConsumerHandle,
-    /// The session was known and came back.
+    /// An existing session was resumed.
     pub resumed: bool,
     /// Commit position of the attachment.
     pub position: Position,
@@ -78,7 +78,7 @@ pub struct Consumer {
     attached_at: u64,
     /// The highest fence that this connection was told of: what was granted later has a higher one.
     told: Fence,
-    /// What came in front of grants that were taken already.
+    /// Events that wait until the grants that were already taken have been delivered.
     later: VecDeque<SessionEvent>,
     auto_ack: bool,
     /// It may have several messages of one key. None of them may go out without those before it.
@@ -91,7 +91,7 @@ pub struct Consumer {
     /// Its client said goodbye.
     left_in_order: bool,
     right: ConsumerRight,
-    /// The revision of the user's rights at which he had it last.
+    /// The revision of the user's rights at the last successful check.
     checked_at: Option<u64>,
 }
 
@@ -226,7 +226,7 @@ impl Consumer {
         }
     }
 
-    /// Takes a grant to the others, and keeps for later what is no grant.
+    /// Adds a grant to the waiting ones, and keeps other events for later.
     fn sort_in(&mut self, event: SessionEvent) {
         match event {
             SessionEvent::Granted {

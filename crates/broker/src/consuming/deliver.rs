@@ -51,14 +51,14 @@ pub struct Delivery {
     pub message: Bytes,
 }
 
-/// What a delivery takes of an answer, on any protocol, beside its message and names.
+/// The overhead of a delivery in an answer, on any protocol, beside its message and names.
 const DELIVERY_BYTES: usize = 192;
-/// The same of one line of a death history.
+/// The overhead of one line of a death history.
 const DEATH_BYTES: usize = 96;
-/// The same of the failures of a dead letter. Always the most: they are looked up after the answer is filled, and may change.
+/// The size of a dead letter's failures. Always the maximum: they are looked up after the answer is filled, and may change.
 const FAILURES_BYTES: usize = 24 + REASON_BYTES_MAX;
 
-/// The most that a message takes of an answer. `published`: the bytes of its exchange and its routing key.
+/// The maximum size of a message in an answer. `published`: the bytes of its exchange and its routing key.
 pub(crate) fn answer_bytes(message: &[u8], published: usize, deaths: &[Death]) -> usize {
     // A death tells what the message was published with, or the key that it had after that.
     let death =
@@ -69,7 +69,7 @@ pub(crate) fn answer_bytes(message: &[u8], published: usize, deaths: &[Death]) -
 }
 
 impl Delivery {
-    /// The most that it takes of an answer, on any protocol. The same each time, so that a repeated attempt gets the same
+    /// Its maximum size in an answer, on any protocol. It never varies, so that a repeated attempt gets the same
     /// messages.
     #[must_use]
     pub fn answer_bytes(&self) -> usize {
@@ -172,8 +172,8 @@ impl Seen {
         Instant::now() + wait.clamp(DISK_WAIT_MIN, DISK_WAIT_MAX)
     }
 
-    /// Until when who has read a batch from the disk, with this grant in it, pauses for the sake of others. That takes a quarter of its lease
-    /// at most.
+    /// When the pause ends that a reader makes for the sake of others, after reading a batch with this grant from the disk. The pause
+    /// takes at most a quarter of the lease.
     pub(crate) fn pause(
         &self,
         deliverer: &Deliverer,
@@ -208,7 +208,7 @@ const DISK_WAIT_MAX: Duration = Duration::from_secs(5);
 /// Bounds of one batch of deliveries.
 pub(crate) const BATCH_MESSAGES_MAX: usize = 200;
 pub(crate) const BATCH_BYTES_MAX: usize = 256 * 1024;
-/// What would make a batch larger than so much begins the next one, so that a large message comes alone.
+/// A message that would make a batch larger than this begins the next one, so that a large message comes alone.
 const BATCH_BYTES_HARD: usize = 2 * BATCH_BYTES_MAX;
 
 const _: () = assert!(BATCH_BYTES_HARD + ANSWER_SPARE_BYTES <= ANSWER_BYTES_MAX);
@@ -274,11 +274,11 @@ fn first(
     }))
 }
 
-/// What one answer has of some grants.
+/// The part of some grants that goes into one answer.
 #[derive(Default)]
 pub(crate) struct Answer {
     deliveries: Vec<Delivery>,
-    /// Of their leases.
+    /// The deadlines of the deliveries' leases.
     deadlines: Vec<LeaseTime>,
     /// What is left over.
     rest: Vec<Grant>,
@@ -319,7 +319,7 @@ impl Answer {
         Ok(answer)
     }
 
-    /// The most that it takes, on any protocol.
+    /// The maximum size of the answer, on any protocol.
     pub(crate) fn bytes(&self) -> usize {
         self.deliveries.iter().map(Delivery::answer_bytes).sum()
     }
@@ -389,7 +389,7 @@ fn advance(grant: &mut Grant) {
     };
 }
 
-/// Those runs of a grant's messages whose fences are wanted, each with what was said of it.
+/// Returns the runs of a grant's messages whose fences are wanted, each with the value that the callback returned for it.
 pub(crate) fn split<T: Copy + PartialEq>(
     mut grant: Grant,
     wanted: impl Fn(Fence) -> Option<T>,

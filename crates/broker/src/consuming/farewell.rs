@@ -1,4 +1,4 @@
-//! The end of a node that stops in order: long polls go home with what there is, and the log hears of
+//! The graceful shutdown of a node: long polls return with what is ready, and the log hears of
 //! the connections that ended here, so that the others need not find out by this node's silence.
 
 use std::sync::Arc;
@@ -53,7 +53,7 @@ impl Farewell {
     }
 }
 
-/// One of these is on its way for as long as this lives.
+/// A guard that makes a shutdown wait while a detach or a release of leases is on its way to the log.
 pub(crate) struct Detaching(Arc<Deliverer>);
 
 impl Detaching {

@@ -26,7 +26,7 @@ impl Receipts {
         }
     }
 
-    /// Each delivery with its receipt.
+    /// Pairs each delivery with its receipt.
     pub fn of(&self, deliveries: Vec<Delivery>) -> impl Iterator<Item = (Delivery, Bytes)> {
         // One buffer for the receipts of all.
         let mut receipts = BytesMut::with_capacity(deliveries.len() * SIGNED_RECEIPT_BYTES);

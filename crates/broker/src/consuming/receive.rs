@@ -35,7 +35,7 @@ pub struct ReceiveRequest {
     pub namespace: String,
     /// The queue's name; the joined name for a consumer group.
     pub queue: String,
-    /// Most messages.
+    /// The maximum number of messages.
     pub max_messages: u32,
     /// Most messages of one key among them; at least 1.
     pub key_prefetch: u32,
@@ -43,7 +43,7 @@ pub struct ReceiveRequest {
     pub wait: Duration,
     /// How long to wait from then on until there are `max_messages`.
     pub batch_wait: Duration,
-    /// `None`: the queue's; zero: show and lease nothing.
+    /// The lease duration; `None`: the queue's; zero: show messages without leasing them.
     pub lease: Option<Duration>,
     /// The client's attempt id; empty: a fresh one, so that the call cannot be repeated.
     pub attempt: Vec<u8>,
@@ -51,7 +51,7 @@ pub struct ReceiveRequest {
     pub client: Option<SocketAddr>,
     /// The name that the client gives itself, for operators; may be empty.
     pub consumer_name: String,
-    /// The client's program, as its protocol tells it; may be empty.
+    /// The client's program, as its protocol reports it; may be empty.
     pub program: String,
 }
 
@@ -74,16 +74,16 @@ struct Look {
     id: QueueId,
     /// For a consumer group, its stream: a publish rings only that bell.
     stream: Option<QueueId>,
-    /// So many are ready, and who asks gets them.
+    /// How many ready messages a call can expect to get.
     promised: u64,
-    /// Who waits here must say so within this time, or the queue is taken for unused.
+    /// A waiting call must reach the log within this time, or the queue counts as unused.
     use_within: Option<Duration>,
     /// The queue belongs to one stream, so the call will be refused.
     is_exclusive: bool,
 }
 
 impl Look {
-    /// What is there to be waited for no longer.
+    /// Whether a wait for this number of messages can end.
     fn has(&self, messages: u64) -> bool {
         self.promised >= messages
     }
@@ -125,7 +125,7 @@ impl Deliverer {
                 self.enter(&mut entered, look.id, request);
             }
             let promises = look.as_ref().is_some_and(|look| look.has(1));
-            // Not even for no time where no batch is asked for: a timer takes a millisecond at least.
+            // Skip the wait entirely if no batch is asked for: even a zero timer takes at least a millisecond.
             if !ask
                 && promises
                 && !request.batch_wait.is_zero()
@@ -174,7 +174,7 @@ impl Deliverer {
                 return Err(log.no_deliveries_for(&sight, &request.namespace, &request.queue));
             };
             if look.use_within == Some(Duration::ZERO) {
-                // Before any wait: who waits for no time uses the queue, too.
+                // This comes before any wait, because a call with a zero wait uses the queue, too.
                 ask = true;
                 continue;
             }
@@ -254,7 +254,7 @@ impl Deliverer {
                 id: view.id,
                 stream: view.group.map(|group| group.stream),
                 promised: match view.exclusive {
-                    // Nobody else gets any: the log says so at once, also where none is there.
+                    // No other consumer gets messages here. The log refuses the call at once, even if the queue is empty.
                     true => u64::MAX,
                     false if view.receivable => promised(&view, request.key_prefetch),
                     false => 0,
@@ -293,14 +293,14 @@ impl Deliverer {
                 return Err(problem);
             }
         };
-        // Before the answer: who asks next shall find them in their places.
+        // Release the rest before answering, so that the next call finds these messages in their places.
         let rest = Unseen::of(self, &rest, false);
         rest.give_back(half_way(deadline)).await;
         unseen.seen();
         Ok((position, deliveries))
     }
 
-    /// Reads what fits into one answer, and tells what is left over.
+    /// Reads what fits into one answer, and also returns what is left over.
     async fn read(
         &self,
         grants: Vec<Grant>,
@@ -337,7 +337,7 @@ impl Deliverer {
         request: &ReceiveRequest,
         deadline: Instant,
     ) -> Result<Granted, Problem> {
-        // Without an attempt of its client's each is a fresh one: what the last was granted may be over.
+        // Without a client's attempt id, each command gets a fresh one: the leases of the previous one may have ended.
         let command = self.receive_command(request);
         if !request.attempt.is_empty() {
             return self.ask(&command, true, deadline).await;
@@ -351,7 +351,7 @@ impl Deliverer {
             let is_in_doubt = granted.as_ref().is_err_and(is_unknown);
             drop(answer.send(granted));
             if is_in_doubt {
-                // What it was granted, if anything, is told to the same attempt.
+                // Repeating the same attempt returns what it was granted, if anything.
                 let until = Instant::now() + GIVE_BACK_MAX;
                 drop(deliverer.ask(&command, false, until).await);
             }
@@ -378,7 +378,7 @@ impl Deliverer {
         })
     }
 
-    /// Waits until the queue has so many messages ready by this node's view, or is gone; `false`: time is up, or
+    /// Waits until the queue has enough messages ready by this node's view, or is gone; `false`: time is up, or
     /// the node stops. An error: the caller has lost the right to wait here.
     async fn wait_for_ready(
         &self,

@@ -9,7 +9,7 @@ use ticketrail_proto::error::Problem;
 use crate::access::{Caller, On};
 use crate::input::namespace::namespace_or_default;
 
-/// A stream without a login is noted again after so long. Whoever closes the cluster must see it, however long it has been open.
+/// How often a stream without a login is recorded again. An operator who closes the cluster must see it, however old it is.
 const NOTE_AGAIN_AFTER: Duration = Duration::from_secs(10);
 
 /// What a stream needs to get the messages of one queue or group.
@@ -56,7 +56,7 @@ impl ConsumerRight {
             || self.is_for_answers && (somewhere(Right::Publish) || somewhere(Right::Consume))
     }
 
-    /// Before a consumer is attached.
+    /// Checks the right before a consumer is attached.
     pub(crate) async fn require(&self) -> Result<(), Problem> {
         let caller = &self.caller;
         if self.is_for_answers && !caller.may(Right::Consume, self.target()) {
@@ -75,7 +75,7 @@ impl ConsumerRight {
         caller.require(Right::Consume, self.target()).await
     }
 
-    /// While it is attached.
+    /// Checks the right while the consumer is attached.
     pub(crate) fn check(&self) -> Result<(), Problem> {
         match (self.holds(), self.is_for_answers) {
             (true, _) => Ok(()),

@@ -19,7 +19,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// A session and the connection that the state says it is served by.
 type Served = (SessionId, u64);
 
-/// Looks again and again for differences.
+/// Periodically reconciles the state's sessions with the streams.
 pub(crate) async fn keep_true(log: Arc<Log>) {
     let mut look = tokio::time::interval(LOOK_EVERY);
     let mut before = BTreeSet::new();
@@ -37,7 +37,7 @@ pub(crate) async fn keep_true(log: Arc<Log>) {
             tracing::info!(%session, "a session was taken for lost; its stream ends so that the client comes back");
             log.hub.unserve(session, connection);
         }
-        // At the second look: the stream's own word of its end is usually on its way.
+        // Act only at the second check: the stream's own detach command is usually on its way.
         for served in left.intersection(&before) {
             if !detach(&log, *served).await {
                 break;
@@ -62,8 +62,7 @@ fn taken_for_lost(state: &State, owner: Owner, served: &[Served]) -> Vec<Served>
     served.iter().copied().filter(lost).collect()
 }
 
-/// Sessions that the state takes for connected here, though their stream is over: the word of its
-/// end did not get through.
+/// Sessions that the state considers connected here although their stream has ended: the detach command did not get through.
 fn without_stream(state: &State, owner: Owner, served: &[Served]) -> BTreeSet<Served> {
     let served: BTreeSet<Served> = served.iter().copied().collect();
     state
@@ -75,7 +74,7 @@ fn without_stream(state: &State, owner: Owner, served: &[Served]) -> BTreeSet<Se
         .collect()
 }
 
-/// Whether it got through, one way or the other.
+/// Detaches a session. Returns whether the command got through, whatever its outcome.
 async fn detach(log: &Log, (session, connection): Served) -> bool {
     let owner = Owner {
         connection,

@@ -33,7 +33,7 @@ pub struct Settled {
 }
 
 impl Deliverer {
-    /// Settles ranges of leases, each on its own. `session` is told of what comes on its stream, so that the queue hears of it.
+    /// Settles ranges of leases, each on its own. `session` is set for settlements on its stream, so that the queue hears of it.
     pub(crate) async fn settle(
         &self,
         session: Option<SessionId>,
@@ -48,7 +48,7 @@ impl Deliverer {
                 format!("of at most {SETTLE_MESSAGES_MAX} messages together, not {messages}");
             return Err(Problem::invalid_field("ranges", must));
         }
-        // A program that does not know it would pass over it, and decide otherwise than the others.
+        // An older node would ignore the session, and decide differently from the others.
         let session = session.filter(|_| self.log.hub.state_version() >= CAREFUL_DELIVERY);
         let settle =
             |ranges| self.settle_at_once(reasons.command(session, ranges), urgency, deadline);
@@ -64,7 +64,7 @@ impl Deliverer {
         let (mut position, mut exceptions) = (Position::default(), Vec::new());
         for (place, answer) in places.into_iter().zip(answers) {
             let part = answer.map_err(|problem| match problem.reason() {
-                // It says that nothing was done, which is so for this part only.
+                // `NoLeader` promises that nothing was done, which is true of this part only.
                 Reason::NoLeader => Problem::outcome_unknown(RETRY_AFTER),
                 _ => problem,
             })?;

@@ -16,11 +16,11 @@ use super::farewell::Detaching;
 use super::reasons::FailureReasons;
 use crate::log::route::Urgency;
 
-/// How long it is tried to give leases back. After that they end by their time.
+/// How long to try to release leases. After that they are left to expire.
 pub(crate) const GIVE_BACK_MAX: Duration = Duration::from_secs(10);
 
-/// Leases that go back with an error, and also when the call is dropped, unless its client may ask for the same answer again: on
-/// another node, too, where it would get what goes back here.
+/// Leases that are released on an error, and when the call is dropped. A dropped call keeps them if its client may repeat the
+/// attempt: on another node, the client could otherwise get leases that are being released here.
 pub(crate) struct Unseen {
     deliverer: Arc<Deliverer>,
     leases: Vec<SettleRange>,
@@ -45,7 +45,7 @@ impl Unseen {
     /// Gives them back, and waits until they are ready again, but no longer than `until`.
     pub(crate) async fn give_back(mut self, until: Instant) {
         if let Some(given_back) = release(&self.deliverer, mem::take(&mut self.leases)) {
-            // In time or not, it goes on by itself.
+            // The release continues after a timeout.
             let _ = timeout_at(until, given_back).await;
         }
     }
@@ -80,7 +80,7 @@ fn release(deliverer: &Arc<Deliverer>, leases: Vec<SettleRange>) -> Option<JoinH
     Some(runtime.spawn(enclose(task.boxed())))
 }
 
-/// The leases of some grants, neighbours together; of what is only shown there are none.
+/// The leases of some grants, joined into ranges. Messages that are only shown have none.
 fn leased(grants: &[Grant]) -> Vec<SettleRange> {
     let mut ranges: Vec<SettleRange> = Vec::new();
     for grant in grants.iter().filter(|grant| grant.first_fence != Fence(0)) {

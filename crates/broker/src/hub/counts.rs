@@ -1,4 +1,4 @@
-//! Numbers for those who watch a node: what its broker did since the start.
+//! Metrics of a node: what its broker did since the start.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -21,7 +21,7 @@ const ENTRY_BYTES_BOUNDS: &[u64] = &[
     16 << 20,
 ];
 
-/// Counted where things happen.
+/// The broker's metrics, updated by the code that does the work.
 #[derive(Debug)]
 pub(crate) struct Counts {
     pub(crate) publishes: Histogram,

@@ -8,10 +8,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use ticketrail_core::{Command, QueueId};
 use tokio::sync::Notify;
 
-/// Queues that are told one by one: where there are more, each may be meant. Nobody asks a node that does not lead.
+/// The maximum of queues that are reported singly; beyond it, any queue may be meant. On a follower nothing collects the news.
 const QUEUES_MAX: usize = 1_000;
 
-/// What came since it was last asked.
+/// The dead-letter work that has come up since the news was last taken.
 #[derive(Debug, Default)]
 pub(crate) struct News {
     came: Notify,
@@ -23,7 +23,7 @@ pub(crate) struct News {
 #[derive(Debug, Default)]
 pub(crate) struct Told {
     pub(crate) parked: Parked,
-    /// There may be other ways for messages that had none.
+    /// Messages that had no route may have one now.
     pub(crate) ways: bool,
 }
 
@@ -59,7 +59,7 @@ impl Parked {
 }
 
 impl News {
-    /// Commands were applied. On the way of each message, and most are none of these.
+    /// Looks for news in applied commands. This is on the path of every message, and most commands bring none.
     pub(crate) fn applied(&self, commands: &[Command]) {
         for command in commands {
             match command {
@@ -94,7 +94,7 @@ impl News {
         self.came.notify_one();
     }
 
-    /// What came; to be asked before the state is looked at.
+    /// Takes the news. Call it before reading the state.
     pub(crate) fn take(&self) -> Told {
         Told {
             parked: mem::take(&mut *self.lock()),
@@ -102,7 +102,7 @@ impl News {
         }
     }
 
-    /// Resolves when something came since this did the last time. For one that waits.
+    /// Resolves when there is news since it last resolved. Only one task may wait.
     pub(crate) async fn came(&self) {
         self.came.notified().await;
     }

@@ -11,30 +11,30 @@ use tokio::sync::Notify;
 
 use super::Hub;
 
-/// What is given up so soon after the first message is told with it.
+/// Messages that are given up within this time after the first are reported with it.
 const GATHER: Duration = Duration::from_secs(1);
-/// From one telling to the next that begins to gather.
+/// The pause after a report, before the next one begins to gather.
 const PAUSE: Duration = Duration::from_secs(9);
-/// Lines of one telling. What more queues give up is in their metrics alone.
+/// The maximum lines of one report. Further queues show only in their metrics.
 const LINES_MAX: usize = 100;
 
-/// What was given up since it was last told.
+/// What was given up since the last report.
 #[derive(Debug, Default)]
 pub(crate) struct Notes {
     noted: Mutex<Noted>,
-    /// Messages that went with queues that nobody used, by namespace and queue.
+    /// Messages that were deleted with unused queues, by namespace and queue.
     unused: Mutex<BTreeMap<(String, String), u64>>,
     came: Notify,
 }
 
 type Noted = BTreeMap<(QueueId, Cause, GivenUp), Note>;
 
-/// What there is to do depends on it.
+/// Why a message was given up. The advice depends on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Cause {
     /// Consumers could do nothing with a message.
     Consumers,
-    /// Its time was over.
+    /// The message expired.
     Time,
     /// Its queue was full.
     Capacity,
@@ -71,7 +71,7 @@ impl Notes {
         self.came.notify_one();
     }
 
-    /// Messages went with a queue that nobody used.
+    /// Records messages that were deleted with an unused queue.
     pub(crate) fn add_unused(&self, namespace: &str, queue: &str, count: u64) {
         let mut unused = self.unused();
         let key = (namespace.to_owned(), queue.to_owned());
@@ -135,13 +135,13 @@ impl Named {
         })
     }
 
-    /// What is for an exchange is parked until it is on its way there, which mostly is a moment. Where it stays, `dead_letters` tells.
+    /// A dead letter for an exchange is parked until it is forwarded, usually for a moment. `dead_letters` reports those that stay.
     fn is_on_its_way(&self, fate: GivenUp) -> bool {
         fate == GivenUp::Parked && !self.dead_letter_exchange.is_empty() && !self.has_held_keys
     }
 }
 
-/// Tells it again and again.
+/// Logs the reports periodically.
 pub(crate) async fn tell(hub: Arc<Hub>, replica: Replica, leadership: Watcher<Leadership>) {
     let notes = hub.given_up();
     loop {
@@ -193,7 +193,7 @@ fn tell_one(named: &Named, cause: Cause, fate: GivenUp, note: &Note) {
         }
         _ => advice(cause, fate),
     };
-    // Whoever gives a queue a time or a limit and no place for what is over it wants it so.
+    // If a queue has an expiry or a limit but no dead-letter target, dropping is intended.
     let is_wanted = fate == GivenUp::Dropped && cause != Cause::Consumers;
     if is_wanted {
         tracing::info!(namespace, queue, group, count, reason, "{advice}");

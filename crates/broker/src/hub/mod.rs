@@ -37,7 +37,7 @@ use self::sessions::SessionEvent;
 use self::waiters::{Answer, AppliedCommand, Waiters};
 use crate::bodies::{DELIVERED_BYTES_MAX, Pace, RecentEntries};
 
-/// See the module.
+/// Passes applied entries on to the calls, sessions and long polls that wait for them.
 pub(crate) struct Hub {
     owner: Owner,
     waiters: Mutex<Waiters>,
@@ -56,7 +56,7 @@ pub(crate) struct Hub {
     knows_requests: AtomicBool,
     moved: Notify,
     began: Instant,
-    /// When it was, in milliseconds since then.
+    /// When the last entry was applied, in milliseconds since the hub was created.
     applied_at: AtomicU64,
     /// When a group was last moved.
     sought_at: Mutex<Option<Instant>>,
@@ -107,7 +107,7 @@ impl Hub {
         }
     }
 
-    /// Who we are.
+    /// This node and boot.
     pub(crate) fn owner(&self) -> Owner {
         self.owner
     }
@@ -170,13 +170,13 @@ impl Hub {
         held.saturating_sub(self.second_bells.load(Ordering::Relaxed))
     }
 
-    /// A number to wait under, and the answer.
+    /// Registers a waiter. Returns its correlation number and the receiver of its answer.
     pub(crate) fn wait(&self) -> (u64, oneshot::Receiver<Answer>) {
         let correlation = self.next_correlation.fetch_add(1, Ordering::Relaxed);
         (correlation, lock(&self.waiters).wait(correlation))
     }
 
-    /// Nobody waits any more. Tells whether the command surely never was and never will be
+    /// Removes a waiter. Returns whether the command surely never was and never will be
     /// proposed.
     pub(crate) fn give_up(&self, correlation: u64) -> bool {
         lock(&self.waiters).give_up(correlation)
@@ -201,7 +201,7 @@ impl Hub {
     /// A long poll is over; forgets the queue's bell when this was the last.
     pub(crate) fn unpoll(&self, queue: QueueId, bell: &Arc<Notify>) {
         let mut polls = lock(&self.polls);
-        // The map's and the caller's.
+        // The two references are the map's and the caller's.
         if Arc::strong_count(bell) <= 2 {
             polls.remove(&queue);
         }
@@ -245,7 +245,7 @@ impl AppliedSink for Hub {
         if self.delivers_from(&applied) {
             self.recent.keep_applied(&mut applied);
         }
-        // Also of what is replayed: sessions of earlier boots are not this process's, and a new
+        // Replayed entries count, too: sessions of earlier boots are not this process's, and a new
         // leader may put entries of the present boot where this node's log had others.
         self.tell_sessions(&applied, state, now);
         self.letters.applied(&applied.entry.commands);

@@ -15,17 +15,17 @@ impl Hub {
         self.applied_term.load(Ordering::Acquire)
     }
 
-    /// Version of the state machine after it; 0 before the first one.
+    /// The version of the state machine after the last applied entry; 0 before the first one.
     pub(crate) fn state_version(&self) -> u32 {
         self.state_version.load(Ordering::Acquire)
     }
 
-    /// Replicated lease time after it.
+    /// Replicated lease time after the last applied entry.
     pub(crate) fn lease_now(&self) -> LeaseTime {
         LeaseTime(self.lease_now.load(Ordering::Acquire))
     }
 
-    /// Replicated wall time after it.
+    /// Replicated wall time after the last applied entry.
     pub(crate) fn wall_now(&self) -> WallTime {
         WallTime(self.wall_now.load(Ordering::Acquire))
     }
@@ -35,7 +35,7 @@ impl Hub {
         self.knows_requests.load(Ordering::Acquire)
     }
 
-    /// The earliest thing that falls due, after it.
+    /// The earliest pending deadline after the last applied entry.
     pub(crate) fn next_deadline(&self) -> Option<LeaseTime> {
         match self.next_deadline.load(Ordering::Acquire) {
             NO_DEADLINE => None,
@@ -48,7 +48,7 @@ impl Hub {
         self.moved.notified().await;
     }
 
-    /// How long ago an entry was applied: so much later it is than [`Self::lease_now`].
+    /// The time since the last entry was applied, which is how far [`Self::lease_now`] is behind.
     pub(crate) fn since_applied(&self) -> Duration {
         let applied_at = Duration::from_millis(self.applied_at.load(Ordering::Acquire));
         self.began.elapsed().saturating_sub(applied_at)

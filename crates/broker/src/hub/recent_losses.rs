@@ -9,9 +9,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use ticketrail_core::{DeathReason, Event, GivenUp, QueueId, State, WallTime};
 
 const MINUTE_MS: u64 = 60_000;
-/// So many whole minutes count beside the present one.
+/// How many whole minutes count beside the current one.
 const MINUTES: u64 = 15;
-/// Counts of one minute that have the name of their queue; the others are summed up.
+/// The maximum of counts per minute that name their queue; the others are summed up.
 const NAMED_MAX: usize = 250;
 
 /// How a message was lost to its queue.
@@ -21,7 +21,7 @@ pub enum Loss {
     DeadLettered,
     /// It was rejected or over the limit, and is gone.
     Dropped,
-    /// Its time was over, and it is gone.
+    /// It expired, and is gone.
     Expired,
     /// It reached no queue.
     Unroutable,
@@ -33,7 +33,7 @@ type Name = (String, String);
 /// Messages by how they were lost and by their queue; without one where they had none, or too many queues lost some.
 pub type Losses = BTreeMap<(Loss, Option<Name>), u64>;
 
-/// See the top of the file.
+/// The messages that queues lost recently, counted by minute.
 #[derive(Debug, Default)]
 pub(crate) struct RecentLosses(Mutex<Noted>);
 

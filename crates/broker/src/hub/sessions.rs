@@ -32,7 +32,7 @@ pub(crate) enum SessionEvent {
     Ended(SessionEnd),
     /// Another connection serves it from now on.
     Moved,
-    /// This node does not know what became of it: the client shall come back to it.
+    /// This node does not know what became of the session: the client should resume it.
     CutOff,
     /// A snapshot took the place of the state: what happened to the session on the way there was not
     /// told.
@@ -52,7 +52,7 @@ pub(crate) struct Resynced {
 /// See [`Resynced`].
 #[derive(Debug)]
 pub(crate) enum Now {
-    /// It holds this.
+    /// The session holds these grants.
     Holds(Vec<Grant>),
     /// Another connection serves it.
     Moved,
@@ -73,7 +73,7 @@ impl Hub {
         receiver
     }
 
-    /// That connection is over.
+    /// Stops sending events to a connection that has ended.
     pub(crate) fn unserve(&self, session: SessionId, connection: u64) {
         lock(&self.sessions).remove(&(session, connection));
     }
@@ -129,7 +129,7 @@ impl Hub {
                     reason,
                     fate,
                 } => {
-                    // What this node reads in its log again was told before.
+                    // Replayed entries were already reported.
                     if !applied.replaying {
                         self.given_up.add(*queue, *count, *reason, *fate);
                     }

@@ -24,7 +24,7 @@ pub(crate) struct AppliedCommand {
     pub(crate) outcome: Outcome,
 }
 
-/// See the module. Every way out answers, or finds that nobody waits any more.
+/// The commands that wait for their outcome. A waiter is only removed with an answer, or when its call no longer waits.
 #[derive(Default)]
 pub(crate) struct Waiters {
     by_correlation: BTreeMap<u64, Waiter>,
@@ -46,12 +46,11 @@ enum Stage {
 }
 
 impl Waiters {
-    /// How many wait.
     pub(crate) fn len(&self) -> usize {
         self.by_correlation.len()
     }
 
-    /// One more, in the route's queue.
+    /// Adds a waiter whose command is in the route's queue.
     pub(crate) fn wait(&mut self, correlation: u64) -> oneshot::Receiver<Answer> {
         let (answer, receiver) = oneshot::channel();
         let stage = Stage::Queued;
@@ -60,7 +59,7 @@ impl Waiters {
         receiver
     }
 
-    /// Nobody waits any more. Tells whether the command was still in the route's queue.
+    /// Removes a waiter. Returns whether the command was still in the route's queue.
     pub(crate) fn give_up(&mut self, correlation: u64) -> bool {
         let waiter = self.by_correlation.remove(&correlation);
         waiter.is_some_and(|waiter| matches!(waiter.stage, Stage::Queued))

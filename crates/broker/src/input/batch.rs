@@ -21,9 +21,9 @@ pub struct MessageLimits {
 /// Messages of a stream's frame that go to the broker together, or one that is wrong in itself.
 #[derive(Debug)]
 pub enum BatchPart {
-    /// Neighbours that are good.
+    /// Consecutive valid messages.
     Messages(Vec<NewMessage>),
-    /// What is wrong with one.
+    /// The error of one invalid message.
     Wrong(Problem),
 }
 
@@ -56,7 +56,7 @@ impl MessageLimits {
         Ok(messages)
     }
 
-    /// The same, in which each message stands alone.
+    /// Splits a batch into parts, so that an invalid message does not fail the others.
     ///
     /// # Errors
     /// Too many, or too many bytes, as `items`.

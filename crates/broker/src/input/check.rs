@@ -23,11 +23,11 @@ pub fn not_yet(is_set: bool, field: &str) -> Result<(), Problem> {
     }
 }
 
-/// A span inside `bounds`, in milliseconds, which comes in seconds and nanoseconds. It is rounded, as programs calculate with fractions; what is above 0
-/// never to 0.
+/// Converts a duration in seconds and nanoseconds to milliseconds within `bounds`. It is rounded, since programs calculate with
+/// fractions, but a positive duration is never rounded to 0.
 ///
 /// # Errors
-/// It is another one.
+/// The duration is invalid or out of bounds.
 pub fn millis(
     (seconds, nanos): (i64, i32),
     bounds: RangeInclusive<u64>,
@@ -64,11 +64,11 @@ fn in_words(ms: u64) -> String {
     }
 }
 
-/// A point in time (UTC), in seconds since 1970 and nanoseconds. One between two milliseconds is the later one, and what was before
-/// 1970 is the beginning of that year.
+/// Converts a point in time (UTC), in seconds since 1970 and nanoseconds. It is rounded up to a millisecond, and a time before
+/// 1970 becomes the beginning of that year.
 ///
 /// # Errors
-/// Its nanoseconds are none.
+/// The nanoseconds are out of range.
 pub fn wall_time((seconds, nanos): (i64, i32), field: &str) -> Result<WallTime, Problem> {
     let nanos = u64::try_from(nanos).ok().filter(|nanos| *nanos < NANOS);
     let Some(nanos) = nanos else {
@@ -99,7 +99,7 @@ pub fn at_most(bytes: usize, max: usize, field: &str) -> Result<(), Problem> {
 /// A name that must be given: 1..255 bytes without control characters.
 ///
 /// # Errors
-/// It is none.
+/// The text is not a valid name.
 pub fn name(text: &str, field: &str) -> Result<(), Problem> {
     let wrong = if text.is_empty() {
         "it is empty"
@@ -119,7 +119,7 @@ pub fn name(text: &str, field: &str) -> Result<(), Problem> {
 /// the field is called here.
 ///
 /// # Errors
-/// It is no name, or a reserved one.
+/// The name is invalid or reserved.
 pub fn new_name(text: &str, field: &str) -> Result<(), Problem> {
     name(text, field)?;
     if text.starts_with(core::RESERVED_PREFIX) {
@@ -135,7 +135,7 @@ pub fn new_name(text: &str, field: &str) -> Result<(), Problem> {
 /// The namespace of a request; empty is the default one.
 ///
 /// # Errors
-/// It is no name.
+/// The name is invalid.
 pub fn namespace(text: &str) -> Result<(), Problem> {
     if text.is_empty() {
         Ok(())
@@ -147,7 +147,7 @@ pub fn namespace(text: &str) -> Result<(), Problem> {
 /// Namespace and queue of a request.
 ///
 /// # Errors
-/// One of them is no name.
+/// One of the names is invalid.
 pub fn queue(in_namespace: &str, text: &str, field: &str) -> Result<(), Problem> {
     namespace(in_namespace)?;
     name(text, field)
@@ -157,7 +157,7 @@ pub fn queue(in_namespace: &str, text: &str, field: &str) -> Result<(), Problem>
 /// that queue or group, and which no client may see.
 ///
 /// # Errors
-/// One of them is no name.
+/// One of the names is invalid.
 pub fn queue_or_group(in_namespace: &str, queue: &str, group: &str) -> Result<String, Problem> {
     self::queue(in_namespace, queue, "queue")?;
     if group.is_empty() {
@@ -167,10 +167,10 @@ pub fn queue_or_group(in_namespace: &str, queue: &str, group: &str) -> Result<St
     Ok(join_group(queue, group))
 }
 
-/// The same for the fields `namespace`, `stream` and `name` of a request about a group.
+/// Checks the fields `namespace`, `stream` and `name` of a request about a group, and returns its joined name.
 ///
 /// # Errors
-/// One of them is no name.
+/// One of the names is invalid.
 pub fn group(in_namespace: &str, stream: &str, group: &str) -> Result<String, Problem> {
     queue(in_namespace, stream, "stream")?;
     name(group, "name")?;
@@ -220,7 +220,7 @@ mod tests {
         let check = |span| millis(span, 1..=core::LEASE_MS_MAX, "x");
         assert_eq!(check((1, 500_000_000)), Ok(1_500));
         assert_eq!(check((0, 1_000_000)), Ok(1));
-        // As 0.1 + 0.2 seconds come.
+        // A rounding error like that of 0.1 + 0.2 seconds.
         assert_eq!(check((0, 300_000_001)), Ok(300));
         assert_eq!(check((0, 299_999_999)), Ok(300));
         assert_eq!(check((0, 1)), Ok(1));

@@ -3,26 +3,26 @@
 
 use ticketrail_core::limits as core;
 
-/// Body of a message, where the configuration does not say.
+/// The default for the maximum size of a message's body.
 pub const BODY_BYTES_DEFAULT: usize = 1 << 20;
-/// Messages of a batch, where the configuration does not say.
+/// The default for the maximum number of messages in a batch.
 pub const BATCH_MESSAGES_DEFAULT: usize = 100;
-/// Bytes of a batch (bodies, headers, properties), where the configuration does not say.
+/// The default for the maximum bytes of a batch (bodies, headers, properties).
 pub const BATCH_BYTES_DEFAULT: usize = 4 << 20;
 
-/// Headers of a message.
+/// The maximum number of headers of a message.
 pub const HEADERS_MAX: usize = 64;
-/// Key of a header.
+/// The maximum size of a header's key.
 pub const HEADER_KEY_BYTES_MAX: usize = 128;
-/// Value of a header.
+/// The maximum size of a header's value.
 pub const HEADER_VALUE_BYTES_MAX: usize = 4 << 10;
-/// Keys and values of a message's headers together.
+/// The maximum size of all header keys and values of a message.
 pub const HEADERS_BYTES_MAX: usize = 32 << 10;
-/// A `tracestate` that is passed on; W3C asks for at least this.
+/// The longest `tracestate` that is passed on; W3C asks for at least this.
 pub const TRACESTATE_BYTES_MAX: usize = 512;
-/// A property that is text.
+/// The maximum size of a text property.
 pub const PROPERTY_BYTES_MAX: usize = 255;
-/// A routing key.
+/// The maximum size of a routing key.
 pub const ROUTING_KEY_BYTES_MAX: usize = 255;
 
 /// Queues, exchanges and bindings that are declared together, or shown as a declaration.
@@ -32,26 +32,26 @@ pub const TOPOLOGY_GROUPS_MAX: usize = 20_000;
 /// The budget for the bindings that are read for a declaration: all that it may have, and as many that it does not name.
 pub(crate) const BINDINGS_BUDGET: usize = 2 * TOPOLOGY_PARTS_MAX;
 
-/// The text of a search.
+/// The maximum size of a search text.
 pub const SEARCH_TEXT_BYTES_MAX: usize = 1_024;
 /// Searches that run at once on a node. More wait for their turn.
 pub const SEARCHES_MAX: usize = 4;
 /// Events of messages that a node remembers, unless their texts are long. A range of messages counts as one.
 pub const EVENTS_KEPT: usize = 1_000_000;
-/// All memory for them.
+/// The maximum memory for remembered events.
 pub const EVENTS_BYTES_MAX: usize = 64 << 20;
 /// Events of a message that one answer lists.
 pub const LISTED_EVENTS_MAX: usize = 1_000;
 
 /// Keys that one answer lists.
 pub const LISTED_KEYS_MAX: u32 = 1_000;
-/// The same where the request does not say.
+/// The number of keys listed if the request does not say.
 pub const LISTED_KEYS_DEFAULT: u32 = 20;
 
-/// An answer that holds messages: gRPC clients of every language refuse a larger one unless told otherwise. Only a message that is
+/// The maximum size of an answer with messages: gRPC clients of every language refuse a larger one by default. Only a message that is
 /// larger by itself comes alone.
 pub const ANSWER_BYTES_MAX: usize = 4 << 20;
-/// What of it is for all else than messages.
+/// The part of an answer that is reserved for everything but messages.
 pub const ANSWER_SPARE_BYTES: usize = 256;
 
 /// Runs of deliveries that one connection may have unsettled; above any prefetch.
@@ -65,7 +65,7 @@ pub const SETTLEMENT_RUNS_MAX: usize = 2 * core::PREFETCH_MAX as usize;
 pub const SETTLEMENT_MESSAGES_MAX: u64 = 2 * core::PREFETCH_MAX as u64;
 /// Deliveries that one settlement may name by their receipts.
 pub const SETTLE_ITEMS_MAX: usize = 1_000;
-/// So many wrong parts of settlements that are answered together are told why; of others only that they are wrong.
+/// How many invalid parts of settlements get an explanation in one answer. The others are only marked as invalid.
 pub const SETTLEMENT_PROBLEMS_TOLD_MAX: usize = 100;
 /// Settlements that are taken together when they are there at once.
 pub const SETTLEMENTS_TOGETHER_MAX: usize = 64;
@@ -73,19 +73,19 @@ pub const SETTLEMENTS_TOGETHER_MAX: usize = 64;
 pub(crate) use core::USER_NAME_BYTES_MAX;
 /// The shortest password.
 pub const PASSWORD_BYTES_MIN: usize = 8;
-/// The longest one.
+/// The longest password.
 pub const PASSWORD_BYTES_MAX: usize = 1_024;
 /// Passwords that a node hashes at once. Each takes 19 MiB.
 pub const PASSWORD_HASHES_MAX: usize = 2;
 /// Passwords that are hashed or wait for that on a node. More are told to come again.
 pub const PASSWORDS_WAITING_MAX: usize = 64;
-/// So many of them may be of one host.
+/// How many of the waiting passwords may come from one host.
 pub const PASSWORDS_OF_HOST_MAX: usize = 16;
-/// After so many wrong passwords for one name, a host must pause: for a second, and twice as long after each further one.
+/// After this many wrong passwords for one name, a host must pause: for a second, and twice as long after each further one.
 pub const WRONG_PASSWORDS_FREE: u32 = 5;
 /// The longest such pause.
 pub const WRONG_PASSWORD_PAUSE_MAX: std::time::Duration = std::time::Duration::from_secs(60);
-/// How long a token may work that a user gives itself.
+/// The maximum lifetime of a token that users create for themselves.
 pub const OWN_TOKEN_MS_MAX: u64 = 30 * 24 * 60 * 60 * 1_000;
 /// Items of each list in a node's report on logins.
 pub const ACTIVITY_ITEMS_MAX: usize = 1_000;

@@ -28,7 +28,7 @@ pub struct NewMessage {
     pub routing_key: String,
     /// Refuse it when it reaches no queue.
     pub mandatory: bool,
-    /// Higher is granted first; `message` says the same.
+    /// A higher priority is granted first; `message` has the same value.
     pub priority: u8,
     /// When it is ready, and for how long; `message` says the same.
     pub timing: Timing,
@@ -97,7 +97,7 @@ impl NewMessage {
     }
 }
 
-/// A message without what may differ when it is sent again: a retry comes with another span, and empty properties are none. None where nothing may.
+/// The message without what may differ in a retry: its trace, and empty properties. `None` if there is nothing to leave out.
 fn essence(message: &v1::Message) -> Option<v1::Message> {
     let is_trace = |header: &v1::Header| is_trace_key(&header.key);
     let is_empty = message.properties.as_ref() == Some(&v1::Properties::default());
@@ -133,7 +133,7 @@ fn check(message: &v1::Message, body_bytes_max: usize) -> Result<(), Problem> {
     message.properties.as_ref().map_or(Ok(()), properties)
 }
 
-/// Holds the headers of a message to their bounds.
+/// Checks the headers of a message against their limits.
 ///
 /// # Errors
 /// The first that is wrong, as `headers[3].key`; too many, or too much, as `headers`.

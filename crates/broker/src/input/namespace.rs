@@ -2,7 +2,7 @@
 
 use ticketrail_core::limits::DEFAULT_NAMESPACE;
 
-/// The namespace that is meant.
+/// Returns the namespace, or the default one if it is empty.
 #[must_use]
 pub fn namespace_or_default(namespace: &str) -> &str {
     if namespace.is_empty() {

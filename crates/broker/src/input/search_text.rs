@@ -18,7 +18,7 @@ const CONTEXT_BYTES: usize = 60;
 /// Bytes that are put into lower case at a time. They stay in the processor's nearest cache while the needles are sought.
 const WINDOW_BYTES: usize = 16 << 10;
 
-/// A client's text, held to its bounds.
+/// A client's search text, checked against its limits.
 #[derive(Debug)]
 pub struct SearchText {
     given: String,
@@ -43,7 +43,7 @@ pub struct TextMatch {
 }
 
 impl SearchText {
-    /// Holds a text to its bounds.
+    /// Checks a text, and prepares it for searching.
     ///
     /// # Errors
     /// `text` is empty or too long.
@@ -86,7 +86,7 @@ impl SearchText {
         &self.given
     }
 
-    /// The message whose id it is.
+    /// The text as a message id, if it is one.
     pub(crate) fn id(&self) -> Option<MessageId> {
         self.id
     }

@@ -8,7 +8,7 @@ use ticketrail_proto::v1;
 
 use super::check::{millis, wall_time};
 
-/// What the properties of a message say, with paths from the message on.
+/// Reads the timing from a message's properties. Field paths in errors start at the message.
 pub(crate) fn timing(properties: Option<&v1::Properties>) -> Result<Timing, Problem> {
     let Some(properties) = properties else {
         return Ok(Timing::default());

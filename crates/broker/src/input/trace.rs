@@ -10,7 +10,7 @@ const TRACEPARENT: &str = "traceparent";
 /// The key of the header with what tracing systems add to it.
 const TRACESTATE: &str = "tracestate";
 
-/// The trace that a request belongs to; messages that do not say get it as headers.
+/// The trace that a request belongs to. Messages without their own get it as headers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Trace {
     parent: Option<String>,
@@ -18,8 +18,8 @@ pub struct Trace {
 }
 
 impl Trace {
-    /// The trace of a request, of which `text` gives what it says for a key; none where `traceparent` is
-    /// not what W3C says that it is.
+    /// Reads the trace of a request; `text` returns the request's value for a key. The trace is empty if `traceparent` is
+    /// not valid by W3C's rules.
     #[must_use]
     pub fn of<'a>(text: impl Fn(&str) -> Option<&'a str>) -> Self {
         let parent = text(TRACEPARENT).filter(|text| is_traceparent(text));
@@ -56,12 +56,12 @@ impl Trace {
     }
 }
 
-/// Whether a header of this key tells the trace of a message.
+/// Whether a header with this key carries the trace of a message.
 pub(crate) fn is_trace_key(key: &str) -> bool {
     key == TRACEPARENT || key == TRACESTATE
 }
 
-/// What a message says for `traceparent`, whatever it is.
+/// The `traceparent` of a message, valid or not.
 #[must_use]
 pub fn traceparent_of(message: &v1::Message) -> Option<&str> {
     let mut headers = message.headers.iter();

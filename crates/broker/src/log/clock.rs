@@ -66,7 +66,7 @@ const AGREE_MS: u64 = 5_000;
 pub(crate) struct WallClock {
     last_ms: u64,
     last_at: Instant,
-    /// Of half the time that passed, what made no whole millisecond yet.
+    /// The remainder, below a millisecond, from advancing at half speed.
     rest_us: u64,
     alarm: bool,
 }

@@ -3,7 +3,7 @@
 use ticketrail_core::Command;
 use tokio::sync::mpsc;
 
-/// So many of the reserved lane go before one of the other, when both wait.
+/// How many items of the reserved lane go before one of the other, when both wait.
 const RESERVED_IN_A_ROW: u32 = 8;
 
 /// Which way a command goes to the log. Commands of one lane keep their order; between the two
@@ -59,7 +59,7 @@ pub(crate) struct Lanes<T> {
     reserved_in_a_row: u32,
 }
 
-/// Two lanes of so many places each.
+/// Creates two lanes with a capacity of `places` each.
 pub(crate) fn lanes<T>(places: usize) -> (LaneSenders<T>, Lanes<T>) {
     let (reserved, reserved_end) = mpsc::channel(places);
     let (publish, publish_end) = mpsc::channel(places);
@@ -74,12 +74,12 @@ pub(crate) fn lanes<T>(places: usize) -> (LaneSenders<T>, Lanes<T>) {
 }
 
 impl<T> Lanes<T> {
-    /// The two, the reserved one first.
+    /// Returns the receivers of both lanes, the reserved one first.
     pub(crate) fn apart(self) -> (mpsc::Receiver<T>, mpsc::Receiver<T>) {
         (self.reserved, self.publish)
     }
 
-    /// The next; `None`: all senders are gone. Cancel safe.
+    /// Waits for the next item; `None`: all senders are gone. Cancel safe.
     pub(crate) async fn recv(&mut self) -> Option<T> {
         if let Some(next) = self.try_recv() {
             return Some(next);
@@ -94,7 +94,7 @@ impl<T> Lanes<T> {
         Some(next)
     }
 
-    /// One that is there already.
+    /// Returns the next item without waiting.
     pub(crate) fn try_recv(&mut self) -> Option<T> {
         if self.reserved_in_a_row < RESERVED_IN_A_ROW
             && let Ok(next) = self.reserved.try_recv()
@@ -130,7 +130,7 @@ impl<T> Intake<T> {
         }
     }
 
-    /// The next; `None`: all senders are gone. Cancel safe.
+    /// Waits for the next item; `None`: all senders are gone. Cancel safe.
     pub(crate) async fn recv(&mut self) -> Option<T> {
         if let Some(next) = self.try_recv() {
             return Some(next);
@@ -143,7 +143,7 @@ impl<T> Intake<T> {
         }
     }
 
-    /// One that is there already.
+    /// Returns the next item without waiting.
     pub(crate) fn try_recv(&mut self) -> Option<T> {
         self.forwarded_next = !self.forwarded_next;
         let (first, second) = match self.forwarded_next {

@@ -56,7 +56,7 @@ pub(crate) struct Log {
     routes: LaneSenders<Outgoing>,
     /// Bytes of commands that wait on this node for their outcome.
     waiting: PerLane<Budget>,
-    /// To this node's proposer, past the routes.
+    /// Sends to this node's proposer, bypassing the routes.
     forwarder: LaneSenders<Proposal>,
     /// Bytes of commands that other nodes forwarded and that wait for the proposer.
     forwarded: PerLane<Budget>,
@@ -125,7 +125,7 @@ impl Log {
         self.hub.owner().node
     }
 
-    /// Since when whoever leads does.
+    /// How long the current leader has led.
     pub(crate) fn led_for(&self) -> Duration {
         let since = self.leadership.borrow().since;
         self.replica.now().saturating_sub(since)

@@ -10,12 +10,12 @@ use tokio::time::Instant;
 
 use crate::runtime::WallClockSource;
 
-/// A node that was not heard of for so long is taken for gone by the leader; its consumers then
+/// The leader considers a node gone after this long without a message from it; its consumers then
 /// have their grace to come back elsewhere.
 pub(crate) const GONE_AFTER: Duration = Duration::from_secs(2);
-/// A wall clock that was told longer ago does not count.
+/// How long a reported wall clock counts.
 const CLOCK_VALID: Duration = Duration::from_secs(30);
-/// A member that did not answer the leader for so long is away.
+/// A member that has not answered the leader for this long is away.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(2);
 
 /// What each message of a peer says of the process that sent it.
@@ -36,10 +36,10 @@ struct Peer {
     wall_ms: u64,
 }
 
-/// See the module.
+/// The process, the last contact and the wall clock of each other node.
 pub(crate) struct Peers {
     me: NodeId,
-    /// How many, where it is not known who.
+    /// The number of voters to assume while the members are not known.
     voters_expected: usize,
     voters: Mutex<BTreeSet<NodeId>>,
     wall: WallClockSource,
@@ -90,7 +90,7 @@ impl Peers {
         }
     }
 
-    /// The members are known, and change.
+    /// Updates the voters from the replica, since the members can change.
     pub(crate) fn note_voters(&self, replica: &Replica) {
         let members = replica.status().members;
         let voters = members.iter().filter(|(_, member)| member.voter);
@@ -116,13 +116,13 @@ impl Peers {
     }
 }
 
-/// Since a member last answered its leader, which has led for so long.
+/// The time since a member last answered its leader. `led_for`: how long that has led.
 pub(crate) fn silence(member: &Member, led_for: Duration) -> Duration {
     let answered = member.answered_ms_ago.map(Duration::from_millis);
     answered.unwrap_or(led_for)
 }
 
-/// Whether a member does not answer its leader, which has led for so long.
+/// Whether a member does not answer its leader. `led_for`: how long that has led.
 pub(crate) fn is_away(member: &Member, led_for: Duration) -> bool {
     silence(member, led_for) >= SILENCE_MAX
 }

@@ -43,11 +43,11 @@ const GATHER_MAX: Duration = Duration::from_millis(1);
 /// How long the leader keeps acknowledgements that hold no delivery up for an entry that is made anyway, from when
 /// it could have gone. The runtime's timers add up to 1 ms. A steady trickle of messages costs 1.1 entries each by it.
 pub const ACKS_HELD_MAX: Duration = Duration::from_millis(2);
-/// So many commands wait no longer.
+/// Once this many commands are held, they wait no longer.
 const HELD_COMMANDS_MAX: usize = 64;
 /// Ticks come no closer than this while something is due.
 const TICK_MIN: Duration = Duration::from_millis(50);
-/// The same where more was due than one entry does: so a million messages may expire in a few seconds.
+/// The tick interval while more is due than one entry handles, so that a million messages can expire in a few seconds.
 const TICK_BEHIND: Duration = Duration::from_millis(2);
 /// While anything is pending replicated time moves at least this often.
 const TICK_MAX: Duration = Duration::from_secs(1);
@@ -91,7 +91,7 @@ impl Held {
         self.proposals.push_back(proposal);
     }
 
-    /// What is left of the first, which did not fit into an entry: it has waited.
+    /// Puts back the rest of the first proposal, which did not fit into an entry. It has already waited.
     fn put_back(&mut self, mut proposal: Proposal) {
         proposal.forward.urgency = Urgency::Now;
         self.commands += proposal.forward.commands.len();
@@ -107,7 +107,7 @@ impl Held {
         Some(first)
     }
 
-    /// What is of a term that is over goes: who waits for it learns that from the log.
+    /// Drops the proposals of earlier terms. Their callers learn that from the log.
     fn forget_before(&mut self, term: u64) {
         let proposals = std::mem::take(self).proposals;
         let rest = proposals.into_iter();
@@ -120,7 +120,7 @@ impl Held {
         terms.any(|other| other > term)
     }
 
-    /// An entry is made for it.
+    /// Whether the held commands need an entry now.
     fn is_urgent(&self) -> bool {
         let mut all = self.proposals.iter();
         self.commands >= HELD_COMMANDS_MAX || all.any(|one| one.forward.urgency == Urgency::Now)
@@ -132,7 +132,7 @@ impl Held {
         urgent.map(|forward| forward.commands.len()).sum()
     }
 
-    /// When one is made for it at the latest.
+    /// When the held commands get an entry at the latest.
     fn due(&self) -> Option<Instant> {
         self.since.map(|since| since + ACKS_HELD_MAX)
     }
@@ -262,7 +262,7 @@ impl Proposer {
         let mut commands: Vec<Bytes> = Vec::new();
         let (mut bytes, mut effort) = (0, 0);
         let effort_of = |command: &StoredCommand| self.effort(command, stamps.lease_now);
-        // A command that comes alone goes whatever it is, and is spared the look.
+        // A single command is always proposed, so its effort need not be estimated.
         let mut first: Option<Box<StoredCommand>> = None;
         while let Some(mut next) = held.pop().or_else(|| proposals.try_recv()) {
             if next.forward.term < reign.term {

@@ -33,7 +33,7 @@ pub trait Link: Send + Sync + 'static {
         forward: Forward,
     ) -> BoxFuture<'static, Result<(), LinkError>>;
 
-    /// Tries the way to `leader`, for two seconds at most, and changes nothing. `Ok`: its `Broker::overdue_entries` of this node.
+    /// Probes `leader`, for two seconds at most, and changes nothing. `Ok`: its `Broker::overdue_entries` of this node.
     /// Else why it was not reached.
     fn reach(&self, leader: NodeId) -> BoxFuture<'static, Result<u64, String>>;
 }
@@ -144,7 +144,7 @@ impl Route {
                             .into_iter()
                             .for_each(|correlation| hub.refused(correlation));
                     }
-                    // Taken, or perhaps: the log will tell, by the command or by a later term.
+                    // The commands were or may have been taken: the log will show either them or a later term.
                 });
             }
         }
@@ -266,7 +266,7 @@ mod tests {
             }
         }
 
-        /// Sends a command of so many bytes; its answer.
+        /// Sends a command of this size, and returns the receiver of its answer.
         async fn send(&self, bytes: usize) -> oneshot::Receiver<Answer> {
             let (correlation, answer) = self.hub.wait();
             let outgoing = Outgoing {

@@ -61,7 +61,7 @@ impl Sight {
             .may_everywhere(Right::Watch, namespace_or_default(namespace))
     }
 
-    /// A binding tells the names of both its ends.
+    /// A binding reveals the names of both its ends.
     pub(crate) fn sees_binding(&self, namespace: &str, binding: &Binding) -> bool {
         self.sees(namespace, &binding.exchange) && self.sees(namespace, name_of(&binding.to))
     }
@@ -87,7 +87,7 @@ impl Sight {
         self.walk(namespace, after, one, from, |view| view.name)
     }
 
-    /// Their names alone, which costs much less.
+    /// Only the names of the visible queues, which costs much less.
     pub(crate) fn queue_names<'a>(
         &'a self,
         state: &'a State,

@@ -24,7 +24,7 @@ const AGAIN_AFTER: Duration = Duration::from_millis(20);
 #[derive(Debug)]
 pub(crate) enum Attempt {
     Applied(AppliedCommand),
-    /// Nobody can tell whether it was applied, and it may be repeated: then it finds itself.
+    /// The command may have been applied, but is safe to repeat: the state recognises a duplicate.
     InDoubt,
     /// It did nothing and never will: it did not get in, or came before the cluster's first entry.
     Lost,
@@ -44,7 +44,7 @@ impl Log {
             .await
     }
 
-    /// The same; the audit log gets `act` in the same entry, unless the command is rejected.
+    /// Submits a command; the audit log gets `act` in the same entry, unless the command is rejected.
     pub(crate) async fn submit_audited(
         &self,
         act: Option<&Act>,
@@ -59,7 +59,7 @@ impl Log {
         }
     }
 
-    /// As [`Self::submit`], perhaps not at once.
+    /// As [`Self::submit`], with an urgency that may let the command wait for others.
     pub(crate) async fn submit_with(
         &self,
         command: &Command,
@@ -73,7 +73,7 @@ impl Log {
         }
     }
 
-    /// The same for a caller that has its own words for a rejection, which is an outcome here.
+    /// Submits a command and returns a rejection as an outcome, for a caller that words the error itself.
     pub(crate) fn applied<'a>(
         &'a self,
         command: &'a Command,
@@ -84,7 +84,7 @@ impl Log {
         self.applied_audited(None, command, messages, urgency, deadline)
     }
 
-    /// The same with an act. This node's log gets it too, and only that while the cluster is being upgraded.
+    /// Like `applied`, with an act. This node's log gets the act too; during an upgrade of the cluster, only that log does.
     ///
     /// Boxed, since every call that writes awaits it: see "The build" in docs/decisions.md.
     #[inline(never)]
@@ -111,7 +111,7 @@ impl Log {
         self.await_version(command, deadline).await?;
         let kept = act.filter(|_| self.keeps_acts());
         let mut is_in_doubt = false;
-        // What one attempt may have done, no later one takes back.
+        // Once an attempt may have been applied, a later failure must not claim that nothing was done.
         let told = |problem: Problem, is_in_doubt| match problem.reason() {
             Reason::NoLeader if is_in_doubt => unknown(),
             _ => problem,
@@ -283,7 +283,7 @@ impl Drop for GiveUp<'_> {
     }
 }
 
-/// What to wait before a retry.
+/// How long to wait before a retry.
 pub(crate) const RETRY_AFTER: Duration = Duration::from_millis(100);
 
 /// No leader took it in time; surely nothing was done.

@@ -1,4 +1,4 @@
-//! The words for a queue, an exchange or a consumer group that does not exist: the one that may have been meant is named.
+//! Errors for a queue, an exchange or a consumer group that does not exist. They suggest the name that may have been meant.
 //!
 //! An error names nothing that its reader may not watch. Where the reader is not known, it is taken for `anonymous`.
 
@@ -15,21 +15,21 @@ use crate::input::namespace::namespace_or_default;
 
 /// Names that are compared for one look, twice: the first ones of the namespace, and those from the same letter on.
 const NAMES_MAX: usize = 1_000;
-/// So long is remembered what was found, and so many looks are made meanwhile: a producer may send a great many
+/// How long a suggestion is cached, and how many lookups are made in that time: a producer may send a great many
 /// messages to queues that are not there.
 const ROUND: Duration = Duration::from_secs(1);
 const LOOKS_MAX: usize = 10;
 
-/// What has such a name.
+/// The kind of thing that a name belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Named {
     Queue,
     Exchange,
-    /// It is asked for by its joined name, and the nearest one is told by its own.
+    /// A group is looked up by its joined name, but suggested by its own name.
     Group,
 }
 
-/// What was looked for lately.
+/// A cache of recent suggestions.
 #[derive(Debug, Default)]
 pub(crate) struct Suggestions(Mutex<Round>);
 
@@ -41,7 +41,7 @@ struct Round {
 
 #[derive(Debug)]
 struct Found {
-    /// Who looked; none for all from whom the namespace hides nothing.
+    /// The user that the lookup was for; `None` for all users from whom the namespace hides nothing.
     viewer: Option<UserId>,
     what: Named,
     namespace: String,
@@ -155,7 +155,7 @@ impl Log {
         }
     }
 
-    /// What is missing: the group, its stream or the queue, or their namespace already.
+    /// The error that names what is missing: the group, its stream, the queue, or the namespace.
     pub(crate) fn not_found_for(&self, sight: &Sight, namespace: &str, name: &str) -> Problem {
         let namespace = namespace_or_default(namespace);
         let (queue, group) = split_group(name);
@@ -208,7 +208,7 @@ impl Log {
         Problem::group_not_found(namespace, stream, group, nearest.as_deref())
     }
 
-    /// The name that may have been meant by one that nothing of this kind has.
+    /// Suggests an existing name of this kind for one that does not exist.
     pub(crate) fn nearest(
         &self,
         sight: &Sight,
@@ -242,7 +242,7 @@ impl Log {
         let letter: String = wanted.chars().take(1).collect();
         let mut names: Vec<String> = Vec::new();
         for after in [None, Some(letter.as_str())] {
-            // Apply waits meanwhile, so they are compared later.
+            // Apply waits while the state is held, so the names are compared afterwards.
             self.replica.with_state(|state| match what {
                 Named::Queue => {
                     let found = sight.queue_names(state, namespace, after).take(NAMES_MAX);

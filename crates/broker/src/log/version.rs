@@ -21,7 +21,7 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 impl Log {
-    /// Lets a command go that all replicas understand alike; waits a moment for that where it may come.
+    /// Returns once all replicas understand the command. Waits a moment if the needed version may be about to come.
     ///
     /// # Errors
     /// `NOT_YET`: the cluster is being upgraded. `NO_LEADER`: this node knows of no cluster in time.
@@ -64,17 +64,17 @@ impl Log {
         self.check_version(of_command(command))
     }
 
-    /// The same for one message of a stream.
+    /// Refuses a message of a stream unless all replicas understand it.
     pub(crate) fn check_message(&self, message: &NewMessage) -> Result<(), Problem> {
         self.check_version(of_message(message))
     }
 
-    /// The same for one settlement of a stream.
+    /// Refuses a settlement of a stream unless all replicas understand it.
     pub(crate) fn check_settlement(&self, kind: SettleKind) -> Result<(), Problem> {
         self.check_version(of_settlement(kind))
     }
 
-    /// On the way of each message of a stream: most need nothing.
+    /// Called for each message of a stream; most need no particular version.
     fn check_version(&self, needs: Needs) -> Result<(), Problem> {
         match needs.required == Needs::NOTHING.required {
             true => Ok(()),

@@ -303,7 +303,7 @@ fn of_place(place: &MessageAt) -> Needs {
     A_JOB
 }
 
-/// The state machine does not read a filter, but whoever leads does. One who overlooked a condition would delete too many letters.
+/// The leader reads a filter, though the state machine does not. A leader that overlooked a condition would delete too many letters.
 fn of_filter(stored: &[u8]) -> Needs {
     let filter = v1::MessageFilter::decode(stored).unwrap_or_default();
     let reasons = each(filter.reasons(), kinds::death_reason);

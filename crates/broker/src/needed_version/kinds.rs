@@ -112,7 +112,7 @@ pub(super) fn job_change(change: JobChange) -> Needs {
     }
 }
 
-/// In the filter of a job.
+/// The version that a death reason needs in the filter of a job.
 pub(super) fn death_reason(reason: DeathReason) -> Needs {
     match reason {
         DeathReason::Unspecified

@@ -18,7 +18,7 @@ impl Needs {
     /// Every release understands it.
     pub(crate) const NOTHING: Self = since(RELEASE_0_1_0, "");
 
-    /// It may go before `version`, and then means what the release before made of it.
+    /// The command may be proposed before `version`, and then means what it did in the previous release.
     pub(super) const fn prefers(version: u32) -> Self {
         Self {
             preferred: version,
@@ -26,7 +26,7 @@ impl Needs {
         }
     }
 
-    /// Both. Of parts that came together the first one is named.
+    /// Combines two needs. If both require the same version, the first part is named.
     pub(super) fn and(self, other: Self) -> Self {
         let newer = match other.required > self.required {
             true => other,
@@ -38,7 +38,7 @@ impl Needs {
         }
     }
 
-    /// Nothing, where the part is not used.
+    /// Needs nothing unless the part is used.
     pub(super) fn when(self, is_used: bool) -> Self {
         if is_used { self } else { Self::NOTHING }
     }

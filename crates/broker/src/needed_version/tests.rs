@@ -184,7 +184,7 @@ fn each_newer_setting_is_named_where_it_is_set_and_where_it_is_changed() {
         assert_eq!(word(create(settings)), Some(name));
         assert_eq!(word(update(changes)), Some(name));
     }
-    // To take one back needs nothing.
+    // Clearing a setting needs no newer version.
     let taken_back = QueueChanges {
         max_messages: Some(None),
         dead_letter: Some(None),

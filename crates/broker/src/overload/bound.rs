@@ -11,7 +11,7 @@ macro_rules! bounds {
         }
 
         impl Bound {
-            /// All of them.
+            /// All bounds.
             pub const ALL: &[Bound] = &[$(Bound::$name,)*];
 
             /// A stable word, for metrics and for the metadata of a refusal.
@@ -26,7 +26,7 @@ macro_rules! bounds {
                 match self { $(Bound::$name => $what,)* }
             }
 
-            /// The setting that moves it.
+            /// The setting that configures the bound.
             #[must_use]
             pub const fn setting(self) -> &'static str {
                 match self { $(Bound::$name => $setting,)* }
@@ -61,7 +61,7 @@ bounds! {
 }
 
 impl Bound {
-    /// It is measured, and refuses all publishes from where it is reached until it is left.
+    /// Whether the bound is a measured level, which refuses all publishes from when it is reached until it is cleared.
     #[must_use]
     pub const fn is_watermark(self) -> bool {
         matches!(self, Self::Memory | Self::Disk | Self::ApplyLag)
@@ -73,7 +73,7 @@ impl Bound {
 pub struct RefusalCounts([AtomicU64; Bound::ALL.len()]);
 
 impl RefusalCounts {
-    /// So often.
+    /// How often this bound refused.
     #[must_use]
     pub fn of(&self, bound: Bound) -> u64 {
         self.0[bound as usize].load(Ordering::Relaxed)

@@ -7,15 +7,15 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
-/// How long the rate of what is given back is measured at a time.
+/// The window over which the rate of returned shares is measured.
 const RATE_OVER: Duration = Duration::from_millis(100);
-/// What is told to wait where nothing was given back yet.
+/// The suggested retry delay while no share has been returned yet.
 const RETRY_UNKNOWN: Duration = Duration::from_secs(1);
-/// Bounds of what is told to wait.
+/// The bounds of the suggested retry delay.
 const RETRY_MIN: Duration = Duration::from_millis(20);
 const RETRY_MAX: Duration = Duration::from_secs(5);
 
-/// So much may be under way at a time.
+/// A limit on the bytes or places that are in use at a time.
 #[derive(Clone, Debug)]
 pub struct Budget {
     permits: Arc<Semaphore>,
@@ -40,7 +40,7 @@ pub struct Share {
 }
 
 impl Budget {
-    /// A budget of so much.
+    /// Creates a budget of size `max`.
     #[must_use]
     pub fn new(max: u32) -> Self {
         Self {
@@ -55,7 +55,7 @@ impl Budget {
         }
     }
 
-    /// Takes so much if it is free and nobody waits; what is larger than the budget takes all of it.
+    /// Takes `amount` if it is free and nobody waits. An amount larger than the budget takes all of it.
     #[must_use]
     pub fn try_take(&self, amount: usize) -> Option<Share> {
         let permit = Arc::clone(&self.permits).try_acquire_many_owned(self.clamp(amount));
@@ -75,13 +75,13 @@ impl Budget {
         u64::from(self.max).saturating_sub(free)
     }
 
-    /// How much there is.
+    /// The size of the budget.
     #[must_use]
     pub fn max(&self) -> u32 {
         self.max
     }
 
-    /// When what is under way now may be through, by the pace at which things were lately.
+    /// Estimates, from the recent rate, how long it takes until the current shares are returned.
     #[must_use]
     pub fn retry_after(&self) -> Duration {
         let mut rate = self.rate.lock().unwrap_or_else(PoisonError::into_inner);
@@ -112,13 +112,13 @@ impl Budget {
 }
 
 impl Share {
-    /// How much it is.
+    /// The size of the share.
     #[must_use]
     pub fn amount(&self) -> usize {
         self.permit.num_permits()
     }
 
-    /// Gives back what is beyond so much.
+    /// Returns everything beyond `amount` to the budget.
     pub fn shrink_to(&mut self, amount: usize) {
         let beyond = self.permit.num_permits().saturating_sub(amount);
         if let Some(permit) = self.permit.split(beyond) {

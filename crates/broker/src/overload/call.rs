@@ -61,7 +61,7 @@ pub struct CallBudgets {
 }
 
 impl CallBudgets {
-    /// Of a call of this kind; `connection` is what its connection may have of publishes.
+    /// The budgets for a call of this kind; `connection` is its connection's budget for publishes.
     #[must_use]
     pub fn new(
         admission: &Arc<Admission>,
@@ -86,7 +86,7 @@ impl CallBudgets {
         }
     }
 
-    /// Takes the share of a message of so many bytes; `None`: it must wait ([`Self::take`]).
+    /// Takes the share for a message of this size; `None`: it must wait ([`Self::take`]).
     ///
     /// # Errors
     /// `OVERLOADED`: the budget is used up, and calls of this kind do not wait.

@@ -32,13 +32,13 @@ pub use pressure::Blocked;
 use pressure::{Pressure, Watermark};
 pub use publish_budget::{BudgetSource, PublishBudget};
 
-/// Answers with messages may take one of so many parts of the memory, until their clients have taken them.
+/// Answers with messages may use the memory limit divided by this, until their clients have taken them.
 const ANSWERS_PART: u64 = 8;
-/// The marks are left at this part of what reaches them.
+/// A watermark is cleared at this percentage of the level that triggers it.
 const LEFT_AT_PERCENT: u64 = 90;
-/// So often it is looked whether apply lags, and whether what others told is too old.
+/// How often to check whether apply lags, and whether the reports of other nodes are too old.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// Bounds of what is told to wait while a mark is reached.
+/// The bounds of the suggested retry delay while a watermark is reached.
 const RETRY_MIN: Duration = Duration::from_millis(250);
 const RETRY_MAX: Duration = Duration::from_secs(5);
 
@@ -102,7 +102,7 @@ pub struct Level {
     pub short: bool,
 }
 
-/// See the module.
+/// Admission control: the budgets and watermarks by which a node accepts or refuses requests.
 #[derive(Debug)]
 pub struct Admission {
     config: AdmissionConfig,
@@ -139,7 +139,7 @@ struct Marks {
 }
 
 impl Admission {
-    /// With these bounds.
+    /// Creates the admission control for these bounds.
     #[must_use]
     pub fn new(config: AdmissionConfig) -> Self {
         let part = |high: u64| high / 100 * LEFT_AT_PERCENT;
@@ -174,7 +174,7 @@ impl Admission {
         }
     }
 
-    /// The same, of this node.
+    /// Sets the node that is named when something is short here.
     #[must_use]
     pub fn of_node(self, node: NodeId) -> Self {
         let name = format!("node {node}");
@@ -207,7 +207,7 @@ impl Admission {
         self.pressure.subscribe()
     }
 
-    /// A place for what is bounded by number.
+    /// Takes one place of a bound that limits a count.
     ///
     /// # Errors
     /// `OVERLOADED`: none is free.
@@ -230,8 +230,8 @@ impl Admission {
         self.answer_of(&self.answers, deadline).await
     }
 
-    /// To be taken before [`Self::answer`] by who may have to wait for the disk, and held meanwhile: a disk that hangs leaves half of the
-    /// budget to answers out of memory.
+    /// A caller that may have to wait for the disk takes this before [`Self::answer`], and holds it meanwhile. So a hanging disk
+    /// leaves half of the budget to answers from memory.
     ///
     /// # Errors
     /// As [`Self::answer`].
@@ -245,7 +245,7 @@ impl Admission {
         share.map_err(|_| self.refuse(Bound::AnswerBytes, budget.retry_after()))
     }
 
-    /// Counts a refusal, and says it.
+    /// Counts a refusal, and returns its error.
     #[must_use]
     pub fn refuse(&self, bound: Bound, retry_after: Duration) -> Problem {
         self.refusals.count(bound);
@@ -261,7 +261,7 @@ impl Admission {
         &self.refusals
     }
 
-    /// Counts a refusal that has no words, such as of a connection.
+    /// Counts a refusal that has no error message, such as that of a connection.
     pub fn count_refusal(&self, bound: Bound) {
         self.refusals.count(bound);
     }
@@ -275,7 +275,7 @@ impl Admission {
         self.pressure.set(Bound::Memory, short);
     }
 
-    /// The disk was measured: `free` counts what can be written to, unused log segments included. Tells
+    /// Records a measurement of the disk: `free` counts what can be written to, unused log segments included. Returns
     /// whether it is short.
     pub fn disk_measured(&self, free: u64, whole: u64) -> bool {
         let floor = self.disk_floor(whole);
@@ -299,31 +299,31 @@ impl Admission {
         self.marks().disk_recoveries
     }
 
-    /// The free bytes below which publishes are refused, on a disk of so many bytes.
+    /// The free bytes below which publishes are refused, on a disk of `whole` bytes.
     #[must_use]
     pub fn disk_floor(&self, whole: u64) -> u64 {
         let percent = whole / 100 * u64::from(self.config.disk_free_percent_min);
         self.config.disk_free_bytes_min.max(percent)
     }
 
-    /// A node said what is short, and on which node the first of it.
+    /// Records the shortages that a node reported. `short` is the node that has the first of them.
     pub fn heard(&self, node: NodeId, pressure: u32, short: Option<NodeId>) {
         self.pressure.heard(node, pressure, short);
     }
 
-    /// What this node tells its leader: what is short here.
+    /// This node's shortages, which it reports to its leader.
     #[must_use]
     pub fn own_pressure(&self) -> u32 {
         self.pressure.own()
     }
 
-    /// What a leader tells the others: what is short on any node; and who is short of the first of it, where that is another node.
+    /// What a leader reports to the others: the shortages of all nodes, and the node with the first of them, unless it is this one.
     #[must_use]
     pub fn pressure_of_all(&self) -> (u32, Option<NodeId>) {
         self.pressure.of_all()
     }
 
-    /// The free bytes from which publishes are taken again, on a disk of so many bytes.
+    /// The free bytes from which publishes are accepted again, on a disk of `whole` bytes.
     #[must_use]
     pub fn disk_free_again(&self, whole: u64) -> u64 {
         left_at(self.disk_floor(whole))
@@ -354,7 +354,7 @@ impl Admission {
         Some(Level { used, max, short })
     }
 
-    /// These streams keep the most. Refusals for a short disk name them.
+    /// Records the largest streams. Refusals for a short disk name them.
     pub(crate) fn streams_measured(&self, largest: String) {
         self.marks().largest_streams = largest;
     }
@@ -373,7 +373,7 @@ impl Admission {
 }
 
 impl Admission {
-    /// What a publish is told while something is short.
+    /// The error for a publish during a shortage.
     #[must_use]
     pub fn blocked_problem(&self, blocked: &Blocked) -> Problem {
         let (what, setting) = (blocked.bound.what(), blocked.bound.setting());
@@ -407,7 +407,7 @@ impl Admission {
         }
     }
 
-    /// What there is, and from where on publishes are taken again: a mark is left later than it is reached.
+    /// Describes the current level, and the one at which publishes are accepted again, which differs by the hysteresis.
     fn amounts(&self, bound: Bound) -> String {
         let marks = self.marks();
         let mib = |bytes: u64| bytes >> 20;
@@ -427,25 +427,25 @@ impl Admission {
     }
 }
 
-/// A short disk is left a quarter above where it is reached, so that it does not flutter.
+/// A disk shortage ends a quarter above the level where it begins, so that it does not flap.
 fn left_at(floor: u64) -> u64 {
     floor + floor / 4
 }
 
-/// What was short for long will be for a while.
+/// The longer a shortage has lasted, the longer it is expected to go on.
 fn retry_after(since: Duration) -> Duration {
     (since / 4).clamp(RETRY_MIN, RETRY_MAX)
 }
 
 impl Blocked {
-    /// When it may be worth to try again.
+    /// The suggested delay before a retry.
     #[must_use]
     pub fn retry_after(&self) -> Duration {
         retry_after(Instant::now().saturating_duration_since(self.since))
     }
 }
 
-/// Looks again and again at what nobody tells.
+/// Periodically checks what no event reports: apply lag, and stale reports of other nodes.
 pub(crate) async fn watch(admission: Arc<Admission>, replica: ticketrail_raft::Replica) {
     let mut look = tokio::time::interval(LOOK_EVERY);
     look.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);

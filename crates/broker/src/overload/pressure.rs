@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::bound::Bound;
 
-/// What another node said of itself counts for so long.
+/// How long another node's report stays valid.
 const TOLD_VALID: Duration = Duration::from_secs(2);
 
 /// What nodes tell each other, as bits of `pressure` in the peer messages.
@@ -39,20 +39,20 @@ pub struct Blocked {
     pub here: bool,
     /// The other node that is short of it; none where it is this one, or release 0.1.0 leads, which does not say.
     pub elsewhere: Option<NodeId>,
-    /// Since when.
+    /// When the refusals began.
     pub since: Instant,
 }
 
-/// What another node told.
+/// The shortages that another node reported.
 #[derive(Clone, Copy, Debug)]
 struct Told {
     bits: u32,
-    /// Who is short of the first of it.
+    /// The node that has the first of these shortages.
     short: Option<NodeId>,
     at: Instant,
 }
 
-/// See the module.
+/// The shortages of this node, and those that other nodes reported.
 #[derive(Debug)]
 pub(super) struct Pressure {
     known: Mutex<Known>,
@@ -66,7 +66,7 @@ struct Known {
 }
 
 impl Known {
-    /// What is short on other nodes, and who is short of the first of it.
+    /// The shortages of other nodes, and the node that has the first of them.
     fn told(&self, now: Instant) -> (u32, Option<NodeId>) {
         let fresh = |told: &&Told| now.saturating_duration_since(told.at) < TOLD_VALID;
         let told = || self.told.values().filter(fresh);
@@ -85,7 +85,7 @@ impl Pressure {
         }
     }
 
-    /// Whether something is short on this node.
+    /// Records whether a resource is short on this node.
     pub(super) fn set(&self, bound: Bound, short: bool) {
         self.change(|known| match short {
             true => known.own |= bit(bound),
@@ -99,7 +99,7 @@ impl Pressure {
         known.own & bit(bound) != 0
     }
 
-    /// A node said what is short, and on which node the first of it.
+    /// Records the shortages that a node reported. `short` is the node that has the first of them.
     pub(super) fn heard(&self, node: NodeId, bits: u32, short: Option<NodeId>) {
         // By far the most messages say nothing, and nothing was known before.
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
@@ -116,13 +116,13 @@ impl Pressure {
         self.decide(&known);
     }
 
-    /// What this node tells of itself.
+    /// The shortages that this node reports about itself.
     pub(super) fn own(&self) -> u32 {
         let known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         known.own & told_bits()
     }
 
-    /// What a leader tells: of itself and of those that it heard; and who is short of the first of it, where that is another node.
+    /// What a leader reports: its own and the reported shortages, and the node with the first of them, unless it is this one.
     pub(super) fn of_all(&self) -> (u32, Option<NodeId>) {
         let known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         let (told, short) = known.told(Instant::now());
@@ -131,7 +131,7 @@ impl Pressure {
         (bits, short.filter(|_| first(own) != first(bits)))
     }
 
-    /// Looks again: what was told may be too old by now.
+    /// Evaluates the shortages again, since reports may have expired.
     pub(super) fn look(&self) {
         if self.blocked.borrow().is_some() {
             self.change(|_| {});
@@ -246,7 +246,7 @@ mod tests {
         assert_eq!(pressure.blocked().unwrap().bound, Bound::Memory);
         assert_eq!((pressure.own(), pressure.of_all()), (1, (3, None)));
         pressure.set(Bound::Memory, false);
-        // As a leader tells it of another node.
+        // A leader reports the shortage of another node.
         pressure.heard(NodeId(2), 2, three);
         assert_eq!(pressure.blocked().unwrap().elsewhere, three);
         pressure.heard(NodeId(2), 0, None);

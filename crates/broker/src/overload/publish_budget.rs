@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use super::budget::{Budget, Share};
 
-/// The part of the budget that is for calls alone: one of so many.
+/// The budget divided by this is reserved for calls.
 const CALLS_PART: u32 = 4;
 
-/// See the module.
+/// The byte budget for publishes: one part for calls alone, and one that they share with streams.
 #[derive(Clone, Debug)]
 pub struct PublishBudget {
     calls: Budget,
@@ -27,13 +27,13 @@ pub struct BudgetSource {
 }
 
 impl PublishBudget {
-    /// The least budget in which a request of so many bytes fits into each part.
+    /// The smallest budget in which a request of this size fits into each part.
     #[must_use]
     pub const fn least(request_bytes: u32) -> u32 {
         request_bytes.saturating_mul(CALLS_PART)
     }
 
-    /// So many bytes in all.
+    /// Creates a budget of `max` bytes in all.
     #[must_use]
     pub fn new(max: u32) -> Self {
         let calls = max / CALLS_PART;
@@ -43,7 +43,7 @@ impl PublishBudget {
         }
     }
 
-    /// For a call.
+    /// The parts that a call takes its bytes from.
     #[must_use]
     pub fn of_calls(&self) -> BudgetSource {
         BudgetSource {
@@ -52,7 +52,7 @@ impl PublishBudget {
         }
     }
 
-    /// For a stream.
+    /// The part that a stream takes its bytes from.
     #[must_use]
     pub fn of_streams(&self) -> BudgetSource {
         BudgetSource::from(self.common.clone())
@@ -64,7 +64,7 @@ impl PublishBudget {
         self.calls.used() + self.common.used()
     }
 
-    /// How much there is, in both parts.
+    /// The size of both parts together.
     #[must_use]
     pub fn max(&self) -> u64 {
         u64::from(self.calls.max()) + u64::from(self.common.max())

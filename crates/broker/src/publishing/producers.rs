@@ -13,7 +13,7 @@ use crate::broker::state::{Written, done};
 use crate::input::namespace::namespace_or_default;
 
 impl OnBehalf {
-    /// Opens a producer: by name, fencing who had it, or a new one. Also its last sequence.
+    /// Opens a new producer, or a named one, which fences its previous holder. Also returns its last sequence.
     ///
     /// # Errors
     /// The caller may publish nothing in the namespace; bad name; no such namespace; too many; the name is not as `expected`; it is another
@@ -97,7 +97,7 @@ impl OnBehalf {
         self.write_audited(act, command, deadline, done).await
     }
 
-    /// Whether the caller publishes under this name. Who may open it is told if it is not there: no command is proposed then, which could
+    /// Whether the caller publishes under this name. A caller who may open it learns if it is missing: no command is proposed, which could
     /// meet a producer that another user opens meanwhile.
     async fn owns_producer(
         &self,

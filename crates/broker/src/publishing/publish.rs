@@ -32,7 +32,7 @@ pub struct Producer {
     pub epoch: u32,
 }
 
-/// By what a publish is known when it comes again.
+/// How a repeated publish is recognised.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KnownBy<'a> {
     /// A producer, and the sequence of the first message.
@@ -43,7 +43,7 @@ pub enum KnownBy<'a> {
 
 /// How long a batch waits for the one before it, where its producer sent both at once.
 const TURN_WAIT_MAX: Duration = Duration::from_secs(1);
-/// Between two looks whether its turn has come: at first and later.
+/// The interval between checks whether a batch's turn has come: at first, and later.
 const TURN_LOOKS: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(50));
 
 /// What became of a publish.
@@ -58,7 +58,7 @@ pub struct Published {
 }
 
 impl OnBehalf {
-    /// Stores a batch whole or not at all. What is known by something may be repeated on any node. A batch that overtook the one before it
+    /// Stores a batch whole or not at all. With a sequence or request id it may be repeated on any node. A batch that overtook another
     /// waits for that.
     ///
     /// # Errors
@@ -86,7 +86,7 @@ impl OnBehalf {
             let published = published(position, outcome)?;
             let is_again = match known_by {
                 Some(KnownBy::Sequence(producer, first)) if published.is_ahead_of(first) => {
-                    // From the refusal on: batches overtake each other where an election came before it.
+                    // The wait counts from the refusal, which an election may have delayed: that is when batches overtake each other.
                     let until = Instant::now() + TURN_WAIT_MAX;
                     let until = *turn_by.get_or_insert(deadline.min(until));
                     let turn = self.await_turn(producer, first);
@@ -141,7 +141,7 @@ impl Broker {
 }
 
 impl Published {
-    /// It was refused for nothing else than that messages before `first_sequence` are missing.
+    /// Whether the batch was refused only because messages before `first_sequence` are missing.
     fn is_ahead_of(&self, first_sequence: u64) -> bool {
         let mut own = self.refused.iter().map(|item| &item.rejection);
         let mut own = own.by_ref().filter(|why| **why != Rejection::BatchRefused);
@@ -151,13 +151,13 @@ impl Published {
 
 /// What is special about a publish, beside its messages.
 pub(crate) struct Publishing<'a> {
-    /// With the user whose producer or name it is.
+    /// How a retry is recognised, and the user who owns that producer or request id.
     pub(crate) known_by: Option<(KnownBy<'a>, &'a Caller)>,
     /// All or nothing.
     pub(crate) atomic: bool,
-    /// The message whose place they take.
+    /// The message that the new ones replace.
     pub(crate) takes: Option<Taken>,
-    /// By which the cluster decides.
+    /// The cluster's current version of the state machine.
     pub(crate) state_version: u32,
 }
 
@@ -171,7 +171,7 @@ pub(crate) fn command(
     (Command::Publish(publish), bodies)
 }
 
-/// The same as a part of another command.
+/// Builds a publish and its bytes, for use inside another command.
 pub(super) fn publish_of(
     namespace: &str,
     publishing: Publishing<'_>,
@@ -250,8 +250,8 @@ fn of_each<T>(messages: &[NewMessage], of: impl Fn(&NewMessage) -> Option<T>) ->
     }
 }
 
-/// A producer's claim. Programs repeat what they published before an upgrade, when everything in a message counted, and just after it on a node
-/// that has not heard of that yet: where the two rules differ, it tells the digests of both.
+/// A producer's claim. Older versions digest the whole message, and a retry may span an upgrade, or reach a node that has not
+/// heard of it yet. So where the two rules differ, the claim has the digests of both.
 fn claim(
     producer: Producer,
     user: UserId,
@@ -310,7 +310,7 @@ fn given(message: &NewMessage) -> &Bytes {
     message.given.as_ref().unwrap_or(&message.message)
 }
 
-/// Of what a retry must repeat.
+/// The digest of the parts that a retry must repeat.
 fn essential_digest(message: &NewMessage) -> u64 {
     match &message.essence {
         Some(essence) => digest(message, &encode_message(essence)),
@@ -322,7 +322,7 @@ fn essential_digest(message: &NewMessage) -> u64 {
 fn digest(message: &NewMessage, bytes: &Bytes) -> u64 {
     let mut hash = Xxh3::new();
     if !message.exchange.is_empty() {
-        // No key is so long: what goes to the default exchange never begins so.
+        // No key has this length, so the hashed bytes of a message for the default exchange never begin like this.
         hash.update(&u64::MAX.to_le_bytes());
         hash.update(&(message.exchange.len() as u64).to_le_bytes());
         hash.update(message.exchange.as_bytes());

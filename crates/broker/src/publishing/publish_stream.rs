@@ -27,13 +27,12 @@ use crate::log::route::Urgency;
 use crate::log::submit::Attempt;
 use crate::runtime::in_flight::InFlight;
 
-/// Most messages of one stream that may be unconfirmed; also what an idempotent producer is
-/// remembered by.
+/// The maximum of unconfirmed messages on one stream; also how many messages of an idempotent producer are remembered.
 pub const UNCONFIRMED_MAX: usize = 1_024;
 /// How long one attempt may stay without an outcome.
 const ATTEMPT_MAX: Duration = Duration::from_secs(30);
-/// The same where the frame can be sent again without harm. Where the connection to a leader broke
-/// that goes on leading, nothing else tells that a frame did not arrive, and all wait behind it.
+/// The timeout of an attempt whose frame can be resent without harm. If the connection to a leader broke
+/// and it goes on leading, nothing else shows that a frame did not arrive, and all later frames wait behind it.
 const ATTEMPT_IDEMPOTENT_MAX: Duration = Duration::from_secs(5);
 
 /// A publishing stream. It has no task: what was sent moves while [`Self::next`] is waited for. Dropping
@@ -52,7 +51,7 @@ pub struct PublishStream {
     next_sequence: Option<u64>,
     /// A frame of the window is lost: nothing new goes out until it went again.
     recovering: bool,
-    /// What is waited for before it does.
+    /// The pause before lost frames are resent.
     pause: Option<BoxFuture<'static, ()>>,
 }
 
@@ -119,7 +118,7 @@ impl OnBehalf {
 }
 
 impl Broker {
-    /// A message of a stream, if all nodes understand what it uses. A stream does not wait for that: what follows on it would overtake.
+    /// Returns a stream's message if all nodes understand it. A stream does not wait for that: later messages would overtake.
     ///
     /// # Errors
     /// `NOT_YET`: the cluster is being upgraded. It is to be delivered at a time that is too far away.
@@ -130,7 +129,7 @@ impl Broker {
 }
 
 impl PublishStream {
-    /// The parts of a frame, in which each message that the user may not publish stands alone as wrong. It waits only before it refuses one.
+    /// Splits each message that the user may not publish off into a wrong part of its own. Waits only before it refuses one.
     ///
     /// # Errors
     /// `NO_LEADER`: this node cannot tell whether a right has just been given.
@@ -159,7 +158,7 @@ impl PublishStream {
         let frame = Arc::new(Frame { command, bodies });
         let state = match self.log.check_command(&frame.command) {
             Err(problem) => FrameState::Done(Err(problem)),
-            // It goes with those before it.
+            // The frame will be sent together with the lost ones before it.
             Ok(()) if self.recovering => FrameState::Lost,
             Ok(()) => {
                 self.attempt(self.first_id + self.window.len() as u64, &frame);

@@ -12,7 +12,7 @@ use crate::input::batch::BatchPart;
 use crate::input::message::NewMessage;
 use crate::input::namespace::namespace_or_default;
 
-/// A stream asks again after so long though nothing has changed, so that it stays in the list of those who come without a login.
+/// How often a stream rechecks its right though nothing has changed, so that it stays in the list of clients without a login.
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// The name on which a message needs its right. It is empty for a message that is stored nowhere and only uses up a producer's sequence.
@@ -32,7 +32,7 @@ impl<'a> Target<'a> {
         Self { name, is_exchange }
     }
 
-    /// Whether it needs no right on its own name: it goes nowhere, or it is an answer. Only who was told can know the name of a queue for answers.
+    /// Whether the message needs no right on this name: it goes nowhere, or is a reply. The name of a reply queue cannot be guessed.
     fn is_free(self, caller: &Caller, namespace: &str) -> bool {
         match self.name {
             _ if self.is_exchange => false,
@@ -123,7 +123,7 @@ impl StreamRights {
         }
     }
 
-    /// The parts of a frame, in which each message that the caller may not publish stands alone as wrong.
+    /// Splits each message that the caller may not publish off into a wrong part of its own.
     pub(super) async fn sort_out(
         &mut self,
         parts: Vec<BatchPart>,

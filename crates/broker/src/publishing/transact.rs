@@ -16,7 +16,7 @@ use crate::input::namespace::namespace_or_default;
 use crate::log::route::Urgency;
 use crate::log::submit::unexpected;
 
-/// What is to be done together.
+/// Settlements and messages that are committed together.
 #[derive(Clone, Debug, Default)]
 pub struct Transaction {
     /// The client's name for it, by which it is known again; empty: none.
@@ -122,7 +122,7 @@ impl OnBehalf {
         })
     }
 
-    /// The usual sentences about request ids speak of publishes.
+    /// Words a rejection for a transaction, since the usual errors about request ids speak of publishes.
     fn transaction_rejected(&self, rejection: &Rejection) -> Problem {
         match rejection {
             Rejection::RequestReused => Problem::transaction_id_reused(),

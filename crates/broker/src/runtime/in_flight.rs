@@ -5,8 +5,8 @@ use std::future::{Future, pending};
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt};
 
-/// What is under way. futures' own `FuturesUnordered`, with one that never ends: without it, it wakes its task again for each
-/// that begins where it holds no other, which costs as much as the work itself.
+/// Futures in progress: a `FuturesUnordered` with one extra future that never ends. Without that, the set wakes its task again for
+/// each future that begins while it holds no other, which costs as much as the work itself.
 pub(crate) struct InFlight<T>(FuturesUnordered<BoxFuture<'static, T>>);
 
 impl<T: 'static> InFlight<T> {

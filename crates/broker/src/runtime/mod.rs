@@ -14,7 +14,7 @@ pub type WallClockSource = Arc<dyn Fn() -> u64 + Send + Sync>;
 /// Draws 128 random bits.
 pub type Entropy = Arc<dyn Fn() -> u128 + Send + Sync>;
 
-/// Goes around every task that a broker spawns. A process needs none (`BrokerConfig::plain`); the
+/// Wraps every task that a broker spawns. A real process needs no wrapper (`BrokerConfig::plain`); the
 /// simulator ties the tasks of a node to its life by it.
 pub type Enclose = Arc<dyn Fn(BoxFuture<'static, ()>) -> BoxFuture<'static, ()> + Send + Sync>;
 

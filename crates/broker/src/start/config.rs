@@ -15,14 +15,14 @@ pub struct BrokerConfig {
     pub node: NodeId,
     /// This run of its process: random, new at each start.
     pub boot: BootId,
-    /// What it keeps: its id is bound to it.
+    /// The disk that this node's id is bound to.
     pub disk: DiskId,
     /// The cluster, for the first entry of a new one.
     pub cluster_id: u128,
     /// The newest version of the state machine that this program says it knows: [`ticketrail_core::STATE_VERSION`], in a
     /// simulator perhaps an older one.
     pub state_version: u32,
-    /// Nodes that vote, as far as known at the start; 0 where not.
+    /// The number of voters known at the start; 0 if unknown.
     pub voters: usize,
     /// The token of the user `admin`, if a new cluster is to begin closed.
     pub first_admin: Option<TokenHash>,
@@ -32,12 +32,12 @@ pub struct BrokerConfig {
     pub wall_clock: WallClockSource,
     /// Randomness: session, producer and attempt ids.
     pub entropy: Entropy,
-    /// Around every task.
+    /// The wrapper around every task.
     pub enclose: Enclose,
 }
 
 impl BrokerConfig {
-    /// Tasks as they are.
+    /// A wrapper that leaves tasks unchanged.
     #[must_use]
     pub fn plain() -> Enclose {
         Arc::new(|task| task)

@@ -1,4 +1,4 @@
-//! Who hears of applied entries.
+//! The receivers of applied entries.
 
 use std::sync::Arc;
 

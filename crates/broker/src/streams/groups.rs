@@ -31,7 +31,7 @@ pub struct Sought {
 }
 
 impl OnBehalf {
-    /// Makes a group, or finds it made with settings that fit; whether it was made. `start` does not matter for one that exists, so a
+    /// Creates a group, or finds one with settings that fit. Returns whether it was created. `start` is ignored for an existing one, so a
     /// program may go on declaring it when that place is cut. That needs only `watch`.
     ///
     /// # Errors
@@ -125,7 +125,7 @@ impl OnBehalf {
             .await
     }
 
-    /// Moves a group. With `validate_only` it tells what that would do, and writes nothing.
+    /// Moves a group. With `validate_only` it reports what that would do, and writes nothing.
     ///
     /// # Errors
     /// No such namespace, stream or group; `to` is out of range; no leader in time; outcome unknown (a repetition moves it again).

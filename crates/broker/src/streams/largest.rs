@@ -12,14 +12,14 @@ use tokio::time::sleep;
 use crate::log::sight::Sight;
 use crate::overload::{Admission, Blocked, Bound};
 
-/// Streams that are named.
+/// The maximum number of streams that are named.
 const NAMED_MAX: usize = 3;
-/// Further ones are named only within so many bytes: clients take few kilobytes of headers, and a refusal is in them twice.
+/// Further streams are named only within this size: clients accept few kilobytes of headers, and a refusal is in them twice.
 const WORDS_BYTES_MAX: usize = 400;
 /// Queues that are looked at while the state is held, and the pause in which apply has its turn.
 const LOOK_QUEUES: usize = 1_000;
 const BETWEEN_LOOKS: Duration = Duration::from_millis(1);
-/// They are measured so often while a disk is short.
+/// How often streams are measured while a disk is short.
 const MEASURE_EVERY: Duration = Duration::from_secs(2);
 
 /// A stream with its bytes, namespace and name. The largest comes first.
@@ -64,7 +64,7 @@ async fn largest(replica: &Replica) -> Vec<Measured> {
     }
 }
 
-/// Adds the streams among the queues after an id; the last of these, if there may be more.
+/// Adds the streams among the next queues after an id. Returns the id of the last queue if there may be more.
 fn look(state: &State, after: Option<QueueId>, found: &mut Vec<Measured>) -> Option<QueueId> {
     for (seen, view) in (1..).zip(state.queues_in_order(after)) {
         if let Some(stream) = view.stream.filter(|stream| stream.bytes > 0) {

@@ -7,13 +7,13 @@ use tokio::time::Instant;
 use crate::broker::on_behalf::OnBehalf;
 use crate::input::namespace::namespace_or_default;
 
-/// A time may be so far ahead, since a client's clock is not the cluster's. One that is further ahead is a mistake, such as a wrong zone.
+/// How far a time may be ahead, since a client's clock is not the cluster's. A later time is a mistake, such as a wrong zone.
 const AHEAD_MS_MAX: u64 = 60_000;
 
-/// See the top of the file.
+/// A position in a stream, as a client specifies it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
-    /// One that the log knows.
+    /// A position that a command can carry as it is.
     At(StreamPosition),
     /// The first message that came at this time or later, or the end.
     Time(WallTime),
@@ -63,7 +63,7 @@ impl<'a> Stream<'a> {
         Err(Problem::position_out_of_range(&what, first.0, end.0))
     }
 
-    /// The same for a command. The ends of the stream may move until it is applied, so they stay words.
+    /// Resolves a place for a command. The ends of the stream may move until it is applied, so they stay symbolic.
     pub(crate) fn position(self, place: Place, now: WallTime) -> Result<StreamPosition, Problem> {
         match place {
             Place::At(end @ (StreamPosition::Earliest | StreamPosition::Latest)) => Ok(end),

@@ -35,7 +35,7 @@ pub struct ReadStream<'a> {
     pub stream_id: Option<u64>,
     /// Where to begin.
     pub start: Place,
-    /// Most messages.
+    /// The maximum number of messages.
     pub max_messages: usize,
     /// How long to wait for the first one at the end of the stream.
     pub wait: Duration,
@@ -48,9 +48,9 @@ pub struct StreamPage {
     pub stream: QueueId,
     /// Its id: see [`ticketrail_core::State::stream_id`].
     pub stream_id: u64,
-    /// By their offsets, without a gap.
+    /// The messages in offset order, without a gap.
     pub messages: Vec<PeekedMessage>,
-    /// Where to go on.
+    /// The offset at which the next read begins.
     pub next_offset: Offset,
     /// The oldest message that the stream kept when they were chosen.
     pub first_offset: Offset,
@@ -139,7 +139,7 @@ impl OnBehalf {
         })
     }
 
-    /// The same, as soon as there is a message to read, time is up, or the node stops.
+    /// Returns the empty page as soon as there is a message to read, time is up, or the node stops.
     async fn wait_for_messages(
         &self,
         request: &ReadStream<'_>,

@@ -16,7 +16,7 @@ use crate::{BOOT, NODE, Node, ack, consume, delivered, eventually, messages, soo
 #[tokio::test]
 async fn a_session_whose_stream_is_gone_does_not_stay_connected() {
     let node = Node::start().await;
-    // As after an outage that outlasted the word of the stream's end.
+    // This is the state after an outage in which the stream's detach command timed out.
     let attach = Command::AttachConsumer(AttachConsumer {
         exclusive: false,
         prefetch_bytes: None,
@@ -270,7 +270,7 @@ async fn what_is_given_back_unstarted_is_all_of_it_whatever_lies_between() {
     let unstarted = consumer.take_unstarted();
     let given_back = unstarted.iter().map(|range| range.first_fence).max();
     assert!(given_back >= held, "{unstarted:?}, {held:?}");
-    // What lay between is still told.
+    // The events in between are still reported.
     let told = tokio::time::timeout_at(soon(), consumer.next())
         .await
         .unwrap();

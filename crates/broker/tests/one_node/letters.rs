@@ -49,7 +49,7 @@ pub(crate) fn header(half: &str) -> MessageFilter {
 }
 
 impl Node {
-    /// With a queue `dead`, and so many messages there that consumers of `q` rejected.
+    /// Starts a node with a queue `dead`, which has `count` messages that consumers of `q` rejected.
     pub(crate) async fn with_letters(count: usize) -> Self {
         let node = Self::start().await;
         node.create("dead", QueueSettings::default()).await;
@@ -100,7 +100,7 @@ impl Node {
         replica.with_state(|state| count(&state.queue("default", queue).unwrap()))
     }
 
-    /// Waits until a queue has so many messages ready.
+    /// Waits until a queue has `count` messages ready.
     pub(crate) async fn until_ready(&self, queue: &str, count: u64) {
         eventually("messages", async || {
             (self.see(queue, |queue| queue.ready) == count).then_some(())

@@ -69,8 +69,7 @@ impl Link for Alone {
     }
 }
 
-/// The broker's sink, of which entries can be kept, as by a snapshot that is put in the place of the
-/// state.
+/// Wraps the broker's sink. It can withhold entries, as happens when a snapshot replaces the state.
 struct Ear {
     broker: Arc<dyn AppliedSink>,
     is_deaf: AtomicBool,
@@ -115,12 +114,12 @@ struct Node {
 }
 
 impl Node {
-    /// With a queue `q` of short leases.
+    /// Starts a node with a queue `q` that has short leases.
     async fn start() -> Self {
         Self::start_knowing(STATE_VERSION).await
     }
 
-    /// The same, by a program that says to know this version of the state machine.
+    /// Starts a node whose program claims to know this version of the state machine.
     async fn start_knowing(state_version: u32) -> Self {
         let folder = TempDir::new().unwrap();
         // A node fills two segments at its start.
@@ -199,7 +198,7 @@ impl Node {
         assert!(published.unwrap().refused.is_empty());
     }
 
-    /// One message after the other, of so many bytes.
+    /// Publishes messages of these sizes, one after the other.
     async fn publish_large(&self, sizes: impl IntoIterator<Item = usize>) {
         for bytes in sizes {
             let message = NewMessage {
@@ -211,7 +210,7 @@ impl Node {
         }
     }
 
-    /// Has the broker hear of the state as it is by a snapshot that was just installed.
+    /// Reports the current state to the broker as if a snapshot had just been installed.
     fn install(&self) {
         let term = self.broker.leadership().borrow().term;
         self.broker.replica().with_state(|state| {
@@ -283,7 +282,7 @@ fn messages(count: usize) -> Vec<NewMessage> {
     vec![message; count]
 }
 
-/// The offsets of the next so many deliveries.
+/// The offsets of the next `count` deliveries.
 async fn delivered(consumer: &mut Consumer, count: usize) -> Vec<u64> {
     let mut offsets = Vec::new();
     while offsets.len() < count {
@@ -341,7 +340,7 @@ fn consume(session: Option<SessionId>, auto_ack: bool) -> ConsumeRequest {
     }
 }
 
-/// For a long lease, by an attempt that its client cannot repeat.
+/// A request for one message with a long lease, which its client cannot repeat.
 fn receive_one() -> ReceiveRequest {
     ReceiveRequest {
         namespace: String::new(),

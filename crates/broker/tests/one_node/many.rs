@@ -46,7 +46,7 @@ impl Node {
         all.iter().map(|message| message.message_id).collect()
     }
 
-    /// Leases so many messages of `q`, and tells what would acknowledge each.
+    /// Leases up to `max_messages` of `q`, and returns the range that would acknowledge each.
     pub(crate) async fn hold(&self, max_messages: u32) -> Vec<SettleRange> {
         let request = ReceiveRequest {
             max_messages,

@@ -20,7 +20,7 @@ const APPLY: ApplyOptions = ApplyOptions {
     validate_only: false,
 };
 
-/// One whose leases outlast the test.
+/// A consumer whose leases outlast the test.
 async fn consumer(node: &Node, session: Option<SessionId>) -> Consumer {
     let request = ConsumeRequest {
         lease: Some(Duration::from_secs(600)),

@@ -11,7 +11,7 @@ use crate::letters::bind;
 use crate::{Node, soon};
 
 impl Node {
-    /// So many thousand messages of `q` are in flight; what would acknowledge the first.
+    /// Starts a node with thousands of messages of `q` in flight. Also returns the range that would acknowledge the first.
     async fn with_leases(thousands: usize) -> (Self, SettleRange) {
         let node = Self::start().await;
         node.change(QueueChanges {

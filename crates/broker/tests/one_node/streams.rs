@@ -41,7 +41,7 @@ impl Node {
     }
 }
 
-/// It waits longer than the test does.
+/// A long poll that waits longer than the test does.
 fn long_poll(group: &str) -> ReceiveRequest {
     ReceiveRequest {
         queue: join_group("q", group),

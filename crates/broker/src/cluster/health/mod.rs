@@ -1,7 +1,7 @@
-//! Whether a node is well: it holds what was confirmed and goes on getting it, so that another node may stop now.
+//! Whether a node is healthy: it holds what was confirmed and keeps receiving entries, so that another node may stop now.
 //!
 //! [`Cluster::health`] is the one place that decides it, and [`Unwell`] the one that words it. Hearing a leader is not enough: a node
-//! also compares how far it is with what was due a while ago (`progress`), and tries its way to the leader (`reach`).
+//! also compares its progress with what was due a while ago (`progress`), and probes its connection to the leader (`reach`).
 
 mod progress;
 mod reach;
@@ -23,27 +23,27 @@ pub use self::unwell::Unwell;
 use super::Cluster;
 use crate::log::peers::silence;
 
-/// A node looks at itself so often.
+/// How often a node checks its own health.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// What is wrong for so many looks is no election and no burst of load. A process that stands still makes none, and so blames nobody.
+/// A fault that lasts this many checks is not an election or a burst of load. A paused process makes no checks, so it blames nobody.
 const PATIENCE_LOOKS: usize = 30;
-/// The same as a time.
+/// `PATIENCE_LOOKS` as a duration.
 const PATIENCE: Duration = LOOK_EVERY.saturating_mul(PATIENCE_LOOKS as u32);
-/// Without a sign of a quorum for so long, a node is not serving.
+/// A node is not serving after this long without a sign of a quorum.
 const QUORUM_SILENCE_MAX: Duration = Duration::from_secs(1);
-/// Entries that a node may have to apply, however new they are.
+/// The maximum number of entries that may wait to be applied, however new they are.
 const UNAPPLIED_MAX: u64 = 10_000;
 
-/// What a node says of itself, whoever asks and on whatever protocol.
+/// The health that a node reports, on any protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Health {
     /// Calls are answered here, if perhaps late.
     pub serving: bool,
-    /// Why it is not well; none where it is.
+    /// Why the node is unhealthy; `None` if it is healthy.
     pub unwell: Option<Unwell>,
 }
 
-/// A leader that a majority answered lately, or contact with one.
+/// Whether this node is a leader that a majority answered lately, or is in contact with one.
 #[must_use]
 pub fn has_quorum(status: &Status) -> bool {
     let voters = status.members.values().filter(|member| member.voter);
@@ -73,7 +73,7 @@ impl Observed {
         }
     }
 
-    /// A cause comes before what follows from it.
+    /// Why the node is unhealthy. Causes are checked before their consequences.
     fn unwell(&self, status: &Status) -> Option<Unwell> {
         let Self { progress, reach } = self;
         let entries = progress::missing(status);
@@ -97,7 +97,7 @@ impl Observed {
 }
 
 impl Cluster {
-    /// How this node is. Asks nobody.
+    /// The health of this node. Contacts no other node.
     pub(crate) fn health(&self) -> Health {
         let status = self.log.replica.status();
         self.observed().health(&status)
@@ -136,7 +136,7 @@ impl Cluster {
     }
 }
 
-/// Notes how far this node is, again and again. The log tells once of each trouble that lasts, and of its end.
+/// Samples this node's progress periodically. Logs each lasting fault once, and its end.
 pub(crate) async fn watch(cluster: Arc<Cluster>) {
     let (mut told, mut unwell_looks) = (BTreeSet::new(), 0);
     loop {

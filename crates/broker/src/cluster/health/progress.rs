@@ -8,12 +8,12 @@ use ticketrail_raft::Status;
 
 use super::{PATIENCE_LOOKS, has_quorum, leads};
 
-/// How far a node was at its last looks.
+/// A node's progress at its last health checks.
 #[derive(Debug, Default)]
 pub(super) struct Progress {
     /// The oldest first.
     looks: VecDeque<Look>,
-    /// What was committed when it came to hear of a leader, after a start or a while without one. That is due at once.
+    /// The commit index when the node first heard of a leader, after a start or a while without one. These entries are due at once.
     first_commit: Option<u64>,
 }
 
@@ -30,7 +30,7 @@ struct Look {
 }
 
 impl Progress {
-    /// One more look.
+    /// Records a sample.
     pub(super) fn note(&mut self, status: &Status) {
         if self.looks.len() > PATIENCE_LOOKS {
             self.looks.pop_front();
@@ -41,25 +41,25 @@ impl Progress {
         }
     }
 
-    /// Before each judgement, which may come sooner than a look.
+    /// Called before each health verdict, which may come before the next sample.
     pub(super) fn note_first_commit(&mut self, status: &Status) {
         if self.first_commit.is_none() && has_quorum(status) {
             self.first_commit = status.committed_index;
         }
     }
 
-    /// It lacks some of what was committed while it was away.
+    /// Whether the node lacks entries that were committed while it was away.
     pub(super) fn catches_up(&self, status: &Status) -> bool {
         let held = Look::at(status).held();
         self.first_commit.is_none_or(|due| held < due)
     }
 
-    /// It lacks some of what is due.
+    /// Whether the node lacks entries that are due.
     pub(super) fn lags(&self, status: &Status) -> bool {
         self.compare(status, |then, now| now.held() < then.committed)
     }
 
-    /// Something was to be applied all the while, and nothing was.
+    /// Whether entries waited to be applied throughout the sampled period, and none was.
     pub(super) fn is_stuck(&self, status: &Status) -> bool {
         let could = |look: &Look| look.has_quorum && !look.fetches;
         self.compare(status, |then, now| {
@@ -67,14 +67,14 @@ impl Progress {
         })
     }
 
-    /// Something was to be synced all the while, and nothing was.
+    /// Whether entries waited to be synced throughout the sampled period, and none was.
     pub(super) fn disk_hangs(&self, status: &Status) -> bool {
         self.compare(status, |then, now| {
             now.durable < then.written.min(now.written) && now.durable == then.durable
         })
     }
 
-    /// As the leader: something was to be committed all the while, and nothing was.
+    /// On the leader: whether entries waited to be committed throughout the sampled period, and none was.
     pub(super) fn commits_nothing(&self, status: &Status) -> bool {
         self.compare(status, |then, now| {
             now.leads_since(then) && now.committed < then.written && now.committed == then.committed
@@ -98,7 +98,7 @@ impl Progress {
         self.then().is_some_and(|then| is_so(then, &now))
     }
 
-    /// The look of a while ago; none in a process that is younger.
+    /// The sample from a while ago; `None` if the process has not run that long.
     fn then(&self) -> Option<&Look> {
         let is_old = self.looks.len() > PATIENCE_LOOKS;
         self.looks.front().filter(|_| is_old)

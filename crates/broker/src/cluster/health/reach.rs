@@ -1,5 +1,5 @@
-//! The way to the leader. Raft uses only connections that the leader opens, so a node that nobody calls would never find out that its
-//! own way there is closed: it tries it, again and again.
+//! Probes the connection to the leader periodically. Raft uses only connections that the leader opens, so a node without
+//! clients would otherwise never find out that it cannot reach the leader.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,10 +14,10 @@ use crate::log::route::Link;
 
 /// Pause between two tries.
 const TRY_EVERY: Duration = Duration::from_millis(500);
-/// So many tries in a row must say the same: during one this process may have stood still, or just have come back.
+/// How many probes in a row must agree: during a single one this process may have been paused, or just have come back.
 const TRIES_MIN: u32 = 2;
 
-/// What became of the last tries.
+/// The results of the last probes.
 #[derive(Debug, Default)]
 pub(super) struct Reach {
     /// A leader was reached, and none was missed for long since. It outlasts an election.
@@ -38,7 +38,7 @@ struct Failing {
 }
 
 impl Reach {
-    /// That the leader cannot be reached, if so.
+    /// The fault to report if the leader cannot be reached.
     pub(super) fn failure(&self, status: &Status) -> Option<Unwell> {
         let failing = self.failing.as_ref().filter(|_| !self.is_open)?;
         let leader = status.leader.filter(|leader| *leader == failing.leader)?;
@@ -51,7 +51,7 @@ impl Reach {
         })
     }
 
-    /// What else the tries have against a node that finds nothing wrong with itself.
+    /// Any other fault that the probes show in a node that finds nothing wrong with itself.
     pub(super) fn doubt(&self, status: &Status) -> Option<Unwell> {
         let entries = self.overdue_entries;
         match () {
@@ -93,7 +93,7 @@ impl Reach {
     }
 }
 
-/// Tries the way to whoever leads, until the node stops.
+/// Probes the connection to the current leader, until the node stops.
 pub(crate) async fn try_the_leader(cluster: Arc<Cluster>, link: Arc<dyn Link>) {
     let mut leadership = cluster.log.leadership.clone();
     loop {

@@ -19,7 +19,7 @@ fn follower(committed: u64, held: u64) -> Status {
     }
 }
 
-/// Node 1, whose one follower has acknowledged so much.
+/// Node 1, whose one follower has acknowledged the entries up to `matched`.
 fn leader(term: u64, written: u64, matched: u64) -> Status {
     let member = Member {
         voter: true,
@@ -49,7 +49,7 @@ impl Observed {
         (serving, unwell.map_or("well", |unwell| unwell.word()))
     }
 
-    /// What it says in turn during a hundred looks.
+    /// The successive health states during a hundred checks.
     fn goes_through(&mut self, status: impl Fn(u64) -> Status) -> Vec<(bool, &'static str)> {
         let look = |look| {
             self.progress.note(&status(look));

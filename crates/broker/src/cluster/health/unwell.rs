@@ -1,8 +1,8 @@
-//! Why a node is not well, in the words that every tool shows.
+//! Why a node is unhealthy, in the words that every tool shows.
 
 use ticketrail_core::NodeId;
 
-/// Why a node is not well.
+/// Why a node is unhealthy.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unwell {
     /// It was asked to stop.
@@ -20,50 +20,50 @@ pub enum Unwell {
     /// It leads and no majority answers, or its leader is silent.
     #[error("no majority was heard of lately")]
     NoMajority,
-    /// The way from the leader is open, and the way there is not.
+    /// The leader reaches this node, but this node cannot reach the leader.
     #[error(
         "it hears its leader, node {leader}, and cannot reach it at `{address}` ({why}): open the way there, or correct that address \
          with `ticketrail cluster add {leader}`"
     )]
     LeaderUnreachable {
-        /// Who leads.
+        /// The leader.
         leader: NodeId,
-        /// Where it is looked for.
+        /// The address that was tried.
         address: String,
-        /// What became of the last try.
+        /// Why the last probe failed.
         why: String,
     },
-    /// Its first try of the way to the leader has not ended.
+    /// Its first probe of the leader has not finished.
     #[error("it has not reached its leader yet")]
     LeaderUntried,
-    /// The leader's log begins behind its own.
+    /// The leader's log begins after the end of this node's log.
     #[error("it fetches a snapshot")]
     Fetches,
     /// It hears of commits, and applies nothing.
     #[error("it hears its leader and gets no further: it is {} behind", count(*.entries))]
     Stuck {
-        /// Committed, and not here.
+        /// The number of committed entries that it lacks.
         entries: u64,
     },
-    /// It gets further, and lacks what was committed a while ago.
+    /// It makes progress, but lacks entries that were committed a while ago.
     #[error("it lags by more than {} s: it is {} behind", super::PATIENCE.as_secs(), count(*.entries))]
     Lags {
-        /// Committed, and not here.
+        /// The number of committed entries that it lacks.
         entries: u64,
     },
     /// It was away, and has just come back.
     #[error("it still applies what was committed before")]
     CatchesUp,
-    /// It leads, and a majority answers heartbeats alone.
+    /// It leads, but a majority answers only heartbeats.
     #[error("it leads, and no majority stores its entries")]
     CommitsNothing,
-    /// Its leader says so, whatever the node holds.
+    /// Its leader reports missing acknowledgements, whatever the node holds.
     #[error("its leader has waited for seconds for it to acknowledge {}", count(*.entries))]
     Unacknowledged {
-        /// That are overdue.
+        /// The number of overdue entries.
         entries: u64,
     },
-    /// Only a leader says this, of another node.
+    /// It does not answer. Only a leader reports this, about another node.
     #[error("it does not answer its leader")]
     Silent,
 }
@@ -87,7 +87,7 @@ impl Unwell {
         }
     }
 
-    /// It is no part of a start, a stop or an election, of which the log tells anyway.
+    /// Whether the fault is not part of a start, a stop or an election, which are logged anyway.
     pub(super) fn is_alarming(&self) -> bool {
         let starts = matches!(self, Self::LeaderUntried | Self::Fetches | Self::CatchesUp);
         !starts

@@ -2,7 +2,7 @@
 //!
 //! One change at a time, each either made or refused with a reason that says what to do. A learner
 //! comes in with its id bound to its disk, by a command in the log; it becomes a voter when it has
-//! caught up; who leaves is a learner first, so that it hears of it, and then its id is retired. A
+//! caught up; a leaving node is first made a learner, so that it hears of it, and then its id is retired. A
 //! leader that is to leave hands over first, and the next one goes on.
 //!
 //! A change that makes the cluster worse off than its operator can know is refused: voters that do
@@ -26,21 +26,21 @@ pub(crate) use node_ids::admit_self;
 
 /// A learner that lags by more entries than this is not made a voter, a voter not the leader.
 pub const LAG_ENTRIES_MAX: u64 = 2_000;
-/// A node that did not answer for so long counts as away.
+/// A node that has not answered for this long counts as away.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 /// How long a leader waits for another one to lead.
 const HAND_OVER_MAX: Duration = Duration::from_secs(2);
 /// Pause before an entry is tried again that had to wait for the one before it.
 const AGAIN_AFTER: Duration = Duration::from_millis(20);
-/// What to wait before a retry.
+/// How long to wait before a retry.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
-/// What shall change.
+/// A requested membership change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MembersRequest {
     /// A node that answered at its address becomes a learner, or is reached elsewhere.
     Add {
-        /// Who.
+        /// The node's id.
         node: NodeId,
         /// Where it answered.
         address: PeerAddress,
@@ -53,14 +53,14 @@ pub enum MembersRequest {
     Demote(NodeId),
     /// A node leaves for good.
     Remove(NodeId),
-    /// Another voter leads: this one, or the most complete.
+    /// Leadership moves to this voter, or to the most up-to-date one.
     Transfer(Option<NodeId>),
 }
 
-/// What came of it.
+/// The result of a membership change.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MembersAnswer {
-    /// It was so before.
+    /// The cluster was already as requested.
     pub unchanged: bool,
     /// What an operator should know.
     pub warnings: Vec<String>,
@@ -103,7 +103,7 @@ impl Cluster {
         Ok(answer)
     }
 
-    /// If this node leads and another voter answers, lets the most complete of them lead; who leads then.
+    /// If this node leads and another voter answers, hands over to the most up-to-date voter. Returns the new leader.
     pub(crate) async fn resign(&self, deadline: Instant) -> Result<Option<NodeId>, Problem> {
         if !self.log.leadership.borrow().is_leader {
             return Ok(None);
@@ -122,8 +122,8 @@ impl Cluster {
         deadline: Instant,
     ) -> Result<MembersAnswer, Problem> {
         let members = self.log.replica.status().members;
-        // It answers other nodes there, so who is known at that address is there no more: a machine that has a new disk keeps its
-        // addresses, and the node that it was is removed when this one votes.
+        // The new node answers at this address, so a member known under it is no longer there: a machine with a new disk keeps its
+        // addresses, and its former node is removed once this one votes.
         let taken = members.iter().find(|(other, member)| {
             **other != node
                 && member.address.client == address.client
@@ -134,7 +134,7 @@ impl Cluster {
             let must = format!("another address than that of node {other}");
             return Err(Problem::invalid_field("client_address", must));
         }
-        // For a member, too: that it is still on the disk that it had.
+        // For an existing member, this checks that it still has the same disk.
         self.log
             .submit(&Command::AdmitNode(AdmitNode { node, disk }), &[], deadline)
             .await?;
@@ -249,8 +249,7 @@ impl Cluster {
         Ok(MembersAnswer::default())
     }
 
-    /// Another voter leads: `to`; or the most complete that answers is asked to, and whoever then leads
-    /// is told.
+    /// Transfers leadership to `to`, or else asks the most up-to-date voter that answers. Returns the node that then leads.
     async fn hand_over(&self, to: Option<NodeId>, deadline: Instant) -> Result<NodeId, Problem> {
         let status = self.log.replica.status();
         let asked = match to {
@@ -343,7 +342,7 @@ impl Cluster {
     }
 }
 
-/// Ends what an earlier leader did not: while two sets of voters are in force, a majority of both is
+/// Finishes a change that an earlier leader left open: while two sets of voters are in force, a majority of both is
 /// needed.
 pub(crate) async fn finish_changes(cluster: std::sync::Arc<Cluster>) {
     let mut look = tokio::time::interval(RETRY_AFTER);
@@ -354,7 +353,7 @@ pub(crate) async fn finish_changes(cluster: std::sync::Arc<Cluster>) {
         {
             continue;
         }
-        // Whoever makes a change here will end it.
+        // A change in progress on this node will finish it.
         let Ok(_alone) = cluster.changing_members.try_lock() else {
             continue;
         };
@@ -397,7 +396,7 @@ fn lag(status: &Status, member: &Member) -> u64 {
     last.saturating_sub(member.matched_index.map_or(0, |index| index + 1))
 }
 
-/// Whether a node is there and nearly as far as this leader.
+/// Checks that a node answers, and has nearly caught up with this leader.
 fn caught_up(status: &Status, node: NodeId) -> Result<(), Problem> {
     let member = known(status, node)?;
     let lag = lag(status, member);

@@ -22,7 +22,7 @@ pub enum Standing {
 }
 
 impl Cluster {
-    /// Has the log take an id for a disk; for a node that has no part in the cluster yet.
+    /// Binds a node id to a disk in the log, for a node that is not part of the cluster yet.
     pub(crate) async fn admit(
         &self,
         node: NodeId,
@@ -44,7 +44,7 @@ impl Cluster {
     }
 }
 
-/// Has the log take this node's id for its disk, if that was not done before it started: the first
+/// Binds this node's id to its disk in the log, if that was not done before it started: the first
 /// members of a cluster start before there is a log. One attempt; `Ok` when it is done, or when this
 /// node has failed because it may not be what it says.
 pub(crate) async fn admit_self(cluster: &Cluster, deadline: Instant) -> Result<(), Problem> {

@@ -8,7 +8,6 @@ use ticketrail_raft::Status;
 
 use super::answers;
 
-/// The voters.
 pub(super) fn voters(status: &Status) -> BTreeSet<NodeId> {
     let voters = status.members.iter().filter(|(_, member)| member.voter);
     voters.map(|(node, _)| *node).collect()
@@ -41,7 +40,7 @@ pub(super) fn check(status: &Status, voters: &BTreeSet<NodeId>) -> Result<(), Pr
     Err(Problem::new(Reason::NoMajority, message).with("missing", missing.join(",")))
 }
 
-/// What to know of these voters.
+/// Warnings for the operator about this set of voters.
 pub(super) fn warnings(status: &Status, voters: &BTreeSet<NodeId>) -> Vec<String> {
     let next = next_failure(status, voters).into_iter();
     next.chain(even_number(voters.len())).collect()
@@ -89,7 +88,7 @@ mod tests {
 
     use super::*;
 
-    /// Node 1 leads; the others answered so many milliseconds ago, or never.
+    /// Node 1 leads; `answered` says how many milliseconds ago each other node answered, if ever.
     fn status(answered: &[Option<u64>]) -> Status {
         let member = |answered_ms_ago| Member {
             voter: true,

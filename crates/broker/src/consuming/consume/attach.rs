@@ -34,13 +34,13 @@ pub struct ConsumeRequest {
     pub queue: String,
     /// Most unsettled deliveries.
     pub prefetch: u32,
-    /// Most bytes of these; `None`: any.
+    /// The maximum bytes of unsettled deliveries; `None`: no limit.
     pub prefetch_bytes: Option<u64>,
     /// Most unsettled deliveries of one key; at least 1.
     pub key_prefetch: u32,
-    /// Consumers of a higher one come first while they have credit.
+    /// Consumers with a higher priority are served first while they have credit.
     pub priority: i32,
-    /// `None`: the queue's.
+    /// The lease duration; `None`: the queue's.
     pub lease: Option<Duration>,
     /// A session to come back to, or none for a new one.
     pub session: Option<SessionId>,
@@ -50,7 +50,7 @@ pub struct ConsumeRequest {
     pub client: Option<SocketAddr>,
     /// The name that the client gives itself, for operators; may be empty.
     pub consumer_name: String,
-    /// The client's program, as its protocol tells it; may be empty.
+    /// The client's program, as its protocol reports it; may be empty.
     pub program: String,
     /// Make the queue for this consumer alone.
     pub exclusive: bool,
@@ -122,7 +122,7 @@ impl Deliverer {
             lease_now: deliverer.log.hub.lease_now(),
             at: Instant::now(),
         };
-        // As they were granted: a settlement renews what its consumer got later.
+        // Keep the order of granting: a settlement renews the leases that its consumer got later.
         held.sort_by_key(|grant| grant.first_fence);
         let told = held.iter().map(last_fence).max().unwrap_or(Fence(0));
         let grants = held.into_iter().map(|grant| (grant, seen, true)).collect();

@@ -10,7 +10,7 @@ use super::detach::DETACH_MAX;
 use crate::consuming::deliver::Delivery;
 use crate::log::route::Urgency;
 
-/// Acknowledges a batch before it is delivered; gives what was still held.
+/// Acknowledges a batch before it is delivered. Returns the deliveries that were still leased.
 pub(super) async fn acknowledge(
     handle: ConsumerHandle,
     batch: Vec<Delivery>,
@@ -30,7 +30,7 @@ pub(super) async fn acknowledge(
         .collect())
 }
 
-/// Neighbouring deliveries together.
+/// Joins neighbouring deliveries into ranges.
 fn ranges(batch: &[Delivery], kind: SettleKind) -> Vec<SettleRange> {
     let mut ranges: Vec<SettleRange> = Vec::new();
     for delivery in batch {

@@ -47,7 +47,7 @@ pub(super) fn pause(until: Instant) -> Wait {
 }
 
 impl Consumer {
-    /// Until nothing is waited for; gives the entry that was read, with its index. Cancel safe.
+    /// Finishes all pending waits, and returns the entry that was read, with its index. Cancel safe.
     pub(super) async fn waited(&mut self) -> Result<Option<(u64, Entry)>, Problem> {
         while let Some(wait) = &mut self.wait {
             let waited = wait.await;

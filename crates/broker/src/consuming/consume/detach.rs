@@ -13,8 +13,7 @@ use tokio::time::Instant;
 use crate::consuming::Deliverer;
 use crate::consuming::farewell::Detaching;
 
-/// How long the word that a connection ended is tried to be brought into the log; after that
-/// `sessions` goes on with it.
+/// How long to try to record the end of a connection in the log. After that, `sessions` takes over.
 pub(super) const DETACH_MAX: Duration = Duration::from_secs(10);
 
 /// How a connection ended.
@@ -24,7 +23,7 @@ pub(super) enum Detach {
     Release,
     /// Its client said goodbye.
     InOrder,
-    /// It did not.
+    /// The connection broke without a goodbye.
     Broken,
 }
 
@@ -44,7 +43,7 @@ pub(super) fn detach_in_background(
             session,
             owner,
             release: how == Detach::Release,
-            // A program that does not know it would decide otherwise than the others.
+            // An older node that does not know this field would decide differently from the others.
             in_order: how == Detach::InOrder
                 && detaching.deliverer().log.state_version() >= LASTING_NAMES,
         });

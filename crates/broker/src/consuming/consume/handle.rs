@@ -14,7 +14,7 @@ use crate::consuming::settle::Settled;
 use crate::log::route::Urgency;
 use crate::log::submit::{not_proposed, stopped};
 
-/// Steers a consumer.
+/// Settles for a consumer, changes its prefetch, and closes it.
 #[derive(Clone)]
 pub struct ConsumerHandle {
     pub(super) deliverer: Arc<Deliverer>,
@@ -61,7 +61,7 @@ impl ConsumerHandle {
             .await
     }
 
-    /// The same for ranges that name reasons.
+    /// Settles ranges of leases that carry failure reasons.
     ///
     /// # Errors
     /// As `OnBehalf::settle`.
@@ -78,7 +78,7 @@ impl ConsumerHandle {
             .await
     }
 
-    /// Changes the prefetch, and the most bytes of it; 0 stops deliveries.
+    /// Changes the prefetch and its byte limit; 0 stops deliveries.
     ///
     /// # Errors
     /// The session is over or elsewhere; no leader in time.

@@ -36,7 +36,7 @@ impl Consumer {
         None
     }
 
-    /// What waits here for long, behind a client that takes its time, may have been renewed, which the state alone knows.
+    /// Rereads the waiting grants: those that waited long behind a slow client may have been renewed, which only the state knows.
     pub(super) fn look_again(&mut self) {
         let ConsumerHandle { session, owner, .. } = self.handle;
         let look = |state: &State| {
@@ -67,7 +67,7 @@ impl Consumer {
         Some(leased)
     }
 
-    /// From now on that part of what the session holds waits to be delivered which is `wanted`, and whether it was sent before.
+    /// Replaces the waiting grants with those parts of `held` for which `wanted` returns a value: whether they were sent before.
     fn wait_with(&mut self, held: Vec<Grant>, seen: Seen, wanted: impl Fn(Fence) -> Option<bool>) {
         let parts = held
             .into_iter()
@@ -78,7 +78,7 @@ impl Consumer {
     }
 }
 
-/// Leases that wait to be delivered: by the first fence of neighbours the last one, and whether they were sent before.
+/// Leases that wait to be delivered. Maps the first fence of each range to its last fence, and whether it was sent before.
 struct Waiting(BTreeMap<Fence, (Fence, bool)>);
 
 impl Waiting {

@@ -9,9 +9,9 @@ use ticketrail_proto::receipt::Receipt;
 /// Deliveries that are settled in the same way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DeliveryRange<'a> {
-    /// The first.
+    /// The id of the first delivery.
     pub first_delivery_id: u64,
-    /// The last; of one alone the first again.
+    /// The id of the last delivery; equal to the first for a single one.
     pub last_delivery_id: u64,
     /// How their leases end or go on.
     pub kind: SettleKind,
@@ -24,7 +24,7 @@ pub struct DeliveryRange<'a> {
 pub struct ReceiptItem<'a> {
     /// The receipt, as its client gave it.
     pub receipt: Bytes,
-    /// What it says.
+    /// The decoded receipt.
     pub lease: Receipt,
     /// How the lease ends or goes on.
     pub kind: SettleKind,
@@ -32,7 +32,7 @@ pub struct ReceiptItem<'a> {
     pub reason: &'a str,
 }
 
-/// By what a client names deliveries.
+/// How a client identifies deliveries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Named {
     /// By the first and the last of their numbers.
@@ -47,7 +47,7 @@ pub type Wrong = (Named, Problem);
 /// What became of the settlements of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
-    /// All settlements up to this one are through; they are counted from 1.
+    /// All settlements up to this one are complete; they are counted from 1.
     pub through_settlement: u64,
     /// Deliveries whose settlement was not OK.
     pub exceptions: Vec<Exception>,
@@ -60,10 +60,10 @@ pub struct Answer {
 pub struct Exception {
     /// The settlement that named them.
     pub settlement: u64,
-    /// Which.
+    /// The deliveries concerned.
     pub named: Named,
-    /// What.
+    /// The result of their settlement.
     pub status: SettleStatus,
-    /// What is wrong with the settlement, where it is `Invalid`; the first ones of many are told.
+    /// What is wrong with an `Invalid` settlement. If there are many, only the first ones have it.
     pub problem: Option<Problem>,
 }

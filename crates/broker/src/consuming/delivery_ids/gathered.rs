@@ -27,7 +27,7 @@ pub struct Gathered {
 /// What is needed to answer the settlements of one command.
 #[derive(Debug, Default)]
 pub struct Batch {
-    /// The last settlement that is through with this command; 0 where a later one must follow.
+    /// The last settlement that this command completes; 0 if another command must follow.
     pub(super) through: u64,
     /// What is known without the log.
     pub(super) known: Vec<Exception>,
@@ -79,8 +79,8 @@ impl Gathered {
         mem::take(&mut self.reasons)
     }
 
-    /// As commands of the size that one may have; none where no settlement was gathered. One without ranges
-    /// has nothing to ask.
+    /// Splits the settlements into commands of the permitted size; none if nothing was gathered. A command without ranges
+    /// need not go to the log.
     #[must_use]
     pub fn into_commands(self) -> Vec<(Batch, Vec<SettleRange>)> {
         let Self {

@@ -11,11 +11,11 @@ use crate::input::limits;
 pub struct DeliveryRun {
     /// Delivery id of the first.
     pub first_id: u64,
-    /// How many.
+    /// The number of deliveries.
     pub count: u64,
-    /// Its offset.
+    /// The offset of the first.
     pub first_offset: Offset,
-    /// Its fencing number.
+    /// The fence of the first.
     pub first_fence: Fence,
     /// They were delivered before, to whomever.
     pub redelivered: bool,
@@ -46,7 +46,7 @@ impl DeliveryRun {
 pub struct Held {
     last_id: u64,
     unsettled: BTreeMap<u64, DeliveryRun>,
-    /// Deliveries in them.
+    /// The number of deliveries in the unsettled runs.
     unsettled_count: u64,
     settled: VecDeque<DeliveryRun>,
     /// First ids of the unsettled runs by their first fences; made when the first one is settled by its receipt.
@@ -66,7 +66,7 @@ impl Held {
         self.unsettled_count
     }
 
-    /// Notes the next delivery; its id. `delivery_count`: how often its message was granted, this time included.
+    /// Records the next delivery and returns its id. `delivery_count`: how often its message was granted, this time included.
     pub fn sent(&mut self, offset: Offset, fence: Fence, delivery_count: u32) -> u64 {
         let redelivered = delivery_count > 1;
         self.last_id += 1;
@@ -143,7 +143,7 @@ impl Held {
         Some(settled)
     }
 
-    /// Takes all deliveries for settled whose fences are not among those that are `leased`, which ascend; their ids. A stream is not told of
+    /// Marks as settled all deliveries whose fences are not in `leased` (ascending), and returns their ids. A stream is not told of
     /// what a transaction or another call settles.
     pub fn settled_elsewhere(&mut self, leased: &[RangeInclusive<Fence>]) -> Vec<u64> {
         let is_leased = |fence: Fence| {
@@ -183,7 +183,7 @@ impl Held {
         Some(run)
     }
 
-    /// Deliveries whose leases ended without a settlement; their ids.
+    /// Records that leases ended without a settlement, and returns the ids of their deliveries.
     pub fn lost(&mut self, first_offset: Offset, count: u32) -> Vec<u64> {
         let end = first_offset.plus(u64::from(count));
         let mut ids = Vec::new();

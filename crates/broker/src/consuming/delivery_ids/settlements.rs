@@ -17,14 +17,14 @@ pub struct Settlements {
     queue: QueueId,
     /// The deliveries.
     pub held: Held,
-    /// Settlements that came.
+    /// The number of settlements received.
     came: u64,
-    /// Settlements that are answered.
+    /// The number of settlements answered.
     through: u64,
 }
 
 impl Settlements {
-    /// Of a stream on this queue.
+    /// Creates the empty record of a stream on this queue.
     #[must_use]
     pub fn new(queue: QueueId) -> Self {
         Self {
@@ -197,7 +197,7 @@ fn ends(kind: SettleKind) -> bool {
     !matches!(kind, SettleKind::Extend { .. })
 }
 
-/// What is wrong with a settlement of so many ranges and items.
+/// The error, if any, for a settlement with this number of ranges and items.
 fn wrong_size(ranges: usize, items: usize, field: &str) -> Option<Problem> {
     let (ranges_max, items_max) = (core::SETTLE_RANGES_MAX, limits::SETTLE_ITEMS_MAX);
     let (name, must) = if ranges > ranges_max {

@@ -22,7 +22,7 @@ pub(super) struct Merged {
 }
 
 impl Deliverer {
-    /// Hands the workers of one queue after the other to `take`, until that refuses one. Whether these were all.
+    /// Hands the workers of each queue to `take`, until that refuses one. Returns whether all were taken.
     pub(crate) async fn merge_workers(
         &self,
         query: &WorkerQuery,

@@ -25,7 +25,7 @@ use ticketrail_core::{NodeId, QueueId, SessionId, WallTime};
 pub struct Worker {
     /// The name that it gave itself; may be empty.
     pub name: Arc<str>,
-    /// Its program, as its protocol tells it; may be empty.
+    /// Its program, as its protocol reports it; may be empty.
     pub program: Arc<str>,
     /// The address of its last connection.
     pub client: Option<SocketAddr>,
@@ -71,7 +71,7 @@ pub enum WorkerScope {
 /// Asks for workers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WorkerQuery {
-    /// Of which queues.
+    /// The queues whose workers are listed.
     pub scope: WorkerScope,
     /// The most workers to list for each queue.
     pub per_queue: u32,

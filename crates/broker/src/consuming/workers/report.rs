@@ -12,9 +12,9 @@ use super::{ServedQueue, Worker, WorkerQuery, WorkerReport, WorkerScope};
 use crate::consuming::Deliverer;
 use crate::input::limits::ANSWER_BYTES_MAX;
 
-/// The whole roster is checked so often.
+/// How often the whole roster is checked.
 const CHECK_EVERY: Duration = Duration::from_secs(2);
-/// The lock of the state is not fair: who takes it again at once may keep apply waiting through all parts.
+/// The state's lock is not fair: retaking it at once could keep apply waiting through all parts.
 pub(super) const BETWEEN_PARTS: Duration = Duration::from_millis(1);
 /// About what a worker takes of a report, beside its name and its program.
 const WORKER_BYTES: usize = 64;

@@ -16,17 +16,17 @@ use super::tally::Tally;
 use super::{Identity, ServedQueue, Worker, WorkerCounts};
 use crate::consuming::deliver::Delivery;
 
-/// A program that calls `Receive` and holds nothing has left so long after its last call.
+/// A program that calls `Receive` and holds nothing counts as gone this long after its last call.
 pub(super) const RECEIVER_IDLE_MAX: Duration = Duration::from_secs(30);
 /// Programs that call `Receive`. Further ones are served, but not listed. Streams need no bound here: the state bounds its sessions.
 const RECEIVERS_MAX: usize = 50_000;
-/// The same for one queue, so that a client with a new name in each call hides no worker of another queue.
+/// The maximum of such programs per queue, so that a client with a new name in each call hides no worker of another queue.
 pub(super) const RECEIVERS_PER_QUEUE_MAX: usize = 5_000;
 /// Ranges of leases that these programs hold. Further ones count for nobody.
 const LEASE_RANGES_MAX: usize = 100_000;
 /// Queues whose last worker is remembered. The one that left first is forgotten first.
 pub(super) const DEPARTURES_MAX: usize = 50_000;
-/// Looking a queue up in the state costs as much as so many rows.
+/// The cost of looking a queue up in the state, in rows.
 pub(super) const ROWS_PER_QUEUE: usize = 10;
 
 /// A stream, by its queue and the number of its connection. The numbers grow, so older streams come first.
@@ -34,7 +34,7 @@ pub(super) type StreamKey = (QueueId, u64);
 /// A range of leases, by its queue and its first fence.
 pub(super) type LeaseKey = (QueueId, Fence);
 
-/// See the module.
+/// The workers that this node serves, by queue.
 #[derive(Debug, Default)]
 pub(crate) struct Roster {
     queues: BTreeMap<QueueId, OfQueue>,
@@ -72,7 +72,7 @@ struct Leases {
     receiver: Identity,
     first_offset: Offset,
     count: u32,
-    /// So many of them were current at the last check.
+    /// How many of them were still held at the last check.
     current: u64,
 }
 
@@ -108,7 +108,7 @@ impl Roster {
         }
     }
 
-    /// A call of `Receive` begins. Gives its program; `None` if the roster has no place for it.
+    /// Records the start of a `Receive`. Returns its program's identity; `None` if the roster is full.
     pub(super) fn call_began(&mut self, queue: QueueId, caller: Worker) -> Option<Identity> {
         let (client, at) = (caller.client, caller.seen_at);
         let receivers = &mut self.queues.entry(queue).or_default().receivers;
@@ -159,7 +159,7 @@ impl Roster {
     }
 
     /// Removes ended streams whose sessions are over, or have moved to another connection. Only the former have left. `me` is this process.
-    /// Gives the key at which the next part begins, as the other checks do.
+    /// Returns the key at which the next part begins, as the other checks do.
     pub(super) fn check_streams(
         &mut self,
         state: &State,
@@ -303,7 +303,7 @@ impl Roster {
         }
     }
 
-    /// Its ended streams and its leases go with their own checks.
+    /// Forgets a queue. Its ended streams and its leases are removed by their own checks.
     fn forget(&mut self, queue: QueueId) {
         if let Some(of_queue) = self.queues.remove(&queue) {
             self.receivers -= of_queue.receivers.len();

@@ -2,11 +2,11 @@
 
 use tokio::time::Instant;
 
-/// The rate is that of so many whole seconds, and of the one that has begun.
+/// The rate covers this many whole seconds, plus the current one.
 const WINDOW_SECONDS: u64 = 10;
 const SLOTS: u64 = WINDOW_SECONDS + 1;
 
-/// See the module.
+/// A worker's message count, in total and per recent second.
 #[derive(Debug)]
 pub(super) struct Tally {
     began: Instant,

@@ -13,7 +13,7 @@ const RECENT_NOTES: usize = 1_024;
 // An event has at most one note. The size of an event leaves a quarter of the ring's bytes for texts.
 const _: () = assert!(BLOCK_EVENTS <= u16::MAX as usize && size_of::<Event>() <= 48);
 
-/// See the top of the file.
+/// A few thousand consecutive events, with their texts.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Block {
     began: WallTime,
@@ -35,7 +35,7 @@ pub(super) struct OpenBlock {
 pub(crate) struct Event {
     pub(crate) queue: QueueId,
     pub(crate) first_offset: Offset,
-    /// 0 where the trace does not tell it.
+    /// 0 if the trace does not contain it.
     first_message_id: MessageId,
     pub(crate) count: u32,
     since_began_ms: u32,
@@ -105,7 +105,7 @@ impl Event {
         is_named.then(|| self.first_offset.plus(nth))
     }
 
-    /// Whether it tells the ids of its messages.
+    /// Whether the event has the ids of its messages.
     pub(crate) fn has_ids(&self) -> bool {
         self.first_message_id.0 != 0
     }
@@ -162,7 +162,7 @@ impl OpenBlock {
         });
     }
 
-    /// Gives its block away, and begins an empty one.
+    /// Returns the block, and begins an empty one.
     pub(super) fn seal(&mut self) -> Block {
         let mut block = std::mem::take(&mut self.block);
         block.events.shrink_to_fit();

@@ -22,14 +22,14 @@ use self::names::{NAMES_BYTES_MAX, Names};
 use super::lock;
 use crate::input::limits::{EVENTS_BYTES_MAX, EVENTS_KEPT};
 
-/// The open block, if each of its events has a text of its own.
+/// The size of the open block if each of its events has a text of its own.
 const OPEN_BYTES_MAX: usize = 3 << 20;
 const SEALED_BYTES_MAX: usize = EVENTS_BYTES_MAX - OPEN_BYTES_MAX - NAMES_BYTES_MAX;
 const SEALED_BLOCKS_MAX: usize = EVENTS_KEPT.div_ceil(BLOCK_EVENTS);
 
 const _: () = assert!(SEALED_BLOCKS_MAX * BLOCK_EVENTS * size_of::<Event>() < SEALED_BYTES_MAX);
 
-/// See the top of the file.
+/// This node's in-memory ring of the latest events of messages.
 #[derive(Default)]
 pub(crate) struct EventRing(Mutex<Ring>);
 
@@ -127,7 +127,7 @@ impl Ring {
         self.open.push(now, traced, what);
     }
 
-    /// The trace has told that the message is deleted, perhaps together with its neighbours. Readers let this event take the place of that one.
+    /// The trace has recorded the message as deleted, perhaps with its neighbours. Readers show this event instead of that deletion.
     fn add_correction(&mut self, now: WallTime, correction: &Correction<'_>) {
         if !self.open.takes(now) {
             self.seal();
@@ -167,7 +167,7 @@ mod tests {
 
     use super::*;
 
-    /// A ring after so many failures, one in each millisecond from 0 on.
+    /// A ring after `count` failures, one in each millisecond from 0 on.
     fn after_failures(count: u64, reason: impl Fn(u64) -> String) -> Ring {
         let mut ring = Ring::default();
         for k in 0..count {

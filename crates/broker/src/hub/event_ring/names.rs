@@ -5,14 +5,14 @@ use std::ops::Bound::{Excluded, Unbounded};
 
 use ticketrail_core::SessionId;
 
-/// All names together. Beyond it, new consumers stay without a name.
+/// The maximum size of all names together. Beyond it, new consumers stay without a name.
 pub(super) const NAMES_BYTES_MAX: usize = 6 << 20;
 /// About what a name takes beside its text.
 const NAME_OVERHEAD_BYTES: usize = 80;
-/// Each new name checks so many old ones, in turn. So the names of ended sessions go faster than new ones come.
+/// How many old names are checked, in turn, for each new one. So the names of ended sessions go faster than new ones come.
 const CHECKED_PER_NAME: usize = 4;
 
-/// See the top of the file.
+/// The names of consumers, by session.
 #[derive(Default)]
 pub(super) struct Names {
     by_session: BTreeMap<SessionId, Box<str>>,

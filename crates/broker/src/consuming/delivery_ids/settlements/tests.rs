@@ -27,7 +27,7 @@ fn ids(exception: &Exception) -> (u64, u64) {
     }
 }
 
-/// What a settlement alone was told, and how many ranges of it go to the log.
+/// The exceptions of a single settlement, and how many of its ranges go to the log.
 fn alone(settlements: &mut Settlements, ranges: Vec<DeliveryRange<'_>>) -> (Vec<Exception>, usize) {
     let mut gathered = Gathered::default();
     gather(settlements, ranges, &mut gathered);
