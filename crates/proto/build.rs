@@ -8,7 +8,7 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
 /// In the repository a link to the top folder `proto`, so that the published package holds its files.
 const ROOT: &str = "proto";
-/// The top folder itself, for a checkout by a git that makes files of links, as on Windows.
+/// The top folder itself, for checkouts in which git turns symlinks into plain files, as on Windows.
 const TARGET: &str = "../../proto";
 const PUBLIC: &[&str] = &["ticketrail/v1"];
 const PRIVATE: &[&str] = &["ticketrail/peer/v1", "ticketrail/store/v1"];
@@ -26,7 +26,7 @@ fn main() -> Result<()> {
     fs::write(out.join("ticketrail_v1.fds"), public)?;
 
     let all = compiler(root, &[PUBLIC, PRIVATE].concat())?;
-    // For tests that hold every message to its golden fixture.
+    // For tests that check every message against its golden fixture.
     fs::write(
         out.join("ticketrail_all.fds"),
         all.encode_file_descriptor_set(),
@@ -37,7 +37,7 @@ fn main() -> Result<()> {
         .bytes(".")
         // Ordered maps: the same message always has the same bytes.
         .btree_map(".")
-        // Few commands have an act, and all of them are moved about.
+        // Keeps commands small: few have an act, and all of them are moved around.
         .boxed(".ticketrail.store.v1.Command.act")
         .compile_fds(compiler(root, PRIVATE)?.file_descriptor_set())?;
     Ok(())

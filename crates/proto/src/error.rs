@@ -1,4 +1,4 @@
-//! Why something was refused: one stable [`Reason`], and [`Problem`], which says it as a gRPC status or
+//! Why something was refused: one stable [`Reason`], and [`Problem`], which reports it as a gRPC status or
 //! as the [`Refusal`](crate::v1::Refusal) of one item.
 
 mod access;

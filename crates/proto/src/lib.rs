@@ -1,4 +1,4 @@
-//! What Ticketrail's bytes look like to someone else: the generated code of `proto/`, the conversions
+//! Ticketrail's wire and disk formats: the generated code of `proto/`, the conversions
 //! between the stored form and `ticketrail-core`, and the errors that a node sends. The public types come from `ticketrail-api`.
 //!
 //! Called by every crate that reads or writes bytes: `raft` and `broker` (log entries, checkpoint rows,

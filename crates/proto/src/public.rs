@@ -56,7 +56,7 @@ pub fn failures(failures: core::Failures) -> v1::Failures {
     }
 }
 
-/// A user, without what verifies its secrets.
+/// A user, without the verifiers of its secrets.
 #[must_use]
 pub fn user(user: &core::UserRow) -> v1::User {
     v1::User {

@@ -22,7 +22,7 @@ const BODY_BYTES: usize = 1 + 3 * 8 + 4;
 const PLAIN: u8 = 1;
 const SIGNED: u8 = 2;
 
-/// What a receipt says.
+/// The contents of a receipt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Receipt {
     /// The queue's incarnation.
@@ -55,7 +55,7 @@ pub fn queue_tag(namespace: &str, queue: &str) -> u32 {
 }
 
 impl ReceiptKey {
-    /// For the user with this key. A restored cluster has the same users, but takes no receipt of the old one.
+    /// Derives the key from the user's key. A restored cluster has the same users, but accepts no receipt of the old one.
     #[must_use]
     pub fn new(cluster_id: u128, user_key: u128) -> Self {
         Self(cluster_id ^ user_key)

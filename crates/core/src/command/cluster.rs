@@ -3,7 +3,7 @@
 use crate::data::id::{BootId, DiskId, NodeId};
 use crate::data::tls::TlsPolicy;
 
-/// Fixes what a cluster can never change. Done once; again with the same values is
+/// Sets the values that a cluster can never change. It is done once: a repeat with the same values is
 /// [`crate::Outcome::Done`], with others `AlreadyBootstrapped`. Until it is done, every other
 /// command is rejected with `NotBootstrapped`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,7 +14,7 @@ pub struct Bootstrap {
     pub hash_seed: u64,
 }
 
-/// Sets the state machine's version. Never lower than it is (`VersionTooLow`), the same is `Done`; a version that
+/// Sets the state machine's version. A lower one is `VersionTooLow`, the current one is `Done`; a version that
 /// this program does not know stops the node before it is applied (see `State::apply`).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SetVersion {
@@ -42,10 +42,9 @@ pub struct SessionsLost {
     pub boot: BootId,
 }
 
-/// Takes a node id for a disk, before the node has any part in the cluster: what a node has voted
-/// and acknowledged is on its disk, so the same id on another disk would break both promises. Known
-/// with this disk: `Done`. Known with another, or retired: `NodeIdUsed`. Id 0: `InvalidField`. As
-/// many ids as may be remembered: `TooMany`.
+/// Binds a node id to a disk, before the node has any part in the cluster: a node's votes and acknowledgements are on its disk,
+/// so the same id on another disk would break both promises. Id known with this disk: `Done`. Known with another disk, or
+/// retired: `NodeIdUsed`. Id 0: `InvalidField`. At the maximum number of ids: `TooMany`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AdmitNode {
     /// The id.

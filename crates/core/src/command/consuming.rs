@@ -14,7 +14,7 @@ use crate::data::id::{Fence, Offset, Owner, QueueId, SessionId, UserId};
 /// and leases nothing new; an answer without messages is not remembered. `lease_ms` 0 shows
 /// messages and leases nothing (delivery count as if granted, fence 0), and is not remembered: a
 /// repeated attempt shows what is ready then. It shows them by their priorities and offsets, whether they are granted alone or not.
-/// A paused queue gives nothing, nor does one with a single active consumer while others have its messages. Answer: `Received`.
+/// A paused queue returns nothing, nor does one with a single active consumer while others have its messages. Answer: `Received`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Receive {
     /// The queue's namespace.
@@ -23,21 +23,21 @@ pub struct Receive {
     pub queue: String,
     /// 1..=[`crate::data::limits::RECEIVE_MESSAGES_MAX`].
     pub max_messages: u32,
-    /// `None` = the queue's.
+    /// The length of the lease; `None` = the queue's.
     pub lease_ms: Option<u64>,
     /// 1..=[`crate::data::limits::ATTEMPT_ID_BYTES_MAX`] bytes, made by the client.
     pub attempt: Vec<u8>,
-    /// Where it comes from, for operators. It is remembered with the attempt: for as long as anything is held that this got, if not longer.
+    /// The client's address, for operators. It is remembered with the attempt, at least as long as any of its messages is leased.
     /// Not known to version 1.
     pub client: Option<SocketAddr>,
     /// What the caller calls itself; may be empty. It is in the log for operators: the state machine does not look at it.
     pub consumer_name: String,
-    /// Most messages of one key that it gets, 1..=[`crate::data::limits::KEY_PREFETCH_MAX`]. Not known before version 3.
+    /// Maximum number of messages of one key, 1..=[`crate::data::limits::KEY_PREFETCH_MAX`]. Not known before version 3.
     pub key_prefetch: u32,
 }
 
 /// Attaches a consumer to a queue, or, for a session that is known, moves it to `owner` with its
-/// leases and takes over all that this command says of it; `QueueIsExclusive` if the queue is another session's, or that of one that has ended,
+/// leases and applies this command's values; `QueueIsExclusive` if the queue belongs to another session, even an ended one,
 /// `InvalidField` if a known session is on another queue, `SessionNotFound` if a later connection of the same process has it already.
 /// Answer: `Attached` with what it holds; [`crate::Event::SessionMoved`] if the owner is another
 /// one now. From now on the queue hands it ready messages while it holds fewer than `prefetch`, in
@@ -51,18 +51,19 @@ pub struct AttachConsumer {
     pub queue: String,
     /// The session.
     pub session: SessionId,
-    /// Who serves it.
+    /// The process and connection that serve the session.
     pub owner: Owner,
-    /// Most unsettled deliveries, 1..=[`crate::data::limits::PREFETCH_MAX`].
+    /// Maximum number of unsettled deliveries, 1..=[`crate::data::limits::PREFETCH_MAX`].
     pub prefetch: u32,
-    /// Most bytes of these, at least 1; `None` = any. One message may always be held. Not known to version 1, as is `priority`.
+    /// Maximum bytes of unsettled deliveries, at least 1; `None` = no limit. One message may always be held.
+    /// Version 1 knows neither this nor `priority`.
     pub prefetch_bytes: Option<u64>,
     /// 1..=[`crate::data::limits::LEASE_MS_MAX`]; `None` = the queue's.
     pub lease_ms: Option<u64>,
-    /// Who has a higher one comes first while it has credit: up to [`crate::data::limits::CONSUMER_PRIORITY_MAX`] above and below 0. With
-    /// another one than before, a session that is known goes to the end of its equals in line.
+    /// A consumer with a higher priority is served first while it has credit: up to [`crate::data::limits::CONSUMER_PRIORITY_MAX`] above
+    /// and below 0. A known session whose priority changes goes behind the others of its new priority in line.
     pub priority: i32,
-    /// Where it comes from, for operators. Not known to version 1.
+    /// The client's address, for operators. Not known to version 1.
     pub client: Option<SocketAddr>,
     /// The queue is made for this session, with default settings: nobody else gets messages from it (`QueueIsExclusive`), and it is deleted when the
     /// session ends. If it is there already: `QueueExists`. Here a name may begin with [`crate::data::limits::EXCLUSIVE_PREFIX`], with another one behind it. It does not
@@ -70,20 +71,20 @@ pub struct AttachConsumer {
     pub exclusive: bool,
     /// As in [`Receive`].
     pub consumer_name: String,
-    /// Most messages of one key that it holds, 1..=[`crate::data::limits::KEY_PREFETCH_MAX`]. Not known before version 3.
+    /// Maximum number of messages of one key held at once, 1..=[`crate::data::limits::KEY_PREFETCH_MAX`]. Not known before version 3.
     pub key_prefetch: u32,
-    /// Who attaches; a new session belongs to this user. The state machine does not look it up. Before version 3 nodes send only `anonymous`.
+    /// The calling user, who owns a new session. The state machine does not look it up. Before version 3 nodes send only `anonymous`.
     pub user: UserId,
 }
 
-/// Changes a consumer's prefetch; below what it holds, it gets nothing until it settled enough; 0
+/// Changes a consumer's prefetch. A consumer that holds more gets nothing until it has settled enough; 0
 /// stops deliveries (used to drain). Not attached with this owner, or in its grace:
 /// `SessionNotFound`. Answer: `Done`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SetPrefetch {
     /// The session.
     pub session: SessionId,
-    /// Who serves it.
+    /// The process and connection that serve the session.
     pub owner: Owner,
     /// 0..=[`crate::data::limits::PREFETCH_MAX`].
     pub prefetch: u32,
@@ -93,20 +94,20 @@ pub struct SetPrefetch {
 
 /// A consumer's connection ended. `release`: the session ends, what it held goes back at once and
 /// without penalty. Otherwise it gets nothing more and has [`crate::data::limits::SESSION_GRACE_MS`] to
-/// attach again, after which the session ends and what it holds goes back as failed; a single active consumer has no time where
-/// another one is in line. Owner does not match: `SessionNotFound`, nothing changes. In its grace already: it goes on as it was,
+/// attach again, after which the session ends and its messages go back as failed; a single active consumer gets no grace if
+/// another one is in line. Owner does not match: `SessionNotFound`, nothing changes. A grace that has begun continues unchanged,
 /// unless `release` ends it. Answer: `Done`.
 ///
-/// From version 3 on a session that holds more than [`crate::data::limits::DELETED_PER_COMMAND_MAX`] messages gives back only so many, by their
-/// offsets, and stays with a prefetch of 0: `PartlyDeleted`. So it does in each entry when its grace after a goodbye is over, and keeps the
-/// message that it got first to the last.
+/// From version 3 on a session that holds more than [`crate::data::limits::DELETED_PER_COMMAND_MAX`] messages releases only that many,
+/// in offset order, and stays with a prefetch of 0: `PartlyDeleted`. The same happens in each entry once its grace after a goodbye
+/// is over; the message that it got first goes back last.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DetachConsumer {
     /// The session.
     pub session: SessionId,
-    /// Who served it.
+    /// The process and connection that served the session.
     pub owner: Owner,
-    /// Give back without penalty.
+    /// Whether its messages go back without penalty.
     pub release: bool,
     /// The client said goodbye. If the session ends by its grace, only the message that it got first counts as failed: the others were
     /// not begun, and go back without penalty. Not known to version 1.
@@ -116,13 +117,13 @@ pub struct DetachConsumer {
 /// Settles leases, each range on its own. Answer: `Settled` with what was not OK. No range or too
 /// many: `InvalidField`.
 ///
-/// A consumer that let leases lapse is heard of by it, whatever becomes of the ranges, and takes its full
-/// share again once all of them are settled. `session` says who that is. Without it, it is the holder of a
-/// lease that is current, and for any other fence whoever let that lapse. There only the last leases are known
-/// that a consumer let lapse and that had one fence after the other, so one may not be heard of.
+/// A settle is a sign of life from a consumer that let leases lapse, whatever becomes of the ranges: it gets its full share
+/// again once all of them are settled. `session` names that consumer. Without `session`, it is the holder of a current lease,
+/// or for any other fence the consumer that let it lapse. Only a consumer's last lapsed leases with consecutive fences are
+/// remembered, so it may go unrecognised.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settle {
-    /// The consumer on whose stream it came; one that is not there does not matter. None for a settlement
+    /// The consumer on whose stream the settlement came; an unknown one is ignored. None for a settlement
     /// by receipt, and before version 2.
     pub session: Option<SessionId>,
     /// The ranges, in this order.
@@ -133,7 +134,7 @@ pub struct Settle {
 }
 
 impl Settle {
-    /// One of its reasons, as far as it is kept. Empty if there is none with this index.
+    /// The reason with this index, shortened to the length that is kept. Empty if there is none.
     #[must_use]
     pub fn reason(&self, index: u16) -> &str {
         let reason = self.reasons.get(usize::from(index));
@@ -148,10 +149,10 @@ impl Settle {
 /// the very consumer that settles it now under an older fence: an ack and a reject are done, too, and its newer
 /// lease ends. Settled for good (ack, reject, or an ordinary give-up through this very fence's nack) under this
 /// fence within [`crate::data::limits::SETTLED_MEMORY_MS`]: `AlreadySettled`; any other fence of a message that
-/// exists or is still remembered: `LeaseLost`; no longer remembered: `NotFound`. So is at once what
+/// exists or is still remembered: `LeaseLost`; no longer remembered: `NotFound`. A message is `NotFound` at once if it
 /// left without a settle: given up by expiry, purged. A parked message was settled by what parked
 /// it. Memory is kept in steps of [`crate::data::limits::SETTLED_BUCKET_MS`] and lasts from the end of
-/// the step, so never less than promised. Bounds of range or kind not held: `Invalid`.
+/// the step, so never less than promised. Range or kind out of bounds: `Invalid`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SettleRange {
     /// The queue's incarnation.
@@ -183,7 +184,7 @@ pub enum SettleKind {
     Reject,
     /// Back to its old place; this delivery does not count.
     Release {
-        /// It is ready after so long, 0..=[`crate::data::limits::DELAY_MS_MAX`]; in version 1 at once.
+        /// The delay until the message is ready, 0..=[`crate::data::limits::DELAY_MS_MAX`]; in version 1 it is ready at once.
         delay_ms: u64,
     },
     /// The lease ends `lease_ms` from now instead, sooner or later than it did; but never before the end that
@@ -202,15 +203,15 @@ pub struct EndLeases {
     pub namespace: String,
     /// The queue's name.
     pub queue: String,
-    /// Who; none: everybody.
+    /// The holder whose leases end; none: all holders.
     pub holder: Option<Holder>,
 }
 
-/// Who holds messages.
+/// A holder of leases.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Holder {
     /// A consumer.
     Session(SessionId),
-    /// Who made this attempt to receive.
+    /// The caller of the `Receive` with this attempt id.
     Attempt(Vec<u8>),
 }

@@ -8,14 +8,15 @@ use crate::data::id::{JobId, MessageId, Offset, QueueId};
 use crate::data::job::{JobPlace, JobTask};
 use crate::data::settings::Rate;
 
-/// Sends dead letters on that are parked because their target is an exchange: they know neither key nor headers, which somebody has read
-/// for them. Each one that is parked and whose queue still has such a target goes to all queues that the exchange leads to, with one line of history
-/// more, or stays: where it leads to none, or one of them has no capacity. One whose last consumer is longer ago than its last visit to such a queue is
-/// not sent there again; if that leaves none, it is dropped: see [`crate::History::round`]. Up to [`crate::data::limits::MOVED_PER_COMMAND_MAX`], else
-/// `InvalidField`. Answer: `Moved`. Like all that follows up to exchanges only from version 2 on.
+/// Forwards dead letters that are parked because their target is an exchange: the state has neither their key nor their headers, so
+/// the proposer supplies both. Each letter that is parked, and whose queue still has such a target, goes to all queues that the
+/// exchange leads to, with one more line of history. It stays if there is no such queue, or if one has no capacity. It skips the
+/// queues that it has left since a consumer last gave it up; if none remains, it is dropped: see [`crate::History::round`].
+/// Up to [`crate::data::limits::MOVED_PER_COMMAND_MAX`] letters, else `InvalidField`. Answer: `Moved`. From version 2 on, like the
+/// other commands here.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ForwardDeadLetters {
-    /// Which ones.
+    /// The letters to forward.
     pub letters: Vec<Letter>,
 }
 
@@ -30,7 +31,7 @@ pub struct Letter {
     pub headers: Headers,
 }
 
-/// A message in its place. It is another one, or gone, if the id does not fit.
+/// Identifies a message by its place. If the id does not match, the message is gone or the place holds another one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MessageAt {
     /// The incarnation of its queue.
@@ -41,10 +42,10 @@ pub struct MessageAt {
     pub message: MessageId,
 }
 
-/// Begins work on the dead letters of a queue: those that another queue gave up last, or this one if nobody sent them back, and those that are parked in it.
-/// Which of them is said step by step, by whoever can read them: `AdvanceJob`. What comes to the queue from now on is not touched. No queue:
-/// `QueueNotFound`, also for the one that they are to go to, or `ExchangeNotFound`; that it is the queue itself: `InvalidField`. An undo of what is no
-/// redrive: `JobNotFound`; if that still runs or is paused, it is cancelled. As many as may run: `TooMany`. Answer: `Job`.
+/// Starts a job on the dead letters of a queue: those that another queue gave up last, or this one if they were not redriven, and
+/// those parked in it. A node that can read the letters selects them step by step: `AdvanceJob`. Later arrivals are not touched.
+/// A missing queue or target: `QueueNotFound` or `ExchangeNotFound`. The queue itself as target: `InvalidField`. An undo of anything
+/// but a redrive: `JobNotFound`; a redrive that still runs or is paused is cancelled. Too many jobs: `TooMany`. Answer: `Job`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StartJob {
     /// The queue's namespace.
@@ -53,15 +54,15 @@ pub struct StartJob {
     pub queue: String,
     /// What is to be done.
     pub task: JobTask,
-    /// Which letters, for those who choose them: nobody here looks into it. Up to [`crate::data::limits::JOB_FILTER_BYTES_MAX`] bytes.
+    /// Selects the letters; opaque to the state machine. Up to [`crate::data::limits::JOB_FILTER_BYTES_MAX`] bytes.
     pub filter: Vec<u8>,
-    /// How fast, for those who make the steps.
+    /// The job's rate, for the node that proposes its steps.
     pub rate: Option<Rate>,
 }
 
-/// Does a part of a job: `letters`, in their order, up to [`crate::data::limits::MOVED_PER_COMMAND_MAX`]. It must be running and stand at `from`, else
-/// `JobElsewhere`: another one did this part already. A letter is left alone that is not there any more, that somebody holds, or that has nowhere to go.
-/// One whose target has no capacity ends the step, and the job goes on there. Answer: `Moved`.
+/// Does one step of a job: `letters`, in order, up to [`crate::data::limits::MOVED_PER_COMMAND_MAX`]. The job must be running and at
+/// `from`, else `JobElsewhere`: this step was already done. A letter is skipped if it is gone, is leased, or has nowhere to go.
+/// A letter whose target has no capacity ends the step, and the job resumes at that letter. Answer: `Moved`.
 ///
 /// * Redriven letters go to the end of the queue that gave them up last, or to where the job says, and keep their history; what is parked and has no
 ///   other place to go is ready again in its old one, as if it had never been granted, with a history. They count as new for everything else. In a
@@ -71,35 +72,35 @@ pub struct StartJob {
 ///   [`crate::Failures`] again, which a redrive takes away.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AdvanceJob {
-    /// Which.
+    /// The job.
     pub job: JobId,
-    /// Where it stands.
+    /// The job's place before this step.
     pub from: JobPlace,
-    /// Where it stands after this; none if that was all.
+    /// The job's place after this step; none if this is the last step.
     pub to: Option<JobPlace>,
     /// The letters in between that were chosen.
     pub letters: Vec<Letter>,
 }
 
-/// Pauses a job, lets it go on, or cancels it. `JobNotFound`; `JobEnded` if there is nothing to change any more. What it did stays.
+/// Pauses, resumes or cancels a job. `JobNotFound`; `JobEnded` if it can no longer change. Its work so far is not undone.
 /// Answer: `Done`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeJob {
     /// Its namespace.
     pub namespace: String,
-    /// Which.
+    /// The job.
     pub job: JobId,
-    /// What becomes of it.
+    /// The change to make.
     pub change: JobChange,
 }
 
 /// What becomes of a job that has not ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JobChange {
-    /// It waits.
+    /// Pauses the job.
     Pause,
-    /// It goes on.
+    /// Resumes the job.
     Resume,
-    /// It ends.
+    /// Cancels the job.
     Cancel,
 }

@@ -42,7 +42,7 @@ pub enum StreamPosition {
 /// * **Hand-out.** After a publish, the groups that have a consumer with credit and are not paused hand out with the other queues that the
 ///   command changed, by id. Beyond [`crate::limits::WOKEN_TOGETHER_MAX`] of one stream the others follow, and beyond
 ///   [`crate::limits::WOKEN_PER_ENTRY_MAX`] groups and grants they wait for the next entry. Those that have waited longest come first.
-/// * **`Event::Ready`** is told for a group as for a work queue, but not because of new messages: the stream's own event says that. A
+/// * **`Event::Ready`** is emitted for a group as for a work queue, but not for new messages: the stream's own event reports those. A
 ///   seek is a cause, too, and so is the cut of a message that was ready behind the position. A group whose rate is used up always has the
 ///   timer of that rate, also when nothing is ready.
 /// * **Settlements.** An ack removes the message from this group alone. An offset below the stream's end is never `NotFound`: it is
@@ -97,7 +97,7 @@ pub struct CreateGroup {
 /// * The events are `Sought`, then `LeasesLost` by offset, then the hand-out. Nothing is traced. Consumers that get credit again join the
 ///   line in that order.
 ///
-/// Where that takes several entries, each tells `Sought` before its part. Meanwhile the old leases count for nothing: to settle one is
+/// If a seek takes several entries, each emits `Sought` before its part. Meanwhile the old leases are void: to settle one is
 /// `LeaseLost`, and no message is given up because one ends.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SeekGroup {
@@ -105,6 +105,6 @@ pub struct SeekGroup {
     pub namespace: String,
     /// The group's joined name: see [`crate::join_group`].
     pub name: String,
-    /// Where it goes on.
+    /// The group's new position.
     pub to: StreamPosition,
 }

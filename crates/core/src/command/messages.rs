@@ -26,13 +26,13 @@ pub struct RemoveMessages {
     pub namespace: String,
     /// The queue's name.
     pub queue: String,
-    /// Which.
+    /// The messages to delete or move.
     pub messages: Vec<MessageRef>,
     /// The name of the target; none: they are deleted.
     pub to_queue: Option<String>,
 }
 
-/// A message of a queue that is named beside it. It is another one, or gone, if the id does not fit.
+/// A message of a queue that is named separately. If the id does not match, the message is gone or the offset holds another one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MessageRef {
     /// Its offset.

@@ -9,7 +9,8 @@ use crate::data::limits::DELAY_MS_MAX;
 
 /// Opens a producer. Without a name: a new producer `fresh_id` at epoch 1. With a name that is
 /// known in the namespace: the same id, epoch + 1, which fences the older one; with a name that is
-/// not: as a new one. `TooMany` at the cap, which counts those that remember what they stored, and for names of their own. Asking again with a `fresh_id` that is
+/// not: as a new one. `TooMany` at the cap on producers (resting ones do not count), and at the separate cap on names.
+/// Asking again with a `fresh_id` that is
 /// already a producer's answers as the first time (a retry), with the last sequence as it is now;
 /// if that producer has another name or namespace: `InvalidField`. A `fresh_id` that already
 /// *opened* an epoch of a named producer answers with that epoch again and raises nothing; the
@@ -30,10 +31,10 @@ pub struct OpenProducer {
     pub name: Option<String>,
     /// Random, from the node that took the request.
     pub fresh_id: ProducerId,
-    /// What must be so, else nothing is opened; only with a name, else `InvalidField`. Whoever asks again is answered as the first time all the
-    /// same. Not known to version 1.
+    /// A precondition for opening; only with a name, else `InvalidField`. A retry gets the first answer regardless.
+    /// Not known to version 1.
     pub expected: Option<ProducerPast>,
-    /// Who opens it. The state machine does not look this user up. Before version 3 nodes send only `anonymous`.
+    /// The calling user. The state machine does not look it up. Before version 3 nodes send only `anonymous`.
     pub user: UserId,
     /// The user may take the name from another one.
     pub may_take_over: bool,
@@ -42,13 +43,13 @@ pub struct OpenProducer {
 /// Whether messages were stored under a producer's name. A name that is not known has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProducerPast {
-    /// None was, else `ProducerExists`.
+    /// No message was stored, else `ProducerExists`.
     New,
-    /// Some were, else `ProducerNotFound`.
+    /// Messages were stored, else `ProducerNotFound`.
     Known,
 }
 
-/// Forgets a producer with its name: who uses it is told `UnknownProducer`, and the name is new from then on. `NamespaceNotFound`; `ProducerNotFound`.
+/// Forgets a producer and its name: later uses get `UnknownProducer`, and the name is new. `NamespaceNotFound`; `ProducerNotFound`.
 /// Answer: `Done`. From version 2 on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteProducer {
@@ -75,13 +76,13 @@ pub struct DeleteProducer {
 /// counts as use of its producer.
 ///
 /// From version 2 on, a message that would make one of its queues hold more than its limit, with all before it that are accepted, is refused in all
-/// of them: `QueueFull`. In a queue that rather gives something up that is so only for a message with a delay, where nothing is ready that could be
-/// given up; and, if it makes dead letters of it, while so many are parked there as it may hold.
+/// of them: `QueueFull`. A queue that gives up old messages instead refuses only in two cases: the message has a delay and nothing is
+/// ready that could be given up; or the queue dead-letters its overflow, and its parked messages have reached its limit.
 /// The quota of the namespace is judged with these limits: see [`super::SetQuota`].
 ///
 /// # Keys and deduplication ids
 ///
-/// Before version 3 both lists are overlooked. So is `deduplication_ids` beside `takes`. The messages of a run in which any has a key or an
+/// Before version 3 both lists are ignored. So is `deduplication_ids` with `takes`. The messages of a run in which any has a key or an
 /// id are judged one by one, each as if those before it that are accepted were stored. After its sequence and its routing, in this order:
 ///
 /// 1. The messages of such runs may together be routed to [`crate::data::limits::ROUTE_HOPS_MAX`] queues. One that would exceed that is
@@ -131,11 +132,11 @@ pub struct Publish {
     /// From version 4 on the letter may also be in another queue, if it is not parked there and that group gave it up last. It counts as `moved`
     /// there, and as `redriven_in` in the group. First, `routing_key` is `InvalidField` if a redrive would not bring it back.
     pub takes: Option<Taken>,
-    /// Makes the publish known again for [`crate::data::limits::REQUEST_MEMORY_MS`] of wall time after it was stored. Where wall time leaps by more than
-    /// [`crate::data::limits::OUTAGE_MS`], what was known before is known for that long again (version 3). Only together with `atomic`, without a
-    /// producer and without `takes`, else `InvalidField`. The same again is answered as the first time, as `duplicate`, before its messages are looked at;
-    /// with another digest: `RequestReused`. What is refused is not remembered. While as many are remembered as may be: `TooMany`. Not known to
-    /// version 1.
+    /// Lets a retry be recognised for [`crate::data::limits::REQUEST_MEMORY_MS`] of wall time after the publish was stored. If wall time
+    /// leaps by more than [`crate::data::limits::OUTAGE_MS`], that period restarts for known requests (version 3). Only with `atomic`,
+    /// without a producer and without `takes`, else `InvalidField`. A retry gets the first answer, as `duplicate`, before its messages
+    /// are looked at; with another digest: `RequestReused`. A refused publish is not remembered. At the cap on remembered requests:
+    /// `TooMany`. Not known to version 1.
     pub request: Option<PublishRequest>,
     /// The key of each message; or empty, if none has one. Another length is `InvalidField`, after all other fields.
     pub keys: Vec<Option<KeyHash>>,
@@ -168,7 +169,7 @@ pub enum Taken {
 }
 
 impl Taken {
-    /// Where it is.
+    /// The place of the message.
     #[must_use]
     pub fn at(self) -> MessageAt {
         match self {
@@ -177,7 +178,7 @@ impl Taken {
     }
 }
 
-/// The name of a publish, by which it is known again.
+/// The identity of a publish, by which a retry is recognised.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PublishRequest {
     /// A hash of the namespace and the client's id, of 128 bits.
@@ -207,10 +208,10 @@ pub struct ProducerSequence {
     pub first_sequence: u64,
     /// Digest of each message: its routing, headers, properties and body.
     pub digests: Vec<u64>,
-    /// What version 1 took for these, if any differs, else empty; from a node that has not heard of version 2 yet, what that takes. A message is
-    /// the same again if one of the two is. Not known to version 1.
+    /// The digests as version 1 computed them, if any differs, else empty; a node that has not heard of version 2 yet puts those of
+    /// version 2 here. A message is a repeat if either digest matches. Not known to version 1.
     pub former_digests: Vec<u64>,
-    /// Who publishes. Before version 3 nodes send only `anonymous`.
+    /// The publishing user. Before version 3 nodes send only `anonymous`.
     pub user: UserId,
 }
 
@@ -237,12 +238,12 @@ pub struct PublishRun {
 /// When messages are ready, and for how long, by wall time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Timing {
-    /// They expire so long after they are ready for the first time, 1..=[`crate::data::limits::TTL_MS_MAX`] ms, unless their queue's TTL is
+    /// The time to live, from when the messages are first ready, 1..=[`crate::data::limits::TTL_MS_MAX`] ms, unless their queue's TTL is
     /// shorter; `None` = as the queue says.
     pub ttl_ms: Option<u64>,
-    /// They are ready so long after their commit, up to [`crate::data::limits::DELAY_MS_MAX`] ms.
+    /// The delay from their commit until they are ready, up to [`crate::data::limits::DELAY_MS_MAX`] ms.
     pub delay_ms: u64,
-    /// They are ready at this time, or at once where it is past; further ahead than such a delay counts as that. Not together with a delay.
+    /// When they are ready; at once if that is past, and at the latest after the maximum delay. Not together with a delay.
     pub deliver_at: Option<WallTime>,
 }
 
@@ -255,12 +256,12 @@ pub struct CancelDelayed {
     pub namespace: String,
     /// The queue's name.
     pub queue: Option<String>,
-    /// Which.
+    /// The messages to cancel.
     pub messages: Vec<MessageId>,
 }
 
 impl Timing {
-    /// When messages are ready that are committed now; none: at once.
+    /// When messages committed now become ready; none: at once.
     pub(crate) fn ready_at(&self, now: WallTime) -> Option<WallTime> {
         let asked = self.deliver_at;
         let at = asked.unwrap_or_else(|| now.plus_ms(self.delay_ms));

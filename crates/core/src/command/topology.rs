@@ -9,7 +9,7 @@ use crate::data::labels::{Labelled, Labels};
 use crate::data::outcome::PurgeRest;
 use crate::data::settings::{QueueChanges, QueueSettings};
 
-/// Makes a namespace. Is there already: `Done`. Bad name: `InvalidName`.
+/// Creates a namespace. If it exists: `Done`. Bad name: `InvalidName`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreateNamespace {
     /// Its name.
@@ -18,14 +18,14 @@ pub struct CreateNamespace {
 
 /// Removes a namespace. `NamespaceNotFound`; `NamespaceNotEmpty` while it has queues;
 /// `InvalidField` for the default namespace. Producers of the namespace are forgotten with it.
-/// From version 3 on, of more than [`crate::data::limits::DELETED_PER_COMMAND_MAX`] only so many go, by their ids: `PartlyDeleted`.
+/// From version 3 on, a command removes up to [`crate::data::limits::DELETED_PER_COMMAND_MAX`], by id; if more remain: `PartlyDeleted`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteNamespace {
     /// Its name.
     pub namespace: String,
 }
 
-/// Makes a queue. Is there with the same settings: `Queue { created: false }`; with others:
+/// Creates a queue. If it exists with the same settings: `Queue { created: false }`; with others:
 /// `QueueExists` with the names of the settings that differ. Parked dead letters that wait for
 /// this name move in at the end of the entry (and of the next ones, if there are many).
 ///
@@ -68,7 +68,8 @@ pub struct UpdateQueue {
 /// `Deleted`.
 ///
 /// From version 3 on it removes only a part, and answers `PartlyDeleted`, while the queue has more than
-/// [`crate::data::limits::DELETED_PER_COMMAND_MAX`] of one of these. So many of the first such kind go: messages in flight, by their offsets, which are lost to
+/// [`crate::data::limits::DELETED_PER_COMMAND_MAX`] of one of these kinds. It removes that many of the first such kind:
+/// messages in flight, by their offsets, which are lost to
 /// their holders and count as purged; consumers, which give back what they hold; bindings, by the age of their exchange and their own.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteQueue {
@@ -83,7 +84,7 @@ pub struct DeleteQueue {
 /// Removes ready messages, and delayed and parked ones if asked; never what is in flight. One command
 /// removes at most [`crate::data::limits::PURGE_SPANS_MAX`] spans and
 /// [`crate::data::limits::PURGE_MESSAGES_MAX`] messages, the ready ones first, then those that wait for a retry, for their time, and the parked ones,
-/// each kind by their offsets: apply waits for nobody long. Answer: `Purged` with the count, and what is left over for another command.
+/// each kind by offset, so that apply never takes long. Answer: `Purged` with the count, and what is left over for another command.
 ///
 /// A stream cuts all that it keeps, at once and however much it is, unless the command has a `rest`. It counts them as purged, and its groups
 /// as cut. Then its delayed messages go as above, if asked; the answer counts both. A group is refused: `InvalidField`, `queue` must
@@ -102,9 +103,9 @@ pub struct PurgeQueue {
     pub rest: Option<PurgeRest>,
 }
 
-/// Makes an exchange. Is there with the same settings: `Declared { created: false }`; with others: `ExchangeExists` with the
-/// names of those that differ. Its alternate exchange must be there: `ExchangeNotFound`. As many as there may be: `TooMany`.
-/// Like all that has to do with exchanges only from version 2 on.
+/// Creates an exchange. If it exists with the same settings: `Declared { created: false }`; with others: `ExchangeExists` with the
+/// names of those that differ. Its alternate exchange must exist: `ExchangeNotFound`. At the cap on exchanges: `TooMany`.
+/// From version 2 on, like all commands on exchanges.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreateExchange {
     /// Its namespace; must exist.
@@ -129,7 +130,7 @@ pub struct UpdateExchange {
 
 /// Removes an exchange. `ExchangeNotFound`; `ExchangeInUse` while other exchanges lead to it, by a binding or because it is their
 /// alternate one, and unless `with_bindings` also while it has bindings of its own. Answer: `Unbound` with how many went with it.
-/// From version 3 on, of more than [`crate::data::limits::DELETED_PER_COMMAND_MAX`] only so many go, the oldest ones: `PartlyDeleted`.
+/// From version 3 on, only the oldest [`crate::data::limits::DELETED_PER_COMMAND_MAX`] are removed; if more remain: `PartlyDeleted`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteExchange {
     /// The exchange's namespace.
@@ -141,8 +142,8 @@ pub struct DeleteExchange {
 }
 
 /// Adds a binding. There already: `Declared { created: false }`. Missing: `ExchangeNotFound`, `QueueNotFound`. A message must not come
-/// back to an exchange that it went through: `RoutingCycle`. What does not fit the type of the exchange: `InvalidField`. As many as
-/// there may be: `TooMany`.
+/// back to an exchange that it went through: `RoutingCycle`. A rule that does not fit the exchange's type: `InvalidField`.
+/// At the cap on bindings: `TooMany`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreateBinding {
     /// The namespace of both ends.
@@ -164,9 +165,9 @@ pub struct DeleteBinding {
 /// judged as by [`UpdateLabels`], with `labels` as the field. After any rejection nothing is made and no label is set. Only from version 3 on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreateLabelled {
-    /// What is made.
+    /// The command that creates the object.
     pub creation: Creation,
-    /// What is set.
+    /// The labels to set.
     pub labels: Labels,
 }
 
@@ -184,7 +185,7 @@ pub enum Creation {
 }
 
 impl Creation {
-    /// What it makes, and in which namespace.
+    /// The namespace, and the object that the command creates.
     #[must_use]
     pub fn subject(&self) -> (&str, Labelled) {
         match self {
@@ -220,9 +221,9 @@ impl From<Creation> for Command {
 pub struct UpdateLabels {
     /// The namespace.
     pub namespace: String,
-    /// Whose labels.
+    /// The object whose labels change.
     pub subject: Labelled,
-    /// What is set.
+    /// The labels to set.
     pub set: Labels,
     /// Keys that are removed, if they are there.
     pub remove: Vec<String>,

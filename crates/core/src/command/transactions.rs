@@ -27,8 +27,8 @@ use crate::command::{Publish, PublishRequest, Settle};
 pub struct Transact {
     /// Namespace of all queues and exchanges.
     pub namespace: String,
-    /// Makes the transaction known again for [`crate::data::limits::TRANSACTION_MEMORY_MS`] of lease time, apart from the requests to publish.
-    /// No entry is due for that. As with those, it is not known in a namespace that was created at a later wall time.
+    /// Lets a retry be recognised for [`crate::data::limits::TRANSACTION_MEMORY_MS`] of lease time, separately from publish requests.
+    /// Its expiry makes no entry due. Like a publish request, it is not known in a namespace that was created at a later wall time.
     pub request: Option<PublishRequest>,
     /// A range of one lease for each settlement, or none. Without a session.
     pub settle: Settle,

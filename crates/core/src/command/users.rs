@@ -118,11 +118,11 @@ pub struct AddSecret {
     pub user: String,
     /// The secret.
     pub secret: NewSecret,
-    /// The user's other secrets of the same kind end so many ms after the wall time, unless they end earlier.
+    /// The user's other secrets of the same kind expire this many ms after the wall time, unless they expire earlier.
     pub end_others_after_ms: Option<u64>,
 }
 
-/// Sets the end of a secret, in place of the end that it has. One that has ended stays as it is.
+/// Sets when a secret expires, replacing its current expiry. An expired secret stays as it is.
 ///
 /// 1. `UserNotFound`.
 /// 2. `InvalidField` for `after_ms` over [`crate::data::limits::SECRET_MS_MAX`]: it must `be up to 100 years`.
@@ -136,7 +136,7 @@ pub struct EndSecret {
     pub user: String,
     /// The secret.
     pub secret: SecretId,
-    /// It ends so many ms after the wall time; 0 is at once.
+    /// The secret expires this many ms after the wall time; 0 is at once.
     pub after_ms: u64,
 }
 

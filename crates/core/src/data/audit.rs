@@ -22,7 +22,7 @@ pub struct Act {
     pub name: String,
     /// The consumer group, if it is about one.
     pub group: String,
-    /// More about it, for people. Never a secret or a part of a message.
+    /// Details, for people. Never a secret or a part of a message.
     pub detail: String,
 }
 

@@ -1,4 +1,4 @@
-//! The running digest: by it replicas find out that they disagree.
+//! The running digest, by which replicas detect that they disagree.
 //!
 //! It folds every answer and event of every entry, in order, and the clocks after it. No
 //! cryptography: replicas may be wrong, they do not cheat.
@@ -12,14 +12,14 @@ use crate::data::outcome::{
 };
 use crate::data::user::UserRow;
 
-/// A digest with one more word in it.
+/// Folds one word into a digest.
 #[must_use]
 pub fn word(digest: u64, word: u64) -> u64 {
     let mixed = (digest.rotate_left(5) ^ word).wrapping_mul(0x9E37_79B9_7F4A_7C15);
     mixed ^ (mixed >> 32)
 }
 
-/// A digest with bytes in it, and how many they are.
+/// Folds bytes and their length into a digest.
 #[must_use]
 pub fn bytes(digest: u64, bytes: &[u8]) -> u64 {
     let digest = word(digest, bytes.len() as u64);
@@ -140,7 +140,7 @@ impl Fold {
             Outcome::Deleted { messages, bindings } => {
                 self.word(3);
                 self.word(*messages);
-                // Before there were bindings, none was counted.
+                // A count of 0 is left out, so that the digest is as it was before bindings existed.
                 if *bindings > 0 {
                     self.word(*bindings);
                 }
@@ -156,7 +156,7 @@ impl Fold {
             Outcome::Purged { messages, rest } => {
                 self.word(4);
                 self.word(*messages);
-                // A purge that is done counts as it did before there were others.
+                // A finished purge has the same digest as before partial purges existed.
                 if let Some(rest) = rest {
                     self.word(rest.queue.0);
                     self.word(rest.below.0);
@@ -266,7 +266,7 @@ impl Fold {
         }
     }
 
-    /// Without its key and its verifiers: the digest is shown, and hides nothing.
+    /// Folds in a user without its key and verifiers: the digest is shown, and is not cryptographic.
     fn user(&mut self, user: &UserRow) {
         self.word(user.id.0);
         self.text(&user.name);

@@ -13,9 +13,9 @@ pub enum Event {
     Delivered {
         /// The consumer's session.
         session: SessionId,
-        /// Who serves it.
+        /// The process and connection that serve the session.
         owner: Owner,
-        /// What.
+        /// The leased messages.
         grant: Grant,
     },
     /// A consumer lost leases because they expired, through its session's end, or because it settled the messages under older
@@ -23,7 +23,7 @@ pub enum Event {
     LeasesLost {
         /// The consumer's session.
         session: SessionId,
-        /// Who serves it, or last did.
+        /// The session's current or last owner.
         owner: Owner,
         /// The queue's incarnation.
         queue: QueueId,
@@ -34,18 +34,18 @@ pub enum Event {
     },
     /// A session ended.
     SessionEnded {
-        /// Which.
+        /// The session.
         session: SessionId,
-        /// Who served it, or last did.
+        /// The session's last owner.
         owner: Owner,
-        /// Why.
+        /// Why it ended.
         why: SessionEnd,
     },
     /// A session is served by another connection from now on; the old one must stop.
     SessionMoved {
-        /// Which.
+        /// The session.
         session: SessionId,
-        /// Who served it.
+        /// The previous owner.
         from: Owner,
     },
     /// Ready messages are left over that a `Receive` would get: whoever waits in a long poll may ask. At most once per queue
@@ -55,18 +55,18 @@ pub enum Event {
         /// The queue's incarnation.
         queue: QueueId,
     },
-    /// A queue gave messages up; neighbours in an entry with the same reason and fate together. Not told in version 1.
+    /// A queue gave messages up. Neighbours in an entry with the same reason and fate share one event. Not emitted in version 1.
     GivenUp {
         /// The queue's incarnation.
         queue: QueueId,
         /// How many.
         count: u64,
-        /// Why.
+        /// Why they were given up.
         reason: DeathReason,
         /// What became of them.
         fate: GivenUp,
     },
-    /// Messages go with their queue, which nobody used for as long as it may be unused.
+    /// Messages were removed with their queue, which reached its idle expiry.
     RemovedUnused {
         /// The queue's namespace.
         namespace: String,
@@ -75,12 +75,12 @@ pub enum Event {
         /// How many.
         count: u64,
     },
-    /// A consumer group is moved. The `LeasesLost` that follow for it are by that.
+    /// A consumer group is moved. The `LeasesLost` that follow for it are caused by this seek.
     Sought {
         /// The group's incarnation.
         queue: QueueId,
     },
-    /// A queue is gone; those who wait on it must be told.
+    /// A queue was deleted; callers that wait on it must be notified.
     QueueDeleted {
         /// The queue's incarnation.
         queue: QueueId,

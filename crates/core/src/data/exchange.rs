@@ -22,25 +22,25 @@ with_list! {
     /// How an exchange chooses among its bindings.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
     pub enum ExchangeType {
-        /// Those whose key is the message's.
+        /// The bindings whose key equals the message's.
         #[default]
         Direct,
-        /// All of them.
+        /// All bindings.
         Fanout,
-        /// Those whose pattern fits the message's key: words between dots, where `*` is any one and `#` any number of them. An empty key
+        /// The bindings whose pattern fits the message's key: words between dots, where `*` is any one and `#` any number of them. An empty key
         /// has no word.
         Topic,
-        /// Those whose header values the message has.
+        /// The bindings whose header values the message has.
         Headers,
     }
 }
 
-/// What an owner chooses for an exchange.
+/// The settings of an exchange.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ExchangeSettings {
     /// How it chooses among its bindings.
     pub kind: ExchangeType,
-    /// Name of the exchange that gets what none of its bindings takes; `None` = nobody does.
+    /// Name of the exchange that gets the messages that match no binding, if any.
     pub alternate_exchange: Option<String>,
 }
 
@@ -49,9 +49,9 @@ pub struct ExchangeSettings {
 pub struct Binding {
     /// Name of the exchange.
     pub exchange: String,
-    /// Where they go.
+    /// Where matching messages go.
     pub to: Destination,
-    /// Which ones.
+    /// Which messages match.
     pub rule: BindingRule,
 }
 
@@ -73,7 +73,7 @@ pub struct BindingRule {
     /// On a headers exchange, and only there: 1..=[`crate::data::limits::BINDING_HEADERS_MAX`] of them, each name once and none empty. Kept in
     /// the order of their names.
     pub headers: Vec<HeaderMatch>,
-    /// One of these is enough.
+    /// Whether one matching header is enough.
     pub any: bool,
 }
 
@@ -82,7 +82,7 @@ pub struct BindingRule {
 pub struct HeaderMatch {
     /// Its name.
     pub name: String,
-    /// The bytes of its typed value; `None` = whatever that is.
+    /// The bytes of its typed value; `None` = any value.
     pub value: Option<Vec<u8>>,
 }
 
@@ -92,7 +92,7 @@ pub type Headers = Vec<(String, Vec<u8>)>;
 /// Reads headers of the messages in an entry. Messages never come into this crate, so whoever applies the entry reads them where a
 /// headers exchange asks for them, and must come to the same answer on every node.
 pub trait MessageHeaders {
-    /// Those of an item of the publish at `place` in the entry; none where there is no such message.
+    /// The headers of an item of the publish at `place` in the entry; empty if there is no such message.
     fn headers(&self, place: u32, item: u32) -> Headers;
 }
 
@@ -103,26 +103,26 @@ impl MessageHeaders for () {
     }
 }
 
-/// The way of a message.
+/// The route of a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RouteExplanation {
     /// Each edge that it takes, in the order in which it does, up to [`crate::limits::ROUTE_HOPS_TOLD_MAX`] of them.
     pub steps: Vec<RouteStep>,
-    /// How many there are in all.
+    /// The total number of steps.
     pub step_count: u64,
-    /// The queues that get it, in the order of their creation, up to as many.
+    /// The queues that get the message, in the order of their creation, with the same limit as `steps`.
     pub queues: Vec<String>,
-    /// How many there are in all.
+    /// The total number of queues.
     pub queue_count: u64,
 }
 
-/// One edge on the way.
+/// One edge of a route.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RouteStep {
     /// The exchange that it begins at; empty for the default one.
     pub exchange: String,
     /// Where it leads to.
     pub to: Destination,
-    /// Why: what the binding takes. None for an alternate exchange, and for the default one, which needs no binding.
+    /// The rule of the binding that matched. None for an alternate exchange, and for the default one, which needs no binding.
     pub rule: Option<BindingRule>,
 }

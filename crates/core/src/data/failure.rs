@@ -15,7 +15,7 @@ use crate::data::limits::REASON_BYTES_MAX;
 /// * A message is *failing* from the failure of its second delivery in a queue until that queue gives it up or it leaves.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failures {
-    /// How many, from 1.
+    /// The number of failures, from 1.
     pub count: u32,
     /// How the last one failed.
     pub kind: FailureKind,
@@ -31,14 +31,14 @@ pub enum FailureKind {
     Nacked,
     /// The consumer sent a reject.
     Rejected,
-    /// The lease ended by its time.
+    /// The lease expired.
     LeaseExpired,
     /// The consumer's session ended while it held the message.
     ConsumerLost,
 }
 
 impl FailureKind {
-    /// Whether the consumer said so itself, and so has survived the message.
+    /// Whether the consumer reported the failure itself, and so has survived the message.
     pub(crate) fn is_answer(self) -> bool {
         matches!(self, Self::Nacked | Self::Rejected)
     }

@@ -11,16 +11,16 @@ use crate::data::id::{BodyRef, Fence, LeaseTime, MessageId, Offset, QueueId, Wal
 pub struct Grant {
     /// The queue's incarnation.
     pub queue: QueueId,
-    /// Offset of the first.
+    /// Offset of the first message.
     pub first_offset: Offset,
     /// How many, at least 1.
     pub count: u32,
     /// Fencing number of the first. 0 for all of them where the lease was 0 ms (peek and
     /// release): nothing is held and nothing can be settled.
     pub first_fence: Fence,
-    /// Id of the first.
+    /// Id of the first message.
     pub first_message_id: MessageId,
-    /// Bytes of the first.
+    /// Where the first message's body is.
     pub body: BodyRef,
     /// How many times these were granted, this time included.
     pub delivery_count: u32,

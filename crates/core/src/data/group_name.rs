@@ -8,7 +8,7 @@ use alloc::string::String;
 
 const SEPARATOR: char = '\u{1f}';
 
-/// The name of a group of a stream. Such names sort by stream, then by group. An empty `group` gives what all of them begin with.
+/// The joined name of a group of a stream. Such names sort by stream, then by group. An empty `group` returns their common prefix.
 #[must_use]
 pub fn join_group(stream: &str, group: &str) -> String {
     format!("{stream}{SEPARATOR}{group}")

@@ -7,12 +7,12 @@ use crate::data::group_name::split_group;
 use crate::data::id::{JobId, Offset, QueueId, WallTime};
 use crate::data::limits;
 
-/// See the top of the file. Messages that never died have none.
+/// Where a dead letter was given up, how often, and why. Messages that never died have none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
     /// One line for each queue and reason; from version 2 on the last death is in the last one.
     pub deaths: Vec<Death>,
-    /// The queues that it left since a consumer gave it up the last time: because its time was over, or the queue was over its limit. It is not
+    /// The queues that it left, by expiry or overflow, since a consumer last gave it up. It is not
     /// sent to one of these again, or it might go round for ever.
     pub round: Vec<QueueId>,
     /// The job that sent it to where it is, or [`JobId::NONE`] for an operator. In the queue that gave it up last it is no dead letter from then on.
@@ -22,9 +22,9 @@ pub struct History {
 /// One line of a dead letter's history: what happened in one queue for one reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Death {
-    /// Name of the queue that gave it up; of a consumer group the joined name.
+    /// Name of the queue that gave it up; for a consumer group, the joined name.
     pub queue: String,
-    /// Why.
+    /// Why it was given up.
     pub reason: DeathReason,
     /// How often, from 1.
     pub count: u64,
@@ -81,7 +81,7 @@ impl History {
         });
     }
 
-    /// Takes the last death back; its reason and time.
+    /// Undoes the last death, and returns its reason and time.
     pub(crate) fn undo_last(&mut self) -> Option<(DeathReason, WallTime)> {
         let last = self.deaths.last_mut()?;
         let told = (last.reason, last.last_time);
@@ -106,14 +106,14 @@ pub enum DeathReason {
     Rejected,
     /// It failed as often as the queue allows.
     MaxDeliveries,
-    /// Its time was over.
+    /// Its time to live ran out.
     Expired,
     /// The queue held more than it should.
     MaxLength,
 }
 
 impl DeathReason {
-    /// Whether a consumer had it, and could not do anything with it.
+    /// Whether a consumer had the message, and failed to process it.
     pub(crate) fn is_by_consumer(self) -> bool {
         matches!(self, Self::Rejected | Self::MaxDeliveries)
     }

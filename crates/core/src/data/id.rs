@@ -71,8 +71,8 @@ number!(
     BootId, u64
 );
 number!(
-    /// What a node keeps (random, 128 bits), made when its folder is: a node whose disk was lost or
-    /// replaced has another one. 0 where the folder is older than that.
+    /// The identity of a node's storage (random, 128 bits), created with its folder: a node whose disk was lost or
+    /// replaced has another one. 0 if the folder predates disk ids.
     DiskId, u128
 );
 number!(
@@ -184,7 +184,7 @@ pub struct Owner {
     pub node: NodeId,
     /// The run of the node's process.
     pub boot: BootId,
-    /// The connection, counted by that process. A late word about an older one changes nothing.
+    /// The connection, numbered by that process. A late command about an older one changes nothing.
     pub connection: u64,
 }
 

@@ -1,5 +1,5 @@
-//! Work on dead letters that takes many commands: what it is, and how far. Whoever leads makes its steps ([`crate::command::AdvanceJob`]); since
-//! the place of each is checked here, nothing is done twice, and another leader goes on where the last one stood.
+//! Jobs: work on dead letters that takes many commands. The leader proposes the steps ([`crate::command::AdvanceJob`]); since
+//! the place of each is checked here, nothing is done twice, and a new leader resumes where the last one stopped.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -18,17 +18,17 @@ pub struct JobRow {
     pub queue_name: String,
     /// What is done.
     pub task: JobTask,
-    /// Which letters: nobody here looks into it.
+    /// Selects the letters; opaque to the state machine.
     pub filter: Vec<u8>,
-    /// How fast.
+    /// The job's rate.
     pub rate: Option<Rate>,
     /// Whether it runs.
     pub state: JobState,
-    /// What is not looked at yet begins here.
+    /// The first place that the job has not examined yet.
     pub next: JobPlace,
-    /// The first letter that its queue had when it began. Of an undo neither this nor the next one says anything.
+    /// The first letter that its queue had when it began. For an undo, neither this nor `end` has a meaning.
     pub begin: Offset,
-    /// What came to the queue from here on is not touched.
+    /// Messages from this offset on are not touched.
     pub end: Offset,
     /// Letters that it moved, or deleted.
     pub moved: u64,
@@ -54,7 +54,7 @@ pub enum JobTask {
     Delete,
     /// Takes back what another job sent.
     Undo {
-        /// That one.
+        /// The job to undo.
         job: JobId,
     },
 }
@@ -62,23 +62,23 @@ pub enum JobTask {
 /// Whether a job runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum JobState {
-    /// It does.
+    /// The job is running.
     #[default]
     Running,
-    /// It waits until somebody lets it go on.
+    /// The job waits to be resumed.
     Paused,
-    /// It is done.
+    /// The job has finished.
     Done,
-    /// Somebody ended it.
+    /// The job was cancelled.
     Cancelled,
 }
 
-/// Where a job stands.
+/// How far a job has come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct JobPlace {
-    /// In this queue.
+    /// The queue.
     pub queue: QueueId,
-    /// At this offset.
+    /// The offset in that queue.
     pub offset: Offset,
 }
 

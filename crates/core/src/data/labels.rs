@@ -9,7 +9,7 @@ use core::fmt;
 use crate::data::exchange::Binding;
 use crate::data::limits;
 
-/// What has labels, by its name in a namespace.
+/// An object that has labels, by its name in a namespace.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Labelled {
     /// The namespace itself.
@@ -67,7 +67,7 @@ impl Labels {
         self.0.as_ref().map_or(0, |packed| packed.all.len())
     }
 
-    /// These without the keys of `remove`, and with all of `set`.
+    /// Returns these labels without the keys of `remove`, and with all of `set`.
     #[must_use]
     pub fn changed(&self, set: &Self, remove: &[String]) -> Self {
         let mut all: BTreeMap<&str, &str> = self.iter().collect();
@@ -77,7 +77,7 @@ impl Labels {
         all.into_iter().chain(set.iter()).collect()
     }
 
-    /// What they must do and do not, to be the labels of one thing.
+    /// The rule for one object's labels that these break, if any.
     #[must_use]
     pub fn wrong(&self) -> Option<&'static str> {
         if self.len() > limits::LABELS_MAX {
@@ -96,13 +96,13 @@ impl Labels {
         (!are_keys).then_some("have keys of 1 to 255 bytes without control characters")
     }
 
-    /// What they take of [`limits::ALL_LABELS_BYTES_MAX`].
+    /// The bytes that these labels count against [`limits::ALL_LABELS_BYTES_MAX`].
     pub(crate) fn weight(&self) -> usize {
         self.bytes() + self.len() * limits::LABEL_OVERHEAD_BYTES
     }
 }
 
-/// Of equal keys the last one counts.
+/// If a key is repeated, its last text wins.
 impl<'a> FromIterator<(&'a str, &'a str)> for Labels {
     fn from_iter<I: IntoIterator<Item = (&'a str, &'a str)>>(labels: I) -> Self {
         let mut sorted = BTreeMap::new();

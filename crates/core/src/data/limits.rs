@@ -1,8 +1,8 @@
-//! Every bound that the state machine holds, in one place.
+//! Every limit that the state machine enforces, in one place.
 
 /// Longest name of a namespace, queue or producer, in bytes of UTF-8.
 pub const NAME_BYTES_MAX: usize = 255;
-/// Names that begin so belong to the broker.
+/// Names with this prefix belong to the broker.
 pub const RESERVED_PREFIX: &str = "tr.";
 /// The namespace that is always there; an empty namespace in a request means this one.
 pub const DEFAULT_NAMESPACE: &str = "default";
@@ -12,31 +12,31 @@ pub const NAMESPACES_MAX: usize = 10_000;
 pub const QUEUES_MAX: usize = if cfg!(test) { 200 } else { 1_000_000 };
 /// Exchanges in a cluster, beside the default ones; in this crate's own tests few enough to be reached.
 pub const EXCHANGES_MAX: usize = if cfg!(test) { 50 } else { 100_000 };
-/// Bindings in a cluster; as above.
+/// Bindings in a cluster; lower in this crate's tests.
 pub const BINDINGS_MAX: usize = if cfg!(test) { 300 } else { 1_000_000 };
 /// Longest key of a label, in bytes.
 pub const LABEL_KEY_BYTES_MAX: usize = 255;
 /// Labels of one namespace, queue, exchange or binding.
 pub const LABELS_MAX: usize = 1_024;
-/// Their keys and texts together, in bytes.
+/// Maximum bytes of the keys and texts of one object's labels.
 pub const LABELS_BYTES_MAX: usize = 32 << 10;
 /// All labels of a cluster, in bytes; in this crate's own tests few enough to be reached.
 pub const ALL_LABELS_BYTES_MAX: usize = if cfg!(test) { 100 << 10 } else { 256 << 20 };
-/// What each label takes of that beside its key and text.
+/// Bytes that each label counts against the cluster's limit, besides its key and text.
 pub const LABEL_OVERHEAD_BYTES: usize = 16;
-/// Exchanges that are named as the reason why one cannot be removed.
+/// Maximum number of exchanges that an `ExchangeInUse` rejection names.
 pub const IN_USE_TOLD_MAX: usize = 10;
 /// Header values that one binding names.
 pub const BINDING_HEADERS_MAX: usize = 16;
-/// Longest key or pattern of a binding, in bytes; that of a message is as long.
+/// Longest key or pattern of a binding, and longest routing key of a message, in bytes.
 pub const ROUTING_KEY_BYTES_MAX: usize = 255;
-/// Exchanges and queues that the messages of one `Publish` pass, at most, each as often as something leads there: some 100 ms.
+/// Maximum hops (exchanges and queues) of the messages of one `Publish`, counting repeated visits. That many take some 100 ms.
 pub const ROUTE_HOPS_MAX: usize = if cfg!(test) { 500 } else { 200_000 };
-/// Hops of an explained route that are told, and queues.
+/// Maximum number of hops, and of queues, that an explained route lists.
 pub const ROUTE_HOPS_TOLD_MAX: usize = 1_000;
 /// Highest priority of a message.
 pub const PRIORITY_MAX: u8 = 31;
-/// Priority of a message that does not say.
+/// Default priority of a message.
 pub const PRIORITY_DEFAULT: u8 = 4;
 /// Consumers attached in a cluster.
 pub const SESSIONS_MAX: usize = 100_000;
@@ -54,7 +54,7 @@ pub const PERMISSIONS_MAX: usize = 100;
 pub const PATTERN_BYTES_MAX: usize = NAME_BYTES_MAX + 1;
 /// Secrets of one user.
 pub const SECRETS_MAX: usize = 32;
-/// What is kept to verify one secret, in bytes.
+/// Longest verifier of a secret, in bytes.
 pub const VERIFIER_BYTES_MAX: usize = 1_024;
 /// Longest name of a client's certificate, in bytes.
 pub const CERTIFICATE_NAME_BYTES_MAX: usize = 255;
@@ -62,13 +62,13 @@ pub const CERTIFICATE_NAME_BYTES_MAX: usize = 255;
 pub const SECRET_MS_MAX: u64 = 100 * DELAY_MS_MAX;
 /// Rows of the audit log that are kept, some 400 bytes each; in this crate's own tests few enough to be reached.
 pub const AUDIT_ROWS_MAX: usize = if cfg!(test) { 30 } else { 100_000 };
-/// So many bytes of the detail of an act are kept.
+/// How many bytes of an act's detail are kept.
 pub const AUDIT_DETAIL_BYTES_MAX: usize = 512;
 /// Producers in a cluster that remember what they stored, resting ones not counted; at the cap new ones are refused, live ones never evicted.
 pub const PRODUCERS_MAX: usize = 100_000;
 /// Names of producers in a cluster, resting ones included; some 400 bytes each.
 pub const PRODUCER_NAMES_MAX: usize = if cfg!(test) { 20 } else { 1_000_000 };
-/// So many of the first messages of a named producer, and of the last ones, are known by their digests also after it rested.
+/// How many of a named producer's first messages, and of its last ones, keep their digests once it rests.
 pub const PRODUCER_LANDMARKS: usize = 4;
 /// Messages of one `Publish`.
 pub const PUBLISH_MESSAGES_MAX: usize = 1_000;
@@ -76,10 +76,10 @@ pub const PUBLISH_MESSAGES_MAX: usize = 1_000;
 pub const SETTLE_RANGES_MAX: usize = 10_000;
 /// Messages of one `Receive`.
 pub const RECEIVE_MESSAGES_MAX: u32 = 1_000;
-/// Bytes of these together, as far as they are known, unless the first one is larger: an answer that any client accepts has
+/// Maximum bytes of one `Receive`, as far as they are known, unless its first message is larger: an answer that any client accepts has
 /// 4 MiB, and what does not fit would be leased in vain.
 pub const RECEIVE_BYTES_MAX: u64 = 4 << 20;
-/// What each of them takes of that besides.
+/// Overhead that each message counts against the byte limit of a `Receive`.
 pub const RECEIVE_MESSAGE_BYTES: u64 = 256;
 /// Most unsettled deliveries that one consumer may hold.
 pub const PREFETCH_MAX: u32 = 65_536;
@@ -87,9 +87,9 @@ pub const PREFETCH_MAX: u32 = 65_536;
 pub const CONSUMER_PRIORITY_MAX: i32 = 1_000;
 /// Longest lease, 12 h in ms.
 pub const LEASE_MS_MAX: u64 = 12 * 3_600_000;
-/// Lease of a queue that does not say, 30 s in ms.
+/// Default lease of a queue, 30 s in ms.
 pub const LEASE_MS_DEFAULT: u64 = 30_000;
-/// So many neighbouring offsets of a queue have the same jitter, so that what fails together comes back in few pieces.
+/// How many neighbouring offsets of a queue share one jitter, so that messages that fail together come back in few spans.
 pub const JITTER_OFFSETS: u64 = 256;
 /// Longest delay of a nack or a message, 1 year in ms.
 pub const DELAY_MS_MAX: u64 = 366 * 86_400_000;
@@ -97,22 +97,22 @@ pub const DELAY_MS_MAX: u64 = 366 * 86_400_000;
 pub const TTL_MS_MAX: u64 = DELAY_MS_MAX;
 /// Messages that one entry lets expire, at most; the rest waits for the next. In this crate's own tests few enough to be reached.
 pub const EXPIRED_PER_ENTRY_MAX: usize = if cfg!(test) { 20 } else { 1_000 };
-/// Messages that queues over their limits give up in one entry, at most; as above.
+/// Maximum number of messages that queues over their limits give up in one entry; lower in this crate's tests.
 pub const SHED_PER_ENTRY_MAX: usize = if cfg!(test) { 50 } else { 50_000 };
-/// From version 3 on they give up no more than so many beyond the copies that the entry has published.
+/// From version 3 on, the most messages that queues over their limits give up beyond the copies that the entry has published.
 pub const SHED_BEYOND_PUBLISHED_MAX: usize = if cfg!(test) { 50 } else { 2_000 };
-/// From version 3 on so many more than [`EXPIRED_PER_ENTRY_MAX`] expire in an entry, in queues that have not had their share.
+/// From version 3 on, how many messages beyond [`EXPIRED_PER_ENTRY_MAX`] may expire in an entry, in queues below their share.
 pub const EXPIRED_BESIDES_MAX: usize = 4 * EXPIRED_PER_ENTRY_MAX;
-/// That share.
+/// A queue's share of the expiries in one entry.
 pub const EXPIRED_SHARE: usize = EXPIRED_PER_ENTRY_MAX / 10;
 /// Messages that one queue hands to its consumers in one entry, at most, from version 3 on.
 pub const HANDED_OUT_PER_ENTRY_MAX: u32 = 10_000;
 /// Bindings, messages in flight, consumers or producers that one deletion removes, at most, from version 3 on. A session that ends gives
 /// back as many messages at once.
 pub const DELETED_PER_COMMAND_MAX: usize = 5_000;
-/// Fastest speed of a queue, a million messages a second.
+/// Highest rate of a queue, a million messages a second.
 pub const RATE_MAX: u64 = 1_000_000_000;
-/// For so many ms a queue may save up deliveries that nobody took, and grant them at once; one message at least.
+/// For how many ms a queue may save up unused deliveries, to grant them in a burst; one message at least.
 pub const RATE_BURST_MS: u64 = 100;
 /// Jobs that a cluster remembers; beyond it the oldest ones that have ended are forgotten.
 pub const JOBS_MAX: usize = if cfg!(test) { 5 } else { 1_000 };
@@ -122,51 +122,51 @@ pub const MOVED_PER_COMMAND_MAX: usize = 1_000;
 pub const JOB_FILTER_BYTES_MAX: usize = 64 * 1_024;
 /// Delayed messages that one command cancels, at most.
 pub const CANCELLED_PER_COMMAND_MAX: usize = 1_000;
-/// Queues with delayed messages that are searched for one to be cancelled, where its queue is not named.
+/// Maximum number of queues with delayed messages that are searched by a cancellation that names no queue.
 pub const CANCEL_QUEUES_MAX: usize = 1_000;
-/// Delayed messages that one command cancels then, at most: each is sought in all these queues, which takes some 100 ms.
+/// Maximum number of messages in a cancellation that names no queue: searching all those queues for each takes some 100 ms.
 pub const CANCELLED_ANYWHERE_MAX: usize = 20;
 /// Leases that one command of an operator ends, at most.
 pub const LEASES_ENDED_MAX: usize = 1_000;
-/// Deliveries before a message is given up, where the queue has a dead-letter target and does not say.
+/// Default number of deliveries before a message is given up, in a queue with a dead-letter target.
 pub const MAX_DELIVERIES_DEFAULT: u32 = 10;
 /// Deliveries after which a message is granted alone, where it is never given up.
 pub const SHARED_DELIVERIES_DEFAULT: u32 = 4;
-/// A renewal of leases lasts so much longer than it must (a part of the lease), so that most settlements renew nothing.
+/// A renewal lasts longer than it must, by the lease divided by this number, so that most settlements renew nothing.
 pub const RENEWAL_PART: u64 = 16;
-/// Consumers in line that are looked at for one that holds nothing.
+/// How many consumers in line are searched for one that holds nothing.
 pub const IDLE_SOUGHT_MAX: usize = 64;
 /// How long one consumer of a queue takes nothing more, at most, to be free for a message that is granted alone; in ms of
 /// lease time.
 pub const KEPT_FREE_MS_MAX: u64 = 5_000;
-/// How long nobody is kept free in a queue after that was in vain, in ms of lease time.
+/// How long a queue keeps no consumer free after it kept one free in vain, in ms of lease time.
 pub const KEPT_FREE_PAUSE_MS: u64 = 60_000;
 /// How long a session whose connection broke may come back, in ms of lease time.
 pub const SESSION_GRACE_MS: u64 = 5_000;
 /// How long a settled message answers `already_settled`, in ms of lease time.
 pub const SETTLED_MEMORY_MS: u64 = 300_000;
-/// Settled messages are remembered in buckets of so many ms.
+/// The width of the buckets in which settled messages are remembered, in ms.
 pub const SETTLED_BUCKET_MS: u64 = 10_000;
 /// How long a receive attempt is remembered, in ms of lease time.
 pub const ATTEMPT_MEMORY_MS: u64 = 300_000;
 /// Receive attempts remembered per queue; beyond it the oldest are forgotten.
 pub const ATTEMPTS_MAX: usize = 10_000;
-/// How long a publish is known by the id of its request, in ms of wall time; after an outage so long once more.
+/// How long a publish is known by the id of its request, in ms of wall time; the period restarts after an outage.
 pub const REQUEST_MEMORY_MS: u64 = 300_000;
 /// While requests are known, a leader makes an entry at least this often, in ms.
 pub const REQUEST_TICK_MS: u64 = 20_000;
-/// So a longer step of wall time between two entries is an outage, in ms.
+/// A longer step of wall time between two entries counts as an outage, in ms.
 pub const OUTAGE_MS: u64 = 30_000;
 const _: () = assert!(REQUEST_TICK_MS < OUTAGE_MS && OUTAGE_MS < REQUEST_MEMORY_MS);
-/// So many requests to publish are remembered in a cluster at most, some 110 bytes each: 13,000 a second.
+/// Maximum number of publish requests that a cluster remembers, some 110 bytes each: 13,000 a second.
 pub const REQUESTS_MAX: usize = if cfg!(test) { 600 } else { 4_000_000 };
-/// So many of them are one row of the state.
+/// Remembered requests in one row of the state.
 pub const REQUEST_CHUNK: u64 = 256;
 /// Settlements of one `Transact`.
 pub const TRANSACTION_SETTLEMENTS_MAX: usize = 1_000;
 /// How long a transaction is known by the id of its request, in ms of lease time.
 pub const TRANSACTION_MEMORY_MS: u64 = 300_000;
-/// So many transactions are remembered in a cluster at most, apart from the requests to publish; some 130 bytes each.
+/// Maximum number of transactions that a cluster remembers, separately from publish requests; some 130 bytes each.
 pub const TRANSACTIONS_MAX: usize = REQUESTS_MAX;
 /// Longest key of a message, in bytes. The state machine sees only its hash.
 pub const KEY_BYTES_MAX: usize = 128;
@@ -181,57 +181,56 @@ pub const LEASED_FOLLOWERS_MAX: u64 = if cfg!(test) { 700 } else { 10_000 };
 pub const DEDUPLICATION_ID_BYTES_MAX: usize = 128;
 /// Shortest time for which a queue remembers a deduplication id, in ms of lease time.
 pub const DEDUPLICATION_WINDOW_MS_MIN: u64 = 20_000;
-/// Longest such time, 7 days in ms.
+/// Longest deduplication window, 7 days in ms.
 pub const DEDUPLICATION_WINDOW_MS_MAX: u64 = 7 * 86_400_000;
-/// That time in a queue that does not say, 5 min in ms.
+/// Default deduplication window, 5 min in ms.
 pub const DEDUPLICATION_WINDOW_MS_DEFAULT: u64 = 300_000;
 /// Deduplication ids that a cluster remembers, some 70 bytes each: 13,000 a second with the default window. In this crate's own tests
 /// few enough to be reached.
 pub const DEDUPLICATION_IDS_MAX: u64 = if cfg!(test) { 600 } else { 4_000_000 };
-/// Those of one namespace.
+/// Deduplication ids that one namespace remembers.
 pub const NAMESPACE_DEDUPLICATION_IDS_MAX: u64 = DEDUPLICATION_IDS_MAX / 2;
-/// Deduplication ids whose window is over that one entry forgets, at most; in this crate's own tests few enough to be reached.
+/// Maximum number of expired deduplication ids that one entry forgets; lower in this crate's tests.
 pub const FORGOTTEN_IDS_PER_ENTRY_MAX: usize = if cfg!(test) { 100 } else { 10_000 };
-/// The end of a window asks for an entry only at multiples of so many ms of lease time, so that a quiet cluster writes few ticks.
+/// The end of a window makes an entry due only at multiples of this many ms of lease time, so that a quiet cluster writes few ticks.
 pub const DEDUPLICATION_TICK_MS: u64 = 1_000;
-/// So many deduplication ids are one row of the state, at most.
+/// Maximum number of deduplication ids in one row of the state.
 pub const DEDUPLICATION_CHUNK: u64 = 128;
-/// Names of queues that are made for one consumer and have no other name begin so.
+/// The name prefix of exclusive queues that have no other name.
 pub const EXCLUSIVE_PREFIX: &str = "tr.exclusive.";
-/// A queue that nobody uses lasts for so long at least, in ms of lease time.
+/// Shortest idle expiry of a queue, in ms of lease time.
 pub const IDLE_EXPIRY_MS_MIN: u64 = 1_000;
-/// And for so long at most, 1 year in ms.
+/// Longest idle expiry of a queue, 1 year in ms.
 pub const IDLE_EXPIRY_MS_MAX: u64 = DELAY_MS_MAX;
 /// Longest receive attempt id, in bytes.
 pub const ATTEMPT_ID_BYTES_MAX: usize = 128;
-/// Idle producers are forgotten after so long, 7 days in ms of wall time.
+/// How long an idle producer is remembered, 7 days in ms of wall time.
 pub const PRODUCER_IDLE_MS: u64 = 7 * 86_400_000;
-/// (sequence, digest, id) kept per producer, at most.
+/// Maximum number of (sequence, digest, id) records kept per producer.
 pub const PRODUCER_WINDOW_MAX: usize = 1_024;
-/// The same, at least, however many producers there are.
+/// Minimum number of records kept per producer, however many producers there are.
 pub const PRODUCER_WINDOW_MIN: usize = 16;
-/// Kept for all producers together; divides evenly among them between the two bounds above.
+/// Records kept for all producers together; divided evenly among them, within the two bounds above.
 pub const PRODUCER_WINDOWS_TOTAL: usize = 4 * 1_024 * 1_024;
 /// Stored messages of a producer in one row of the state, so that a busy producer rewrites little.
 pub const PRODUCER_CHUNK: u64 = 64;
-/// A producer's last use is kept in steps of so many ms of wall time, rounded down; it is forgotten
+/// A producer's last use is kept in steps of this many ms of wall time, rounded down; it is forgotten
 /// [`PRODUCER_IDLE_MS`] after the end of that step.
 pub const PRODUCER_USE_STEP_MS: u64 = 3_600_000;
 /// Openings of a named producer that are remembered for retries; older ones count as new.
 pub const PRODUCER_OPENERS_MAX: usize = 16;
-/// Message ids that a cluster out of a backup leaves out: the cluster that the backup is of may go on
-/// for a while, and who remembers ids must not take new messages for those (half a year at 60,000 a
-/// second).
+/// Message ids that a cluster restored from a backup skips: the original cluster may run on for a while, and clients that
+/// remember ids must not mistake new messages for its messages (half a year at 60,000 a second).
 pub const MESSAGE_ID_GAP: u64 = 1 << 40;
-/// One entry moves lease time on by at most so much, in ms: a leader that was paused cannot
+/// The most that one entry advances lease time, in ms: a leader that was paused cannot
 /// expire what is queued behind it.
 pub const LEASE_STEP_MS_MAX: u64 = 1_000;
 /// Timers that one entry may fire, one per message (or per session that holds none); the rest waits for
 /// the next. Moving parked dead letters counts too, and so do the messages of a queue that ends by itself.
 pub const EXPIRIES_PER_ENTRY_MAX: usize = 1_000;
-/// Neighbouring messages in one state, and where they are ready of one priority, that one `PurgeQueue` removes, at most: some milliseconds.
+/// Maximum number of spans (neighbours in one state and, if ready, of one priority) that one `PurgeQueue` removes: some milliseconds.
 pub const PURGE_SPANS_MAX: usize = 1_000;
-/// Messages that it removes, at most: neighbours may be of a publish each.
+/// Maximum number of messages that one `PurgeQueue` removes: each may come from a different publish.
 pub const PURGE_MESSAGES_MAX: u64 = 10_000;
 /// Groups of one stream that are woken for new messages before the grants of these are counted.
 pub const WOKEN_TOGETHER_MAX: u64 = 16;
@@ -241,16 +240,16 @@ pub const WOKEN_PER_ENTRY_MAX: u64 = if cfg!(test) { 100 } else { 10_000 };
 pub const SWEPT_PER_ENTRY_MAX: u64 = if cfg!(test) { 300 } else { 10_000 };
 /// Shortest time for which a stream keeps its messages, in ms.
 pub const AGE_MS_MIN: u64 = 1_000;
-/// Longest such time, 100 years in ms.
+/// Longest retention time of a stream, 100 years in ms.
 pub const AGE_MS_MAX: u64 = 100 * DELAY_MS_MAX;
-/// A cut by age asks for an entry only at multiples of so many ms of wall time, so that an idle cluster writes few ticks.
+/// A cut by age makes an entry due only at multiples of this many ms of wall time, so that an idle cluster writes few ticks.
 pub const AGE_TICK_MS: u64 = 250;
 /// Streams that an entry cuts by age when it begins, those first that are due for the longest; in this crate's own tests few enough to be
 /// reached. The others wait for the next entry, unless one of their groups is about to grant.
 pub const AGED_STREAMS_PER_ENTRY_MAX: usize = if cfg!(test) { 3 } else { 1_000 };
 /// Cut messages that one entry frees, at most, in all streams together; in this crate's own tests few enough to be reached.
 pub const FREED_MESSAGES_MAX: u64 = if cfg!(test) { 2_000 } else { 100_000 };
-/// The runs that these are of, at most; a publish makes one at least. More than an entry can publish, so that freeing keeps up.
+/// Maximum number of runs that one entry frees; a publish makes at least one. More than an entry can publish, so freeing keeps up.
 pub const FREED_RUNS_MAX: usize = if cfg!(test) { 100 } else { 10_000 };
 /// Declarations that a queue remembers after its settings were changed: the first one, and the latest ones.
 pub const DECLARATIONS_MAX: usize = 8;
@@ -258,31 +257,31 @@ pub const DECLARATIONS_MAX: usize = 8;
 pub const ROUND_ROBIN_QUANTUM: u32 = 16;
 /// Deaths that a dead letter's history keeps; one record per queue and reason.
 pub const DEATHS_MAX: usize = 32;
-/// So many bytes of the reason of a failure are kept.
+/// How many bytes of a failure's reason are kept.
 pub const REASON_BYTES_MAX: usize = 256;
 /// All different reasons of a cluster, in bytes; in this crate's own tests few enough to be reached.
 pub const ALL_REASONS_BYTES_MAX: usize = if cfg!(test) { 4 << 10 } else { 64 << 20 };
-/// What each reason takes of that beside its text.
+/// Bytes that each reason counts against the cluster's limit, besides its text.
 pub const REASON_OVERHEAD_BYTES: usize = 128;
 /// The highest id of a reason: a row has 20 bits for it.
 pub const REASON_ID_MAX: u32 = (1 << 20) - 1;
-/// A message is failing once so many of its deliveries in one queue have failed.
+/// A message is failing once this many of its deliveries in one queue have failed.
 pub const FAILING_DELIVERIES_MIN: u32 = 2;
-/// Live bodies are counted per so many log indexes.
+/// Live bodies are counted in buckets of this many log indexes.
 pub const BODY_BUCKET_INDEXES: u64 = 64;
 /// Rows that a checkpoint takes, or a list looks at, each time that it holds the state.
 pub const ROWS_PER_HOLD: usize = 5_000;
-/// A row of runs counts as one more of these for every so many series in it.
+/// How many series in a row of runs count as one more row against `ROWS_PER_HOLD`.
 pub const SERIES_PER_HELD_ROW: usize = 16;
-/// The [`crate::State::effort`] of the commands that a leader puts into one entry, but for one that has more by itself.
+/// Maximum [`crate::State::effort`] of the commands that a leader puts into one entry. A single command may exceed it.
 pub const ENTRY_EFFORT_MAX: u64 = 5_000;
 /// Messages that a node settles by one command.
 pub const SETTLED_PER_COMMAND_MAX: u32 = 5_000;
 /// Messages that may move between queues during one survey of live bodies.
 pub const SURVEY_MOVES_MAX: usize = 1 << 20;
-/// Spans of messages (ready, delayed, returned, settled) that begin among so many offsets are one row.
+/// Spans of messages (ready, delayed, returned, settled) that begin in one chunk of this many offsets are one row.
 pub const SPAN_CHUNK: u64 = 256;
-/// Runs are packed into chunks of about so many bytes: finding a message unpacks half of one.
+/// The approximate size of a chunk of packed runs, in bytes: finding a message unpacks half of one.
 pub const RUN_CHUNK_BYTES: usize = 256;
 
 const _: () = {
@@ -291,7 +290,7 @@ const _: () = {
     assert!(PRODUCER_WINDOW_MIN as u64 <= PRODUCER_CHUNK);
     assert!(PRODUCER_LANDMARKS <= PRODUCER_WINDOW_MIN);
     assert!(SETTLED_MEMORY_MS.is_multiple_of(SETTLED_BUCKET_MS));
-    // One entry removes a part of one queue that ends by itself at most.
+    // One entry partly removes at most one queue that ends by itself.
     assert!(PURGE_SPANS_MAX >= EXPIRIES_PER_ENTRY_MAX);
     assert!(PURGE_MESSAGES_MAX >= EXPIRIES_PER_ENTRY_MAX as u64);
     assert!(DELETED_PER_COMMAND_MAX >= EXPIRIES_PER_ENTRY_MAX);

@@ -11,7 +11,7 @@ use crate::data::user::UserRow;
 /// Answer to one command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Done, nothing to tell.
+    /// Done, with nothing to report.
     Done,
     /// Not done; nothing changed.
     Rejected(Rejection),
@@ -24,28 +24,28 @@ pub enum Outcome {
         /// Made by this command.
         created: bool,
     },
-    /// An exchange or a binding is there.
+    /// The exchange or binding exists.
     Declared {
         /// Made by this command.
         created: bool,
     },
     /// An exchange was removed.
     Unbound {
-        /// Bindings that went with it.
+        /// Bindings that were removed with it.
         bindings: u64,
     },
     /// A queue was removed.
     Deleted {
-        /// Messages that went with it.
+        /// Messages that were removed with it.
         messages: u64,
-        /// Bindings to it that went with it.
+        /// Bindings to it that were removed with it.
         bindings: u64,
     },
-    /// A queue, exchange, namespace or session has more than one command removes. A part of that is gone, and the same command again goes on.
+    /// A queue, exchange, namespace or session holds more than one command can remove. A part is gone; repeat the command to continue.
     PartlyDeleted {
-        /// Messages that went.
+        /// Messages that were removed.
         messages: u64,
-        /// Bindings that went.
+        /// Bindings that were removed.
         bindings: u64,
     },
     /// Messages were removed.
@@ -57,54 +57,54 @@ pub enum Outcome {
     },
     /// A consumer group was moved.
     Sought {
-        /// Where it goes on.
+        /// The group's new position.
         offset: Offset,
-        /// Its oldest pending offset before.
+        /// Its oldest pending offset before the seek.
         previous: Offset,
         /// Messages that it was done with, and gets again.
         replayed: u64,
         /// Messages that it was not done with, and does not get.
         skipped: u64,
     },
-    /// A job is there.
+    /// A job was started.
     Job {
         /// Its number.
         id: JobId,
     },
-    /// Of the letters that were named.
+    /// What became of the letters that the command named.
     Moved {
-        /// How many are where they should be.
+        /// How many reached their destination.
         moved: u64,
         /// How many were left alone. The others were not looked at, since a queue has no capacity.
         left: u64,
     },
-    /// Delayed messages were removed, but for these.
+    /// Delayed messages were removed, except those in `missing`.
     Cancelled {
-        /// They do not wait for their time, or not any more.
+        /// Messages that were not found waiting for their delay.
         missing: Vec<MessageId>,
     },
     /// Messages were taken back.
     LeasesEnded {
         /// How many.
         messages: u64,
-        /// There are more of them.
+        /// Whether more leases remain to be ended.
         more: bool,
     },
-    /// Messages were deleted or moved, or not.
+    /// The result of a `RemoveMessages`.
     Removed {
         /// One for each message that was named, in their order.
         outcomes: Vec<Removal>,
     },
     /// The cluster has the TLS policy.
     TlsPolicySet {
-        /// It had another one before, or none.
+        /// Whether the cluster had another policy before, or none.
         changed: bool,
     },
-    /// A user is as the command wants it.
+    /// A user is in the state that the command asked for.
     UserChanged {
         /// The user, after the command.
         user: Arc<UserRow>,
-        /// It was different before, or not there.
+        /// Whether the command created or changed the user.
         changed: bool,
     },
     /// A producer is open.
@@ -116,7 +116,7 @@ pub enum Outcome {
         /// The last sequence stored, 0 at first.
         last_sequence: u64,
     },
-    /// Messages were stored, or not. Every item is in exactly one of the two.
+    /// The result of a publish. Every item is in exactly one of the two lists.
     Published {
         /// Ranges of accepted items, ascending.
         accepted: Vec<AcceptedRange>,
@@ -132,12 +132,12 @@ pub enum Outcome {
     Attached {
         /// The queue's incarnation.
         queue: QueueId,
-        /// Known before: it came back or moved.
+        /// Whether the session was known before: it came back or moved.
         resumed: bool,
         /// What it already held when it came back, in queue order; events do not repeat it.
         held: Vec<Grant>,
     },
-    /// Leases were settled, but for these.
+    /// Leases were settled, except those in `exceptions`.
     Settled {
         /// What was not OK, in request order.
         exceptions: Vec<SettleException>,
@@ -149,7 +149,7 @@ pub enum Outcome {
         /// Its request is known: nothing changed this time.
         duplicate: bool,
     },
-    /// Nothing of a transaction was done. At least one of the two is not empty.
+    /// Nothing of a transaction was done. At least one of the two lists is not empty.
     TransactionRefused {
         /// The settlements that are wrong, ascending by `range`. Each has the count 1, and none is `Invalid`.
         settlements: Vec<SettleException>,
@@ -179,7 +179,7 @@ pub struct AcceptedRange {
     pub first_item: u32,
     /// How many.
     pub count: u32,
-    /// Id of the first, or 0.
+    /// Id of the first message, or 0.
     pub first_message_id: MessageId,
     /// Queues that each was put in, 0 where it reached none. For duplicates of a producer or by a deduplication id 0.
     pub queues: u32,
@@ -190,9 +190,9 @@ pub struct AcceptedRange {
 /// One item of a publish that was refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RefusedItem {
-    /// Which.
+    /// The item's index.
     pub item: u32,
-    /// Why.
+    /// Why it was refused.
     pub rejection: Rejection,
 }
 
@@ -205,7 +205,7 @@ pub struct SettleException {
     pub first_offset: Offset,
     /// How many.
     pub count: u32,
-    /// What.
+    /// Why they were not OK.
     pub status: SettleStatus,
 }
 
@@ -229,9 +229,9 @@ pub enum Rejection {
     NotBootstrapped,
     /// Bootstrapped with other values.
     AlreadyBootstrapped,
-    /// The state machine is at this version already.
+    /// The state machine is already at a higher version.
     VersionTooLow {
-        /// Where it is.
+        /// The current version.
         current: u32,
     },
     /// A field is out of bounds.
@@ -253,7 +253,7 @@ pub enum Rejection {
         /// Its name.
         namespace: String,
     },
-    /// It still has queues or exchanges.
+    /// The namespace still has queues or exchanges.
     NamespaceNotEmpty {
         /// How many queues.
         queues: u64,
@@ -276,14 +276,14 @@ pub enum Rejection {
         /// The group's own name.
         group: String,
     },
-    /// It is a stream, and only its consumer groups can do that.
+    /// The queue is a stream, and the command works only on its consumer groups.
     GroupRequired {
         /// Its namespace.
         namespace: String,
         /// Its name.
         stream: String,
     },
-    /// It is a work queue, which has no groups and no positions.
+    /// The queue is a work queue, which has no groups and no positions.
     NotAStream {
         /// Its namespace.
         namespace: String,
@@ -297,12 +297,12 @@ pub enum Rejection {
         /// The offset that its next message gets.
         end_offset: Offset,
     },
-    /// There with other settings.
+    /// The queue exists with other settings.
     QueueExists {
         /// Names of the settings that differ, as in [`crate::QueueSettings`].
         differs: Vec<&'static str>,
     },
-    /// It still has messages.
+    /// The queue still has messages.
     QueueNotEmpty {
         /// How many, in any state.
         messages: u64,
@@ -311,18 +311,18 @@ pub enum Rejection {
     QueueFull {
         /// Its name.
         queue: String,
-        /// It never has: what comes together is more than its limit. Not told of a message that stands alone beside neighbours, since only the
-        /// size of all of them is known.
+        /// Waiting cannot help: what must be stored together exceeds the limit. Not reported for a non-atomic message that has neighbours,
+        /// since only their total size is known.
         never_fits: bool,
     },
-    /// A work queue has as many keys as it may, and the message has another one.
+    /// A work queue has its maximum number of keys, and the message has a new one.
     TooManyKeys {
         /// Its name.
         queue: String,
         /// How many it may have.
         limit: u64,
     },
-    /// As many deduplication ids are remembered as may be.
+    /// The limit on remembered deduplication ids is reached.
     TooManyDeduplicationIds {
         /// The name of the first queue that would remember the id.
         queue: String,
@@ -330,14 +330,14 @@ pub enum Rejection {
         window_ms: Option<u64>,
         /// How many may be remembered.
         limit: u64,
-        /// That is the bound of the namespace, and not that of the cluster.
+        /// Whether `limit` is the namespace's rather than the cluster's.
         of_namespace: bool,
     },
     /// A queue holds more than a limit that it would get.
     LimitTooLow {
         /// The limit, as in the command.
         field: &'static str,
-        /// What it holds.
+        /// How much the queue holds.
         there: u64,
     },
     /// The dead letter is not there any more, or somebody holds it.
@@ -354,11 +354,11 @@ pub enum Rejection {
         /// Its number.
         job: JobId,
     },
-    /// The job does not run, or stands elsewhere.
+    /// The job is not running, or is at another place.
     JobElsewhere,
     /// The queue changed meanwhile.
     RevisionMismatch {
-        /// Where it is.
+        /// The current revision.
         current: u64,
     },
     /// No such exchange.
@@ -368,12 +368,12 @@ pub enum Rejection {
         /// Its name.
         exchange: String,
     },
-    /// There with other settings.
+    /// The exchange exists with other settings.
     ExchangeExists {
         /// Names of the settings that differ, as in [`crate::ExchangeSettings`].
         differs: Vec<&'static str>,
     },
-    /// Something else leads to it, or it has bindings.
+    /// Other exchanges lead to the exchange, or it has bindings.
     ExchangeInUse {
         /// Names of the exchanges that lead to it, each once, the oldest first, up to [`crate::data::limits::IN_USE_TOLD_MAX`] of them.
         by: Vec<String>,
@@ -384,7 +384,7 @@ pub enum Rejection {
     BindingNotFound,
     /// A message could come back to an exchange that it went through.
     RoutingCycle {
-        /// The exchanges on that way, from the one that the new edge leads to, to the one that it begins at.
+        /// The exchanges of the cycle, from the new edge's destination to its source.
         through: Vec<String>,
     },
     /// The messages of one publish would pass too many exchanges and bindings.
@@ -404,7 +404,7 @@ pub enum Rejection {
         /// The newest epoch.
         current_epoch: u32,
     },
-    /// Never opened, or forgotten.
+    /// The producer was never opened, or is forgotten.
     UnknownProducer,
     /// Messages were stored under the producer's name, and none was expected.
     ProducerExists {
@@ -427,12 +427,12 @@ pub enum Rejection {
     },
     /// That sequence was stored with other content.
     SequenceReused {
-        /// Which.
+        /// The sequence.
         sequence: u64,
     },
-    /// A gap before that sequence.
+    /// The message's sequence leaves a gap.
     OutOfSequence {
-        /// What must come next.
+        /// The sequence that must come next.
         expected: u64,
     },
     /// Not refused for itself: another item of the atomic publish was.
@@ -448,9 +448,9 @@ pub enum Rejection {
     SessionNotFound,
     /// The node id belongs to another disk, or to a node that was removed.
     NodeIdUsed {
-        /// Which.
+        /// The node id.
         node: NodeId,
-        /// It was removed.
+        /// Whether the node was removed.
         retired: bool,
     },
     /// No such user.
@@ -470,7 +470,7 @@ pub enum Rejection {
         /// The secret.
         secret: SecretId,
     },
-    /// Afterwards nobody could log in as an administrator for good.
+    /// The command would leave no administrator whose login does not expire.
     LastAdmin,
     /// The name of the producer belongs to another user.
     ProducerOfOtherUser {
@@ -500,7 +500,7 @@ pub enum Rejection {
 /// Messages that a purge left over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PurgeRest {
-    /// The incarnation of the queue. If the name is another's by now, nothing is left.
+    /// The incarnation of the queue. If the name belongs to another queue by now, nothing is left.
     pub queue: QueueId,
     /// The first offset that was not there yet when the purge began.
     pub below: Offset,

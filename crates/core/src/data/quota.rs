@@ -16,7 +16,7 @@ pub struct Quota {
 pub struct QuotaUse {
     /// Its work queues, streams and consumer groups.
     pub queues: u64,
-    /// The sum of [`crate::QueueView::bytes`] of these, or `u64::MAX` if that is more.
+    /// The sum of [`crate::QueueView::bytes`] over its queues, saturating at `u64::MAX`.
     pub bytes: u64,
     /// Its exchanges and bindings.
     pub routes: u64,

@@ -4,7 +4,7 @@
 //! store's own records. Whatever is not here is derived from these rows when they are read back
 //! (timers, who is next in line, live counts of runs), so nothing is stored twice and can disagree.
 //!
-//! [`crate::State::rows`] gives all, [`crate::State::drain_changes`] the net difference since it
+//! [`crate::State::rows`] returns all rows, [`crate::State::drain_changes`] the net difference since it
 //! was last asked, [`crate::State::restore`] reads them back.
 
 mod consumers;
@@ -36,7 +36,7 @@ use crate::data::quota::Quota;
 use crate::data::tls::TlsRule;
 use crate::data::user::UserRow;
 
-/// Which row. The order is that of [`crate::State::rows`].
+/// The key of a row. The order is that of [`crate::State::rows`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum RowKey {
     /// The one row of the cluster as a whole: [`Row::Meta`].
@@ -71,29 +71,28 @@ pub enum RowKey {
     ReturnedSpans(QueueId, Offset),
     /// When delayed messages are ready again, in ms of lease time.
     DelayedSpans(QueueId, Offset),
-    /// Settled messages still remembered, by bucket of lease time too. The value is what their fences
-    /// are beyond their offsets, modulo 2^64.
+    /// Settled messages still remembered, also keyed by bucket of lease time. The value is fence minus offset, modulo 2^64.
     SettledSpans(QueueId, u64, Offset),
-    /// Ready messages of that priority that are granted alone, and not among the former. The value is 0.
+    /// Ready messages of the default priority that are granted alone; they are not in `ReadySpans`. The value is 0.
     AloneSpans(QueueId, Offset),
-    /// The last leases of messages that are not in flight, told as in [`RowKey::SettledSpans`].
+    /// The last leases of messages that are not in flight, encoded as in [`RowKey::SettledSpans`].
     LeftSpans(QueueId, Offset),
     /// The priorities of messages in any state that have another one than [`crate::data::limits::PRIORITY_DEFAULT`].
     PrioritySpans(QueueId, Offset),
-    /// Ready messages of another priority than that: by twice the priority, and 1 more for those that are granted alone. The
+    /// Ready messages of a non-default priority, keyed by twice the priority, plus 1 for those that are granted alone. The
     /// value is 0.
     LevelSpans(QueueId, u64, Offset),
     /// An exchange: [`ExchangeRow`].
     Exchange(ExchangeId),
     /// A binding of an exchange, by its number there: [`BindingRow`].
     Binding(ExchangeId, u64),
-    /// When messages are ready that were published with a delay, in ms of wall time.
+    /// When messages that were published with a delay become ready, in ms of wall time.
     ScheduledSpans(QueueId, Offset),
     /// When messages in any state expire, in ms of wall time, if they do.
     ExpirySpans(QueueId, Offset),
     /// Work on dead letters: [`JobRow`].
     Job(JobId),
-    /// Requests to publish that are remembered, in the order in which they were stored, so many in a row: request `n` is in chunk
+    /// Remembered publish requests, in chunks, in the order in which they were stored: request `n` is in chunk
     /// `n / REQUEST_CHUNK`: [`Row::Requests`].
     Requests(u64),
     /// The labels of something that has any: [`Row::Labels`].
@@ -105,23 +104,23 @@ pub enum RowKey {
     FailureSpans(QueueId, Offset),
     /// A text that some message has as the reason of its last failure: [`Row::Reason`].
     Reason(ReasonId),
-    /// As [`RowKey::Runs`], for the messages that have their offsets in a stream. All kinds above tell only of a stream's delayed messages,
+    /// As [`RowKey::Runs`], for the messages that have their offsets in a stream. All kinds above cover only a stream's delayed messages,
     /// which are numbered apart.
     KeptRuns(QueueId, Offset),
-    /// As [`RowKey::Deaths`], for these.
+    /// As [`RowKey::Deaths`], for a stream's kept messages.
     KeptDeaths(QueueId, Offset),
-    /// As [`RowKey::ExpirySpans`], for these.
+    /// As [`RowKey::ExpirySpans`], for a stream's kept messages.
     KeptExpirySpans(QueueId, Offset),
     /// As [`RowKey::Requests`], for transactions: [`Row::Transactions`].
     Transactions(u64),
     /// Deduplication ids that a queue remembers for a window, by a number that grows in the queue: [`Row::WindowIds`].
     WindowIds(QueueId, u64),
-    /// Those that it remembers until done, by the first offset of a chunk of [`crate::data::limits::DEDUPLICATION_CHUNK`]:
+    /// Deduplication ids remembered until done, by the first offset of a chunk of [`crate::data::limits::DEDUPLICATION_CHUNK`]:
     /// [`Row::UntilDoneIds`].
     UntilDoneIds(QueueId, Offset),
     /// The keys of messages in any state, if they have one: [`Row::Spans`]. The value is the [`crate::KeyHash`].
     KeySpans(QueueId, Offset),
-    /// The same for the messages that have their offsets in a stream.
+    /// As `KeySpans`, for the messages that have their offsets in a stream.
     KeptKeySpans(QueueId, Offset),
     /// Ready messages that wait for an earlier one of their key, by their priority: [`Row::Spans`]. The value is 0.
     AsideSpans(QueueId, u64, Offset),
@@ -137,7 +136,7 @@ pub enum RowKey {
     Audit(u64),
 }
 
-/// What has labels, as the key of its own row names it.
+/// An object that has labels, named as in the key of its own row.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum LabelsOf {
     /// A namespace.
@@ -150,7 +149,7 @@ pub enum LabelsOf {
     Binding(ExchangeId, u64),
 }
 
-/// The value of a row; which variant belongs to which key is told at [`RowKey`].
+/// The value of a row; [`RowKey`] documents which variant belongs to which key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Row {
     /// The cluster as a whole.
@@ -167,9 +166,9 @@ pub enum Row {
     Session(SessionRow),
     /// Leased messages.
     Lease(LeaseRow),
-    /// Why and since when it is parked.
+    /// Why and since when a message is parked.
     Parked(ParkedRow),
-    /// What a dead letter went through.
+    /// A dead letter's history.
     Deaths(History),
     /// A receive attempt.
     Attempt(AttemptRow),
@@ -185,7 +184,7 @@ pub enum Row {
     Binding(BindingRow),
     /// Work on dead letters. Boxed because it is much larger than its neighbours.
     Job(alloc::boxed::Box<JobRow>),
-    /// Up to [`crate::data::limits::REQUEST_CHUNK`] requests to publish, of which only the last ones of all may be missing.
+    /// Up to [`crate::data::limits::REQUEST_CHUNK`] publish requests. Only the last chunk may be incomplete.
     Requests(Vec<RequestRow>),
     /// Labels, at least one.
     Labels(Labels),
@@ -229,7 +228,7 @@ pub struct ExchangeRow {
 pub struct BindingRow {
     /// Where it leads to.
     pub to: RouteTarget,
-    /// What it takes.
+    /// Which messages match.
     pub rule: BindingRule,
 }
 
@@ -276,7 +275,7 @@ pub struct MetaRow {
     pub next_message_id: MessageId,
     /// Messages accepted that reached no queue.
     pub unroutable: u64,
-    /// What the last outage did for the requests that were known then.
+    /// How the last outage extended the memory of the requests that were known then.
     pub reprieve: Option<Reprieve>,
     /// The highest id that a user ever had.
     pub last_user: UserId,

@@ -1,4 +1,4 @@
-//! What an owner chooses for a queue.
+//! The settings of a queue.
 
 use alloc::{string::String, vec::Vec};
 
@@ -8,15 +8,15 @@ use crate::data::limits;
 ///
 /// A stream has only `max_age_ms`, `max_messages` and `max_bytes`, which are its retention; without any of them it keeps its messages for
 /// ever. It has `deduplication_window_ms`, too. A group has the kind `Work`, and none of these four, nor `message_ttl_ms`, `overflow` or
-/// `deduplication`. What something does not have must be as in [`QueueSettings::default`]. So must the last three before version 3.
-/// Whatever is wrong with these three is told after all else, in the order of the fields.
+/// `deduplication`. Settings that do not apply must be as in [`QueueSettings::default`]. So must the last three before version 3.
+/// Errors in these three are reported after all others, in the order of the fields.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QueueSettings {
-    /// What it is; that never changes.
+    /// The kind of queue; it never changes.
     pub kind: QueueKind,
     /// How long a stream keeps each message, [`limits::AGE_MS_MIN`]..=[`limits::AGE_MS_MAX`] ms; `None` = any time.
     pub max_age_ms: Option<u64>,
-    /// Lease of a delivery where the consumer does not say, 1..=[`limits::LEASE_MS_MAX`] ms.
+    /// Lease of a delivery unless the consumer sets one, 1..=[`limits::LEASE_MS_MAX`] ms.
     pub lease_ms: u64,
     /// Deliveries after which a failed message is given up; 0 = never. `None` is
     /// [`limits::MAX_DELIVERIES_DEFAULT`] with a dead-letter target, else never.
@@ -28,25 +28,25 @@ pub struct QueueSettings {
     /// What becomes of rejected messages where there is no target.
     pub on_reject: OnReject,
     /// How long messages wait for a consumer at most, 1..=[`limits::TTL_MS_MAX`] ms from when they are ready for the first time;
-    /// `None` = for ever. It holds for what comes from then on.
+    /// `None` = for ever. A change applies to messages that arrive afterwards.
     pub message_ttl_ms: Option<u64>,
-    /// The most messages, at least 1; `None` = any number.
+    /// Maximum number of messages, at least 1; `None` = no limit.
     pub max_messages: Option<u64>,
-    /// The most bytes of messages, at least 1; `None` = any number. The last one may be over it if it is a dead letter.
+    /// Maximum bytes of messages, at least 1; `None` = no limit. The last message may exceed it if it is a dead letter.
     pub max_bytes: Option<u64>,
-    /// What happens where there would be more.
+    /// What happens when a limit would be exceeded.
     pub overflow: Overflow,
-    /// How fast messages are granted at most.
+    /// The maximum rate at which messages are granted.
     pub rate: Option<Rate>,
     /// Only one consumer at a time gets messages.
     pub single_active_consumer: bool,
-    /// The queue is deleted when it was not used for so long, [`limits::IDLE_EXPIRY_MS_MIN`]..=[`limits::IDLE_EXPIRY_MS_MAX`] ms; `None` = never.
+    /// The idle time after which the queue is deleted, [`limits::IDLE_EXPIRY_MS_MIN`]..=[`limits::IDLE_EXPIRY_MS_MAX`] ms; `None` = never.
     pub idle_expiry_ms: Option<u64>,
     /// Publishing goes on, granting stops.
     pub paused: bool,
     /// What becomes of a key whose message is rejected or has used up its deliveries.
     pub on_key_failure: OnKeyFailure,
-    /// For how long a deduplication id is remembered. A change holds for what comes from then on.
+    /// How long a deduplication id is remembered. A change applies to messages that arrive afterwards.
     pub deduplication: Deduplication,
     /// The window of [`Deduplication::Window`], [`limits::DEDUPLICATION_WINDOW_MS_MIN`]..=[`limits::DEDUPLICATION_WINDOW_MS_MAX`] ms of
     /// lease time; `None` = [`limits::DEDUPLICATION_WINDOW_MS_DEFAULT`]. It must be `None` with [`Deduplication::UntilDone`].
@@ -76,10 +76,10 @@ pub enum Deduplication {
 /// What a queue does with its messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum QueueKind {
-    /// It delivers each to one consumer, and removes it when that is done.
+    /// The queue delivers each message to one consumer, and removes it when that consumer is done.
     #[default]
     Work,
-    /// It keeps them, and its consumer groups deliver them.
+    /// The queue keeps its messages, and its consumer groups deliver them.
     Stream,
 }
 
@@ -89,13 +89,13 @@ pub enum Overflow {
     /// New messages are refused.
     #[default]
     RejectPublish,
-    /// The oldest ones that are ready are removed and counted.
+    /// The oldest ready messages are removed and counted.
     DropHead,
-    /// They become dead letters.
+    /// The oldest ready messages become dead letters.
     DeadLetterHead,
 }
 
-/// A speed: so many messages in 1,000 seconds, 1..=[`limits::RATE_MAX`].
+/// A rate, in messages per 1,000 seconds, 1..=[`limits::RATE_MAX`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Rate(pub u64);
 
@@ -125,7 +125,7 @@ impl Default for QueueSettings {
 }
 
 impl QueueSettings {
-    /// The deliveries in force; 0 = never given up.
+    /// The effective maximum number of deliveries; 0 = never given up.
     #[must_use]
     pub fn deliveries_max(&self) -> u32 {
         let default = match self.dead_letter {
@@ -149,9 +149,9 @@ impl QueueSettings {
         (self.deduplication == Deduplication::Window).then_some(window_ms)
     }
 
-    /// After how many unanswered deliveries a message is granted alone, so that what breaks its consumer takes nothing else
-    /// with it: for the second half of what is allowed, but never for the first one. With a single one all are granted together,
-    /// as their owner wanted one try and not one at a time.
+    /// After how many unanswered deliveries a message is granted alone, so that a message that crashes its consumer harms no others.
+    /// That applies to the second half of the allowed deliveries, but never to the first delivery. If only one is allowed, messages are
+    /// granted together: the owner asked for one try, not for one message at a time.
     pub(crate) fn deliveries_shared(&self) -> u32 {
         match self.deliveries_max() {
             0 => limits::SHARED_DELIVERIES_DEFAULT,
@@ -217,7 +217,7 @@ impl QueueSettings {
         differing.map(|(name, _)| name).collect()
     }
 
-    /// What version 1 made of settings that their owner left open, or that it did not know.
+    /// Fills in version 1's values for settings that the owner left unset, or that version 1 did not know.
     pub(crate) fn fill_in_version_1(&mut self) {
         let max = limits::MAX_DELIVERIES_DEFAULT;
         self.max_deliveries.get_or_insert(max);
@@ -273,8 +273,8 @@ impl RetryBackoff {
         first_at_once: false,
     };
 
-    /// Where a queue's owner does not say: at once, then after 1 s, doubling to 1 min. So an outage of a
-    /// few seconds of what all consumers need costs no message its life.
+    /// The default: at once, then after 1 s, doubling to 1 min. So no message is given up because something that all consumers
+    /// need is down for a few seconds.
     pub const DEFAULT: Self = Self {
         base_ms: 1_000,
         factor_percent: 200,
@@ -294,7 +294,7 @@ pub struct DeadLetter {
 }
 
 impl DeadLetter {
-    /// To a queue by its name.
+    /// A target that is the queue with this name.
     #[must_use]
     pub fn queue(name: &str) -> Self {
         Self {

@@ -1,6 +1,6 @@
 //! What an entry did to messages, for operators who ask what became of one.
 //!
-//! The trace is the same on every node, but it is in no digest and in no row. So it is told in every version, and a release may add to it.
+//! The trace is the same on every node, but is in no digest and no row. So every version produces it, and a release may add to it.
 //! A publish, a purge and the deletion of a queue leave no trace.
 
 use core::net::SocketAddr;
@@ -14,11 +14,11 @@ use crate::data::id::{MessageId, Offset, QueueId, SessionId};
 pub struct Traced {
     /// The queue that contained them.
     pub queue: QueueId,
-    /// The offset of the first.
+    /// The offset of the first message.
     pub first_offset: Offset,
     /// How many, at least 1.
     pub count: u32,
-    /// The id of the first. None where they are `Acknowledged`, `Failed` or `Released`: it would cost a search, and an earlier
+    /// The id of the first message. None for `Acknowledged`, `Failed` and `Released`: it would cost a search, and an earlier
     /// `Delivered` of the same offsets has it.
     pub first_message_id: Option<MessageId>,
     /// What happened.
@@ -28,7 +28,7 @@ pub struct Traced {
 /// What happened to messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Happened {
-    /// They were leased. A lease that is told again, to a session that came back or to a repeated `Receive`, is not traced again.
+    /// They were leased. A lease that is reported again, to a session that came back or to a repeated `Receive`, is not traced again.
     Delivered {
         /// How often they were granted, this time included.
         delivery_count: u32,
@@ -39,7 +39,7 @@ pub enum Happened {
     Acknowledged,
     /// Their delivery failed. If the queue gives them up for it, that follows.
     Failed {
-        /// How.
+        /// How the delivery failed.
         kind: FailureKind,
         /// What the consumer said, also where the state does not store it. [`crate::Entry::reason`] has the text.
         reason: Option<ReasonAt>,
@@ -48,11 +48,11 @@ pub enum Happened {
     Released,
     /// The queue gave them up, and keeps them.
     Parked(DeathReason),
-    /// The queue gave one up, now or earlier, and it moved. This is told once for each queue that got it.
+    /// The queue gave a message up, now or earlier, and it moved. Traced once for each queue that got it.
     DeadLettered(DeathReason, MovedTo),
     /// The queue gave them up, and they are gone.
     Dropped(DeathReason),
-    /// Somebody moved or redrove one, or undid that. This is told once for each queue that got it. A parked message that is redriven
+    /// Somebody moved or redrove a message, or undid that. Traced once for each queue that got it. A parked message that is redriven
     /// to its own queue keeps its place, also in the undo.
     Moved(MovedTo),
     /// Somebody deleted, cancelled or replaced them.
@@ -95,7 +95,7 @@ pub struct ReasonAt {
 }
 
 impl Traced {
-    /// Takes in the messages of `next`, if they follow these and the same happened to them.
+    /// Merges `next` into this item, if its messages follow these and the same thing happened to them.
     pub(crate) fn join(&mut self, next: &Self) -> bool {
         let count = u64::from(self.count);
         let next_id = |id: MessageId| MessageId(id.0.saturating_add(count));

@@ -19,15 +19,15 @@ pub struct UserRow {
     pub name: String,
     /// Text for people.
     pub description: String,
-    /// It cannot log in, and keeps its permissions and secrets.
+    /// A disabled user cannot log in, but keeps its permissions and secrets.
     pub disabled: bool,
     /// What it may do: ascending, each once.
     pub permissions: Vec<Permission>,
-    /// How it logs in, the oldest first.
+    /// Its secrets, the oldest first.
     pub secrets: Vec<Secret>,
-    /// Its connections on each node; 0 means no limit of its own.
+    /// Its maximum number of connections on each node; 0 means no limit of its own.
     pub max_connections: u32,
-    /// Random, and told to no client. Nodes key the checks of its receipts by it. 0 for `anonymous`.
+    /// A random key, never sent to a client, with which nodes sign the user's receipts. 0 for `anonymous`.
     pub key: u128,
     /// When it was created. 0 for `anonymous`.
     pub created_at: WallTime,
@@ -44,7 +44,7 @@ pub struct Secret {
     pub verifier: Vec<u8>,
     /// When it was added.
     pub created_at: WallTime,
-    /// The first time at which it does not work; none if it has no end.
+    /// The first time at which the secret no longer works; none if it never expires.
     pub ends_at: Option<WallTime>,
     /// The password that this token was [made with](NewSecret::made_with). Such a token is a *session*, and ends no later than its password.
     pub session_of: Option<SecretId>,
@@ -59,7 +59,7 @@ pub struct NewSecret {
     pub kind: SecretKind,
     /// See [`Secret::verifier`]: 1 to [`crate::data::limits::VERIFIER_BYTES_MAX`] bytes.
     pub verifier: Vec<u8>,
-    /// It ends so long after its commit, 1..=[`crate::data::limits::SECRET_MS_MAX`] ms of wall time; none means never.
+    /// How long after its commit the secret expires, 1..=[`crate::data::limits::SECRET_MS_MAX`] ms of wall time; none means never.
     pub valid_for_ms: Option<u64>,
     /// The password with which the user asks for this secret itself. It must still work. Not known before version 4.
     pub made_with: Option<SecretId>,
@@ -132,7 +132,7 @@ impl UserRow {
         self.has(|permission| permission.right == Right::Admin)
     }
 
-    /// Whether it is an administrator whose login does not end by itself.
+    /// Whether the user is an administrator whose login does not expire.
     pub(crate) fn is_lasting_admin(&self) -> bool {
         let has_lasting_secret = self.secrets.iter().any(|secret| secret.ends_at.is_none());
         self.is_admin() && (self.id == UserId::ANONYMOUS || has_lasting_secret)
@@ -144,7 +144,7 @@ impl UserRow {
 }
 
 impl Secret {
-    /// Whether it does not work any more at this time.
+    /// Whether the secret has expired at this time.
     #[must_use]
     pub fn has_ended(&self, now: WallTime) -> bool {
         self.ends_at.is_some_and(|end| end <= now)

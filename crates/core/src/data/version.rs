@@ -15,7 +15,7 @@ pub const RELEASE_0_2_0: u32 = 2;
 /// The version of release 0.3.0.
 pub const RELEASE_0_3_0: u32 = 3;
 
-/// The version of the next release. Whatever is new asks for this one.
+/// The version of the next release. New features require this one.
 pub const RELEASE_0_4_0: u32 = 4;
 
 /// Queues and namespaces remember when they were created.
@@ -26,22 +26,21 @@ pub const CREATION_TIMES: u32 = RELEASE_0_2_0;
 pub const CAREFUL_DELIVERY: u32 = RELEASE_0_2_0;
 
 /// Messages and consumers have priorities, a consumer may bound the bytes that it holds, and a queue may have a single active
-/// consumer. Before, all of these are as if nobody had asked for them. The size of a message does not change when others come
-/// behind it.
+/// consumer. Earlier versions ignore all of these. The size of a message does not change when others arrive behind it.
 pub const PRIORITIES: u32 = RELEASE_0_2_0;
 
 /// Messages go through exchanges (direct, fanout, topic, headers) and their bindings.
 pub const EXCHANGES: u32 = RELEASE_0_2_0;
 
-/// Messages may wait for their time and expire, and queues have limits: of messages, bytes and speed.
+/// Messages may be delayed and expire, and queues have limits on messages, bytes and rate.
 pub const TIMES_AND_LIMITS: u32 = RELEASE_0_2_0;
 
-/// Dead letters go to exchanges, too, and know which of their deaths was the last; somebody sends them back or ends leases that
+/// Dead letters go to exchanges, too, and record which of their deaths was the last; an operator can redrive them, or end leases that
 /// nobody will settle.
 pub const DEAD_LETTERS: u32 = RELEASE_0_2_0;
 
-/// Names of producers stay until somebody deletes them, publishes are known again by the id of their request, a message that is given
-/// back may wait, and who says goodbye is not blamed for what it had not begun.
+/// Names of producers stay until they are deleted, retried publishes are recognised by their request id, a released message
+/// may be delayed, and a consumer that says goodbye is not blamed for messages that it had not begun.
 pub const LASTING_NAMES: u32 = RELEASE_0_2_0;
 
 /// Queues end by themselves: with their only consumer, or when nobody uses them.
@@ -50,14 +49,14 @@ pub const ENDING_QUEUES: u32 = RELEASE_0_2_0;
 /// An exchange counts the messages that were published to it and reached no queue.
 pub const UNROUTABLE_BY_EXCHANGE: u32 = RELEASE_0_3_0;
 
-/// The ids of requests outlast a time in which the cluster did not work.
+/// Request ids are remembered across an outage of the cluster.
 pub const REQUESTS_OUTLAST_OUTAGES: u32 = RELEASE_0_3_0;
 
-/// A queue does not end unused while something in it is still to come, and tells how many messages went with it.
+/// An idle queue is not deleted while messages in it are still pending, and its deletion reports how many messages were removed.
 pub const PENDING_IS_USE: u32 = RELEASE_0_3_0;
 
-/// No entry takes long: what is large is deleted in parts, a queue hands out and gives up a bounded number of messages in an entry, and what
-/// expires in one queue does not keep others waiting.
+/// No entry takes long: large objects are deleted in parts, a queue hands out and gives up a bounded number of messages in an entry,
+/// and expiries in one queue do not keep other queues waiting.
 pub const SHORT_ENTRIES: u32 = RELEASE_0_3_0;
 
 /// The filter of a job may name offsets. The state machine does not read filters, but a leader of an older release would overlook these.
@@ -114,5 +113,5 @@ pub const WITHDRAWN_IDS: u32 = RELEASE_0_4_0;
 /// An operator deletes or moves a single message for one consumer group, and corrects its letters in a dead-letter queue.
 pub const GROUP_REPAIRS: u32 = RELEASE_0_4_0;
 
-/// A queue whose settings were changed remembers with which it was declared.
+/// A queue whose settings were changed remembers the settings that it was declared with.
 pub const EARLIER_DECLARATIONS: u32 = RELEASE_0_4_0;

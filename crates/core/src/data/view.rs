@@ -28,7 +28,7 @@ pub enum MessageState {
     Kept,
 }
 
-/// A work queue, a stream or a consumer group, as it is. A stream has no messages that are ready, in flight or parked.
+/// The current state of a work queue, a stream or a consumer group. A stream has no messages that are ready, in flight or parked.
 #[derive(Clone, Copy, Debug)]
 pub struct QueueView<'a> {
     /// Its incarnation.
@@ -37,21 +37,21 @@ pub struct QueueView<'a> {
     pub revision: u64,
     /// Its namespace.
     pub namespace: &'a str,
-    /// Its name; of a group the joined name.
+    /// Its name; for a group, the joined name.
     pub name: &'a str,
     /// Its settings.
     pub settings: &'a QueueSettings,
     /// Its settings before their first change, and later declarations: see [`crate::Command::NoteDeclaration`].
     pub declarations: &'a [QueueSettings],
-    /// What came and went.
+    /// Counts of the messages that entered and left.
     pub counters: Counters,
     /// Messages ready.
     pub ready: u64,
-    /// Those of them that wait for an earlier message of their key. A group counts only those that its position has passed.
+    /// Ready messages that wait for an earlier message of their key. A group counts only those that its position has passed.
     pub waiting_for_key: u64,
     /// Keys that are busy.
     pub keys: u64,
-    /// Those of them whose first message is parked.
+    /// Busy keys whose first message is parked.
     pub held_keys: u64,
     /// Messages delayed.
     pub delayed: u64,
@@ -59,11 +59,11 @@ pub struct QueueView<'a> {
     pub in_flight: u64,
     /// Messages given up and kept; above 0 an operator should look.
     pub parked: u64,
-    /// Bytes of all these, exact to within a publish. Of a stream: those of its kept and its delayed messages. Of a group: 0.
+    /// Bytes of all its messages, exact to within a publish. For a stream: its kept and its delayed messages. For a group: 0.
     pub bytes: u64,
     /// Sessions on it, those in their grace included.
     pub consumers: u64,
-    /// The one of them that gets messages, in a queue with a single active consumer.
+    /// The session that gets messages, in a queue with a single active consumer.
     pub active: Option<SessionId>,
     /// Offset that the next message gets. Of a stream and of its groups: the end of the stream.
     pub next_offset: Offset,
@@ -82,7 +82,7 @@ pub struct QueueView<'a> {
     pub deduplication_ids: u64,
     /// Messages that failed at least twice here, and that it has not given up.
     pub failing: u64,
-    /// The one of them with the lowest offset.
+    /// The failing message with the lowest offset.
     pub first_failing: Option<FailingView<'a>>,
     /// What it keeps, if it is a stream.
     pub stream: Option<StreamView>,
@@ -126,20 +126,20 @@ pub struct GroupView {
     pub oldest_pending_offset: Offset,
     /// How many messages are ready, leased or delayed.
     pub lag: u64,
-    /// When the first of these came to the stream; none if there is none.
+    /// When the oldest pending message entered the stream, if there is one.
     pub oldest_pending_time: Option<WallTime>,
 }
 
 /// A busy key of a queue or group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeyView {
-    /// Which.
+    /// The key's hash.
     pub key: KeyHash,
     /// The message that it waits for.
     pub head: Offset,
     /// How many ready messages wait behind that one.
     pub waiting: u64,
-    /// When the one of these with the lowest offset was published, or when the head was parked if that is earlier.
+    /// When the waiting message with the lowest offset was published, or when the head was parked if that is earlier.
     /// None if nothing waits or is parked.
     pub since: Option<WallTime>,
     /// Its head is parked.
@@ -162,7 +162,7 @@ pub struct FailingView<'a> {
 }
 
 impl FailingView<'_> {
-    /// Its failed deliveries, to be kept.
+    /// Its failed deliveries, as an owned value.
     #[must_use]
     pub fn failures(&self) -> Failures {
         Failures {
@@ -173,14 +173,14 @@ impl FailingView<'_> {
     }
 }
 
-/// A message, looked at.
+/// A message as a peek shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Peeked {
     /// Its place in the queue.
     pub offset: Offset,
     /// Its id.
     pub message_id: MessageId,
-    /// Its bytes.
+    /// Where its body is.
     pub body: BodyRef,
     /// Where it is in its life.
     pub state: MessageState,
@@ -194,26 +194,26 @@ pub struct Peeked {
     pub due: Option<LeaseTime>,
     /// When it expires, if it is ready then.
     pub expires_at: Option<WallTime>,
-    /// The job that sent this dead letter here; it is none any more, unless it is parked. [`JobId::NONE`] where an operator moved it.
+    /// The job that sent it here; it is no longer a dead letter, unless it is parked. [`JobId::NONE`] if an operator moved it.
     pub redriven_by: Option<JobId>,
     /// Its failed deliveries, if any are recorded.
     pub failures: Option<Failures>,
 }
 
-/// A consumer's session, as it is.
+/// The current state of a consumer's session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SessionView {
-    /// Which.
+    /// The session's id.
     pub session: SessionId,
     /// The queue that it consumes.
     pub queue: QueueId,
-    /// Who serves it, or last did.
+    /// The session's current or last owner.
     pub owner: Owner,
     /// False during its grace.
     pub connected: bool,
-    /// Most unsettled deliveries.
+    /// Maximum number of unsettled deliveries.
     pub prefetch: u32,
-    /// Most unsettled deliveries of one key.
+    /// Maximum number of unsettled deliveries of one key.
     pub key_prefetch: u32,
     /// Unsettled deliveries.
     pub held: u64,
@@ -223,7 +223,7 @@ pub struct SessionView {
     pub user: UserId,
 }
 
-/// An exchange, as it is.
+/// The current state of an exchange.
 #[derive(Clone, Copy, Debug)]
 pub struct ExchangeView<'a> {
     /// Its incarnation.
@@ -232,7 +232,7 @@ pub struct ExchangeView<'a> {
     pub name: &'a str,
     /// How it chooses among its bindings.
     pub kind: ExchangeType,
-    /// Name of the exchange that gets what none of them takes.
+    /// Name of the exchange that gets the messages that match no binding.
     pub alternate_exchange: Option<&'a str>,
     /// How many bindings it has.
     pub bindings: u64,
@@ -242,23 +242,23 @@ pub struct ExchangeView<'a> {
     pub created_at: Option<WallTime>,
 }
 
-/// Which bindings of a namespace.
+/// Selects bindings of a namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BindingFilter<'a> {
-    /// All.
+    /// All bindings.
     All,
-    /// Those of an exchange.
+    /// The bindings of an exchange.
     Of(&'a str),
-    /// Those that lead to a queue.
+    /// The bindings that lead to a queue.
     ToQueue(&'a str),
-    /// Those that lead to an exchange.
+    /// The bindings that lead to an exchange.
     ToExchange(&'a str),
 }
 
 /// A binding's place among all: its exchange, and its number there.
 pub type BindingPlace = (ExchangeId, u64);
 
-/// An idempotent producer, as it is.
+/// The current state of an idempotent producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProducerView {
     /// Its newest epoch.
@@ -269,7 +269,7 @@ pub struct ProducerView {
     pub user: UserId,
 }
 
-/// A producer with a name, as it is.
+/// The current state of a named producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NamedProducer<'a> {
     /// Its name.
@@ -286,7 +286,7 @@ pub struct NamedProducer<'a> {
     pub user: UserId,
 }
 
-/// How much is live.
+/// The number and size of live bodies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LiveBodies {
     /// Messages.

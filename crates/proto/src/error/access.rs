@@ -1,4 +1,4 @@
-//! The sentences for a login that fails and for a right that is missing. None of them has a secret in it, or tells whether a name exists.
+//! Error messages for a failed login and for a missing right. None contains a secret, or reveals whether a name exists.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::{Problem, Reason};
 const HOW_TO_LOG_IN: &str =
     "log in with `ticketrail login`, or give a program its token in TICKETRAIL_TOKEN";
 
-/// A right that somebody wants, and on what.
+/// A right that a caller needs, and the object that it needs it on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Wanted<'a> {
     /// The right.
@@ -25,7 +25,7 @@ pub struct Wanted<'a> {
 }
 
 impl Wanted<'_> {
-    /// What follows "may not".
+    /// The words that follow "may not" in the error message.
     fn deed(&self) -> String {
         if self.right.is_cluster_wide() {
             return format!("do this without the right `{}`", self.right.word());
@@ -39,7 +39,7 @@ impl Wanted<'_> {
         format!("{verb} {what} in namespace `{namespace}`")
     }
 
-    /// The command that gives it to a user.
+    /// The command that grants this right to a user.
     fn command(&self, user: &str) -> String {
         let mut command = format!(
             "ticketrail user allow {} {}",
@@ -108,7 +108,7 @@ impl Problem {
         }
     }
 
-    /// Adds to the refusal of a declaration that a smaller right may do. The way out stays at the end, where it is copied from.
+    /// Adds to the refusal of a declaration that a smaller right may suffice. The remedy stays at the end, where users copy it from.
     #[must_use]
     pub fn or_watch_if_it_exists(self) -> Self {
         let said = self.message();
@@ -138,19 +138,19 @@ impl Problem {
         not_logged_in("unencrypted", message.to_owned())
     }
 
-    /// What stands for a login has no form that a node knows.
+    /// The credentials are in no format that the node knows.
     #[must_use]
     pub fn login_unreadable() -> Self {
         refused("the login cannot be read: `authorization` must be `Bearer TOKEN`, or `Basic` with user and password".to_owned())
     }
 
-    /// A token that does not begin as ours do.
+    /// The token lacks the prefix of Ticketrail's tokens.
     #[must_use]
     pub fn no_token() -> Self {
         refused("this is no token of Ticketrail, which begins with `trk1_`; `ticketrail user rotate NAME` makes one".to_owned())
     }
 
-    /// A token that was shortened, or changed on its way.
+    /// The token was truncated, or changed in transit.
     #[must_use]
     pub fn token_damaged(chars: usize, whole: usize) -> Self {
         let what = match chars < whole {
@@ -173,7 +173,7 @@ impl Problem {
         )
     }
 
-    /// A token that has ended, for whoever presents it whole.
+    /// The token has expired. Only for a caller that presents the whole token.
     #[must_use]
     pub fn token_ended(user: &str, end: WallTime) -> Self {
         let seconds = i64::try_from(end.0 / 1_000).unwrap_or(i64::MAX);
@@ -184,13 +184,13 @@ impl Problem {
         ))
     }
 
-    /// A wrong password, an unknown user and a disabled one alike.
+    /// The same error for a wrong password, an unknown user and a disabled user.
     #[must_use]
     pub fn password_refused() -> Self {
         refused("the user or the password is wrong; an administrator can set a new password: ticketrail user password NAME".to_owned())
     }
 
-    /// The certificate is a user's, who cannot log in with it.
+    /// The certificate belongs to a user who cannot log in with it.
     #[must_use]
     pub fn certificate_refused() -> Self {
         refused("the certificate is not accepted: its login has ended, or its user is disabled; ask an administrator".to_owned())
@@ -206,7 +206,7 @@ impl Problem {
         Self::new(Reason::Overloaded, message).retry_after(left)
     }
 
-    /// No place among the passwords that wait to be checked.
+    /// Too many passwords are waiting to be checked.
     #[must_use]
     pub fn passwords_busy() -> Self {
         let message =
@@ -251,7 +251,7 @@ fn refused(message: String) -> Problem {
     not_logged_in("refused", message)
 }
 
-/// A right is checked before the name, which may be anything.
+/// Formats a name for an error message. It may contain anything, since rights are checked before names are validated.
 fn shown(name: &str) -> String {
     let within = |(at, letter): &(usize, char)| at + letter.len_utf8() <= NAME_BYTES_MAX;
     let kept = name.char_indices().take_while(within);
@@ -259,7 +259,7 @@ fn shown(name: &str) -> String {
     kept.map(printable).collect()
 }
 
-/// One word for a shell.
+/// Quotes text as one shell word.
 fn quoted(word: &str) -> String {
     let word = shown(word);
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "_-.,/:@+".contains(letter);

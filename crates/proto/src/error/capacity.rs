@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use super::{Problem, Reason};
 
-/// Consumers remove messages all the time, so a producer looks again soon. If that is in vain, its own pauses grow.
+/// Consumers remove messages all the time, so a producer retries soon. If that fails, its own backoff grows.
 const FULL_RETRY: Duration = Duration::from_millis(100);
 
-/// A queue has no capacity for a message. Where it `never_fits`, no pause helps.
+/// A queue has no capacity for a message. If the message `never_fits`, a retry cannot help.
 pub(super) fn queue_full(queue: &str, never_fits: bool) -> Problem {
     if never_fits {
         let message = format!(
@@ -121,7 +121,7 @@ pub(super) fn too_many_deduplication_ids(
     }
 }
 
-/// A duration in the largest unit that tells it exactly.
+/// Formats a duration in the largest unit that represents it exactly.
 fn in_words(ms: u64) -> String {
     let units = [(3_600_000, "h"), (60_000, "min"), (1_000, "s")];
     let exact = units
@@ -131,7 +131,7 @@ fn in_words(ms: u64) -> String {
     format!("{} {unit}", ms / unit_ms)
 }
 
-/// `field` is a limit as clients call it, `there` what the queue holds of it.
+/// `field` is the limit's public name, and `there` is how much the queue holds now.
 pub(super) fn limit_too_low(field: &str, there: u64) -> Problem {
     let (what, key) = match field.ends_with("bytes") {
         true => ("bytes of messages", "bytes"),
@@ -269,7 +269,7 @@ mod forgotten {
     use super::queue_full;
     use crate::checklist::each_setting;
 
-    /// Settings that are called as limits are, and never make a queue full.
+    /// Settings that are named like limits, but never make a queue full.
     const NO_CAPACITY: [&str; 2] = ["max_deliveries", "max_age"];
 
     #[test]

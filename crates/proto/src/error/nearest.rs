@@ -1,11 +1,11 @@
-/// Which of these names may have been meant by one that is none of them: the one that the fewest edits lead to, if these are few
-/// for its length. Small and large letters are the same here.
+/// Suggests which of `names` the unknown name `wanted` may have meant: the one with the smallest edit distance, if that is small
+/// for its length. Ignores case.
 pub fn nearest_name<'a>(wanted: &str, names: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let wanted: Vec<char> = wanted.to_lowercase().chars().collect();
     let limit = 1 + wanted.len() / 4;
     let near = |name: &&str| {
         let name: Vec<char> = name.to_lowercase().chars().collect();
-        // So many edits it takes at least.
+        // The difference in length is a lower bound on the edit distance.
         let differ = name.len().abs_diff(wanted.len());
         (differ <= limit).then(|| edits(&wanted, &name))
     };

@@ -10,12 +10,12 @@ use tonic_types::{ErrorDetails, StatusExt};
 use super::{DOMAIN, Reason};
 use crate::v1::{Refusal, TransactionRefusal};
 
-/// What a stub finds in the trailing metadata begins so: the reason, how long to wait, and what the reason is about.
+/// The prefix of the plain trailing metadata that a stub can read: the reason, how long to wait, and what the reason is about.
 const PLAIN_PREFIX: &str = "ticketrail-";
 /// Longer values are in the details alone: headers must be small.
 const PLAIN_BYTES_MAX: usize = 256;
 
-/// So many bytes of what is wrong with further fields are told: clients take only so much in the header that has all of it.
+/// Maximum bytes reported about further invalid fields: clients limit the size of the header that carries them.
 const FURTHER_BYTES_MAX: usize = 2_048;
 
 /// A refusal on its way to a client, independent of whether it refuses a call or one item. It becomes
@@ -30,7 +30,7 @@ struct Facts {
     message: String,
     metadata: BTreeMap<String, String>,
     field: Option<(String, String)>,
-    /// Others that are wrong, too.
+    /// Other fields that are invalid, too.
     further: Vec<(String, String)>,
     retry_after: Option<Duration>,
     quota: Option<(String, String)>,
@@ -40,7 +40,7 @@ struct Facts {
 }
 
 impl Facts {
-    /// The field that it is about, and what is wrong with it.
+    /// The field that the problem is about, and what is wrong with it.
     fn wrong(&self) -> Option<(String, String)> {
         let named = || Some((self.metadata.get("field")?.clone(), self.message.clone()));
         self.field.clone().or_else(named)
@@ -79,7 +79,7 @@ impl Problem {
         Self::new(Reason::InvalidField, message).field(field, format!("must {must}"))
     }
 
-    /// A field, or a value of it, is of a later release.
+    /// A field, or a value of it, belongs to a later release.
     #[must_use]
     pub fn not_yet(field: impl Into<String>) -> Self {
         let field = field.into();
@@ -154,7 +154,7 @@ impl Problem {
         }
     }
 
-    /// It is there with other settings, which are named; `what` it is.
+    /// An object exists with other settings. `differs` names these settings, and `what` the object.
     pub(super) fn already_exists(message: String, differs: &[&str], what: &str) -> Self {
         let problem = Self::new(Reason::AlreadyExists, message).with("differs", differs.join(","));
         differs.iter().fold(problem, |problem, name| {
@@ -181,7 +181,7 @@ impl Problem {
         Self::new(Reason::NoLeader, message).retry_after(retry_after)
     }
 
-    /// It may or may not be committed.
+    /// The command may or may not be committed.
     #[must_use]
     pub fn outcome_unknown(retry_after: Duration) -> Self {
         let message = "this may or may not have been committed; \
@@ -218,7 +218,7 @@ impl Problem {
         self
     }
 
-    /// The same with another sentence.
+    /// Replaces the problem's message.
     pub(super) fn reworded(mut self, message: String) -> Self {
         self.0.message = message;
         self
@@ -231,7 +231,7 @@ impl Problem {
         self
     }
 
-    /// Names the field of another problem, too, as far as it fits: a client can mend both at once.
+    /// Also names the field of another problem, as far as it fits, so that a client can fix both at once.
     #[must_use]
     pub fn and(mut self, other: Self) -> Self {
         self.0.field = self.0.wrong();
@@ -289,7 +289,7 @@ impl Problem {
         self
     }
 
-    /// How long to wait before a retry, if it says so.
+    /// How long to wait before a retry, if the problem specifies that.
     pub(super) fn wait(&self) -> Option<Duration> {
         self.0.retry_after
     }
@@ -300,13 +300,13 @@ impl Problem {
         self.0.reason
     }
 
-    /// The sentence.
+    /// The error message.
     #[must_use]
     pub fn message(&self) -> &str {
         &self.0.message
     }
 
-    /// As the status of a whole call.
+    /// Converts the problem into the status of a whole call.
     #[must_use]
     pub fn into_status(self) -> Status {
         let plain = self.plain_metadata();
@@ -340,7 +340,7 @@ impl Problem {
         )
     }
 
-    /// The same as plain text, for clients that have nothing to read the details with.
+    /// The details as plain-text metadata, for clients that cannot decode them.
     fn plain_metadata(&self) -> MetadataMap {
         let facts = &self.0;
         let mut plain = MetadataMap::new();
@@ -368,7 +368,7 @@ impl Problem {
         plain
     }
 
-    /// As the refusal of one item.
+    /// Converts the problem into the refusal of one item.
     #[must_use]
     pub fn into_refusal(self) -> Refusal {
         let facts = *self.0;
@@ -406,7 +406,7 @@ impl fmt::Display for Problem {
 
 impl std::error::Error for Problem {}
 
-/// The reason in a status that one of our servers sent; none where it is of another origin.
+/// The reason in a status that one of our servers sent; none if the status came from elsewhere.
 #[must_use]
 pub fn reason_of(status: &Status) -> Option<Reason> {
     let info = status.get_details_error_info()?;

@@ -1,11 +1,11 @@
 use super::Problem;
 
-/// What is wrong with a request, looked for to its end: the first problem tells of the others, too.
+/// Collects everything that is wrong with a request: the first problem reports the others, too.
 #[derive(Debug, Default)]
 pub struct Problems(Option<Problem>);
 
 impl Problems {
-    /// One more.
+    /// Adds a problem.
     pub fn add(&mut self, problem: Problem) {
         self.0 = Some(match self.0.take() {
             Some(first) => first.and(problem),
@@ -13,15 +13,15 @@ impl Problems {
         });
     }
 
-    /// What was checked; none where there is a problem with it, which is one more.
+    /// Returns the checked value, or adds its problem and returns none.
     pub fn checked<T>(&mut self, checked: Result<T, Problem>) -> Option<T> {
         checked.map_err(|problem| self.add(problem)).ok()
     }
 
-    /// Whether there are none.
+    /// Succeeds if there are no problems.
     ///
     /// # Errors
-    /// All of them.
+    /// One problem that reports all of them.
     pub fn check(self) -> Result<(), Problem> {
         self.0.map_or(Ok(()), Err)
     }

@@ -6,9 +6,9 @@ use super::{Problem, Reason, capacity, routing, streams, users};
 
 const AFTER_A_RESTORE: &str = "If the cluster was restored from a backup, open the producer again";
 
-/// What there is too many of goes by somebody's deed, not by itself in a moment.
+/// A long wait: such a cap clears only when somebody removes something.
 const TOO_MANY_RETRY: Duration = Duration::from_secs(60);
-/// Requests are forgotten by themselves, thousands each second where there are too many.
+/// A short wait: remembered requests expire by themselves, thousands each second at the cap.
 pub(super) const REQUESTS_RETRY: Duration = Duration::from_secs(1);
 
 /// What the state machine refuses, in a client's words.
@@ -97,7 +97,7 @@ impl From<&Rejection> for Problem {
                 format!("job {job} has ended and cannot be changed; begin another one, or take a redrive back with UndoRedrive"),
             )
             .with("job_id", job),
-            // Only who makes the steps of a job is told so, and looks where it stands.
+            // Only the node that proposes a job's steps gets this, and it then rereads the job's place.
             Rejection::JobElsewhere => Problem::new(
                 Reason::EtagMismatch,
                 "the job has advanced, or was stopped, since it was read; read it again",
@@ -106,7 +106,7 @@ impl From<&Rejection> for Problem {
                 Reason::EtagMismatch,
                 "it was changed since it was read; read it again and repeat the change",
             )
-            // As `Queue.etag` is written.
+            // In the format of `Queue.etag`.
             .with("current_etag", format_args!("r{current}")),
             Rejection::ExchangeNotFound {
                 namespace,

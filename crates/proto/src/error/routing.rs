@@ -1,8 +1,8 @@
-//! What is refused about exchanges and bindings, in a client's words.
+//! Refusals about exchanges and bindings, in a client's words.
 
 use super::{Problem, Reason};
 
-/// There, with other settings, by their names in `ExchangeSettings`.
+/// The exchange exists with other settings. `differs` has their names in `ExchangeSettings`.
 pub(super) fn exchange_exists(differs: &[&str]) -> Problem {
     let message = match differs.contains(&"type") {
         true => {
@@ -34,7 +34,7 @@ pub(super) fn exchange_in_use(by: &[String], bindings: u64) -> Problem {
         .with("bindings", bindings)
 }
 
-/// `through` begins where the refused binding or alternate exchange leads to, and ends where it begins.
+/// `through` runs from the destination of the refused binding or alternate exchange to its source.
 pub(super) fn routing_cycle(through: &[String]) -> Problem {
     let names = quoted(through);
     let last = names.last().cloned();
@@ -54,7 +54,7 @@ pub(super) fn too_many_copies(limit: u64) -> Problem {
 }
 
 impl Problem {
-    /// `what` a namespace has is too much for one answer, and for a declaration that deletes all else.
+    /// A namespace's topology is too large for one answer, and for a declaration that deletes all else. `what` says what it has.
     #[must_use]
     pub fn topology_too_large(what: &str) -> Self {
         let message = format!(
@@ -64,7 +64,7 @@ impl Problem {
     }
 }
 
-/// No queue takes a message; an empty exchange is the default one. Of others nobody knows here whether they look at the key.
+/// No queue takes a message; an empty exchange is the default one. Whether another exchange looks at the key is not known here.
 pub(super) fn unroutable(exchange: &str, routing_key: &str) -> Problem {
     let with_key = match routing_key {
         "" => String::new(),

@@ -4,7 +4,7 @@ use super::problem::did_you_mean;
 use super::rejection::public_fields;
 use super::{Problem, Reason};
 
-/// A refusal names at most so many groups.
+/// Maximum number of groups that a refusal names.
 pub const GROUPS_NAMED_MAX: usize = 10;
 /// Clients take only a few kilobytes of headers, and the sentence is in them twice. Any two names fit.
 const NAMES_BYTES_MAX: usize = 512;
@@ -42,7 +42,7 @@ impl Problem {
         needs_group(namespace, stream, &way_out).with("groups", total)
     }
 
-    /// The group is there with other settings. `differs` names them as the state machine does.
+    /// The group exists with other settings. `differs` names them as the state machine does.
     #[must_use]
     pub fn group_exists(differs: &[&'static str]) -> Self {
         let names = public_fields(differs);
@@ -112,7 +112,7 @@ fn needs_group(namespace: &str, stream: &str, way_out: &str) -> Problem {
         .with("queue", stream)
 }
 
-/// "`a`, `b` and 7 more", of as many names as fit.
+/// Lists as many names as fit: "`a`, `b` and 7 more".
 fn some_of(groups: &[String], total: u64) -> Option<String> {
     let mut bytes = 0;
     let fitting = groups.iter().take(GROUPS_NAMED_MAX).take_while(|name| {

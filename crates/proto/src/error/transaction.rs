@@ -8,9 +8,9 @@ use super::rejection::REQUESTS_RETRY;
 use super::{Problem, Reason};
 use crate::v1::{RefusedItem, TransactionRefusal};
 
-/// So many refused items of each list are named.
+/// Maximum number of refused items that are named from each list.
 const NAMED_MAX: usize = 20;
-/// Many gRPC libraries take 8 KiB of trailers. What is left of that is for the server's other headers.
+/// Many gRPC libraries accept 8 KiB of trailers. The remainder is for the server's other headers.
 const TRAILERS_BYTES_MAX: usize = 7_680;
 /// What HTTP/2 counts for each header besides its name and value (RFC 9113, section 6.5.2).
 const HEADER_OVERHEAD_BYTES: usize = 32;
@@ -20,7 +20,7 @@ const ITEMS: &str = "items";
 
 /// A refused item of a transaction.
 struct Named {
-    /// The field of the request that has it.
+    /// The field of the request that contains the item.
     list: &'static str,
     index: u32,
     problem: Problem,
@@ -111,7 +111,7 @@ fn common_wait<'a>(mut problems: impl Iterator<Item = &'a Problem>) -> Option<Du
     })?
 }
 
-/// The places of `named`: those of the first item of each reason, then the others.
+/// The indexes of `named`: the first item of each reason first, then the others.
 fn by_interest(named: &[Named]) -> Vec<usize> {
     let mut places: Vec<usize> = (0..named.len()).collect();
     places.sort_by_key(|place| {
@@ -123,7 +123,7 @@ fn by_interest(named: &[Named]) -> Vec<usize> {
     places
 }
 
-/// The refusal in which the items at the places `explained` have their sentences.
+/// Builds a refusal in which the items at the indexes `explained` have their error messages.
 fn refusal(
     named: &[Named],
     explained: &[usize],
@@ -263,7 +263,7 @@ mod tests {
         let wait = |items| retry_after_of(&Problem::transaction_refused(Vec::new(), items).into());
         let mut items: Vec<_> = (0..30).map(|index| (index, full("bills"))).collect();
         assert_eq!(wait(items.clone()), full("bills").wait());
-        // It is too far behind to be named.
+        // This item is too far down the list to be named.
         items.push((30, Problem::unroutable("default", "oders", None)));
         assert_eq!(wait(items), None);
     }

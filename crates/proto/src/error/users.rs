@@ -33,7 +33,7 @@ pub(super) fn last_admin() -> Problem {
     )
 }
 
-/// No pause helps, so unlike the other caps this one invites no retry.
+/// Waiting does not help, so unlike the other caps this one suggests no retry.
 pub(super) fn too_many_users(limit: u64) -> Problem {
     let message = format!("the cluster has {limit} users, its limit; delete some first");
     Problem::new(Reason::TooManyUsers, message)
@@ -50,7 +50,7 @@ pub(super) fn too_many_secrets(limit: u64) -> Problem {
         .quota("secrets", format!("at most {limit} secrets of a user"))
 }
 
-/// It does not say whose name it is: the caller may have no right to know that.
+/// The error does not name the producer's owner: the caller may have no right to know that.
 pub(super) fn producer_of_other_user(name: &str) -> Problem {
     let message = format!(
         "the producer name `{name}` belongs to another user; take another name, or ask a user who may operate the whole namespace to \

@@ -19,7 +19,7 @@ pub struct Bodies {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct PublishBodies {
     place: u32,
-    /// Item of the first message: not 0 where those before it were not kept.
+    /// Item index of the first message: above 0 if earlier ones were not kept.
     first_item: u32,
     runs: Vec<RunRoute>,
     messages: Vec<Bytes>,
@@ -28,7 +28,7 @@ struct PublishBodies {
 /// How neighbouring messages of a publish were addressed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RunRoute {
-    /// The first message after them, counted from the first one here.
+    /// The index of the first message after the run, counted from the first one stored here.
     end: u32,
     exchange: String,
     routing_key: String,
@@ -78,7 +78,7 @@ impl Bodies {
         })
     }
 
-    /// Each message, with the place of its command and its place in that.
+    /// Each message, with the place of its command and its index in that command.
     pub fn iter(&self) -> impl Iterator<Item = (u32, u32, StoredBody<'_>)> {
         self.publishes.iter().flat_map(move |publish| {
             let items = (publish.first_item..=u32::MAX).take(publish.messages.len());
@@ -87,7 +87,7 @@ impl Bodies {
         })
     }
 
-    /// No message at all.
+    /// Whether there are no messages.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.publishes.is_empty()
@@ -95,7 +95,7 @@ impl Bodies {
 
     /// Adds the publish at `place`; places come in ascending order.
     pub(crate) fn add(&mut self, place: u32, runs: Vec<RunRoute>, messages: Vec<Bytes>) {
-        // A transaction may only settle.
+        // A transaction may have only settlements, and no messages.
         if messages.is_empty() {
             return;
         }

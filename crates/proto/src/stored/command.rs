@@ -34,21 +34,21 @@ use super::users;
 use crate::store;
 use crate::store::command::Kind;
 
-/// Who waits for a command's outcome. The state machine never sees it.
+/// The caller that waits for a command's outcome. The state machine never sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Origin {
     /// The node.
     pub node: NodeId,
     /// The run of its process.
     pub boot: BootId,
-    /// Chosen by that process, never twice.
+    /// A number that the process chose, and never uses twice.
     pub correlation: u64,
 }
 
-/// A command with all that is stored of it.
+/// A command with everything that is stored beside it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredCommand {
-    /// Who waits for it, or nobody.
+    /// The caller that waits for the outcome, if any.
     pub origin: Option<Origin>,
     /// What the state machine sees.
     pub command: Command,
@@ -65,7 +65,7 @@ pub fn encode_command(command: &Command, origin: Option<Origin>, messages: &[Byt
     encode_command_with_act(command, origin, messages, None)
 }
 
-/// The same with an act for the audit log. Only as much of it is encoded as the log keeps.
+/// As `encode_command`, with an act for the audit log. Only as much of the act is encoded as the log keeps.
 #[must_use]
 pub fn encode_command_with_act(
     command: &Command,

@@ -18,7 +18,7 @@ const COMMANDS: u32 = 4;
 /// A log entry's payload, decoded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredEntry {
-    /// For the state machine.
+    /// The entry as the state machine sees it.
     pub entry: Entry,
     /// For each command, in the same order, who waits for it.
     pub origins: Vec<Option<Origin>>,
@@ -26,7 +26,7 @@ pub struct StoredEntry {
     pub bodies: Bodies,
 }
 
-/// Appends an entry of encoded commands, each copied as it is. No `commands` make a tick.
+/// Appends an entry of encoded commands, each copied as it is. Without `commands`, the entry is a tick.
 pub fn encode_entry(stamps: Stamps, commands: &[Bytes], payload: &mut BytesMut) {
     let head = store::Entry {
         version: ENTRY_VERSION,

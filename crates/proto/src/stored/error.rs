@@ -2,12 +2,12 @@
 /// too old, or a bug.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// Not protobuf of this message.
+    /// The bytes are not a protobuf encoding of this message.
     #[error("{what} does not decode: {source}")]
     Malformed {
         /// The message.
         what: &'static str,
-        /// What prost found.
+        /// The error from prost.
         source: prost::DecodeError,
     },
     /// A field that every writer sets is not there.
@@ -29,7 +29,7 @@ pub enum DecodeError {
         what: &'static str,
         /// Its version.
         found: u32,
-        /// Ours.
+        /// The highest version that this program knows.
         known: u32,
     },
     /// A command of a later release.
@@ -54,13 +54,13 @@ pub enum DecodeError {
 }
 
 impl DecodeError {
-    /// Wraps what prost found.
+    /// Wraps an error from prost.
     pub(crate) fn malformed(what: &'static str) -> impl FnOnce(prost::DecodeError) -> Self {
         move |source| Self::Malformed { what, source }
     }
 }
 
-/// A field that must be there.
+/// Returns the value of a required field, or an error if it is missing.
 pub(crate) fn required<T>(value: Option<T>, field: &'static str) -> Result<T, DecodeError> {
     value.ok_or(DecodeError::Missing { field })
 }

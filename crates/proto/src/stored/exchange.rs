@@ -83,8 +83,8 @@ pub(super) fn rule_from(stored: store::BindingRule) -> BindingRule {
     }
 }
 
-/// The bytes by which a header's value is compared: equal values of one type have the same. None where it has no kind, or is no
-/// number though it should be one, which equals nothing.
+/// The bytes by which a header's value is compared: equal values of one type have equal bytes. None for a value without a kind,
+/// and for NaN, which equals nothing.
 #[must_use]
 pub fn header_value_bytes(value: &v1::HeaderValue) -> Option<Vec<u8>> {
     use v1::header_value::Value;
@@ -96,21 +96,21 @@ pub fn header_value_bytes(value: &v1::HeaderValue) -> Option<Vec<u8>> {
     }
 }
 
-/// The value of such bytes.
+/// Decodes the bytes that `header_value_bytes` returned.
 #[must_use]
 pub fn header_value_of(bytes: &[u8]) -> Option<v1::HeaderValue> {
     v1::HeaderValue::decode(bytes).ok()
 }
 
-/// The headers of the messages of an entry. What does not decode has none: it was encoded by a node, and is found out when it is read
-/// for its consumer.
+/// The headers of the messages of an entry. A message that does not decode has none: a node encoded it, and the error surfaces
+/// when it is read for its consumer.
 impl MessageHeaders for Bodies {
     fn headers(&self, place: u32, item: u32) -> Headers {
         headers_of(self.get(place, item).map(|stored| stored.message.clone()))
     }
 }
 
-/// The same for a command that is in no entry yet.
+/// The headers of the messages of a command that is in no entry yet.
 impl MessageHeaders for StoredCommand {
     fn headers(&self, _: u32, item: u32) -> Headers {
         headers_of(self.messages.get(item as usize).cloned())
@@ -120,7 +120,7 @@ impl MessageHeaders for StoredCommand {
 fn headers_of(message: Option<Bytes>) -> Headers {
     let message = message.and_then(|message| decode_message(message).ok());
     let headers = message.map(|message| message.headers).unwrap_or_default();
-    // An empty value is that of no type, and equals none that a binding can ask for.
+    // Empty bytes stand for a value without a type, and equal nothing that a binding can ask for.
     let header = |header: v1::Header| {
         let value = header.value.as_ref().and_then(header_value_bytes);
         (header.key, value.unwrap_or_default())

@@ -1,4 +1,4 @@
-//! Work on dead letters, as commands and rows tell it.
+//! Jobs on dead letters, in commands and in rows.
 
 use ticketrail_core::{
     JobId, JobPlace, JobRow, JobState, JobTask, Offset, QueueId, Rate, WallTime,

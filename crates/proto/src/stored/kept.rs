@@ -23,7 +23,7 @@ pub struct Items {
     pub count: u32,
 }
 
-/// The payload with no other messages than `wanted`, which come in ascending order. They keep place and
+/// Returns the payload with only the `wanted` messages, which come in ascending order. They keep place and
 /// item, and [`decode_bodies`] finds no others. `payload` may itself be what was kept before.
 ///
 /// # Errors
@@ -79,7 +79,7 @@ fn keep_one(
     Ok(())
 }
 
-/// What [`keep_bodies`] wrote behind the first byte.
+/// Decodes what [`keep_bodies`] wrote after the first byte.
 pub(super) fn decode_kept(bytes: Bytes) -> Result<Bodies, DecodeError> {
     let kept = KeptBodies::decode(bytes).map_err(DecodeError::malformed("KeptBodies"))?;
     match kept.version {

@@ -8,7 +8,7 @@ use crate::{store, v1};
 const CORRECTION_KEY: u8 = (15 << 3) | 2;
 
 /// A client's message as it goes into the log: a `store.v1.StoredMessage`, whose bytes are those of
-/// `v1.Message` (held by a test). Encode it once; its digest and its size are taken from these bytes.
+/// `v1.Message` (checked by a test). Encode it once; its digest and its size are taken from these bytes.
 #[must_use]
 pub fn encode_message(message: &v1::Message) -> Bytes {
     message.encode_to_vec().into()
@@ -22,8 +22,8 @@ pub fn decode_message(stored: Bytes) -> Result<v1::Message, DecodeError> {
     v1::Message::decode(stored).map_err(DecodeError::malformed("StoredMessage"))
 }
 
-/// The same as [`encode_message`] for a message that replaces a dead letter. The correction comes first, so that one byte tells all other
-/// messages from these.
+/// As [`encode_message`], for a message that replaces a dead letter. The correction comes first, so that the first byte
+/// distinguishes corrected messages from all others.
 #[must_use]
 pub fn encode_corrected(message: &v1::Message, correction: store::StoredCorrection) -> Bytes {
     let first = store::StoredMessage {

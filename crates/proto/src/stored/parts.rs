@@ -1,4 +1,4 @@
-//! Small things that many messages hold.
+//! Conversions of small values that many protobuf messages contain.
 
 use std::net::SocketAddr;
 

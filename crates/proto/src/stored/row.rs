@@ -36,7 +36,7 @@ const FIRST_EXCHANGE: ExchangeId = ExchangeId(1);
 /// The number that the first job gets.
 const FIRST_JOB: JobId = JobId(1);
 
-/// The row's bytes.
+/// Encodes a row.
 #[must_use]
 pub fn encode_row(row: &Row) -> Vec<u8> {
     let kind = match row {
@@ -199,10 +199,10 @@ fn queue(row: &QueueRow) -> store::QueueRow {
     }
 }
 
-/// The row of bytes.
+/// Decodes a row.
 ///
 /// # Errors
-/// When they are not a row that this program knows.
+/// When the bytes are not a row that this program knows.
 pub fn decode_row(bytes: &[u8]) -> Result<Row, DecodeError> {
     let row = store::Row::decode(bytes).map_err(DecodeError::malformed("Row"))?;
     Ok(match required(row.kind, "Row.kind")? {

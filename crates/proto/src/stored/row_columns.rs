@@ -1,4 +1,4 @@
-//! Rows of a checkpoint in columns: what messages are, and what neighbours have in common.
+//! Rows of a checkpoint in columns: runs and spans of messages.
 
 use ticketrail_core::row::{Run, RunSeries, StoredSpan};
 use ticketrail_core::{BodyRef, MessageId, Position, WallTime};
@@ -42,7 +42,7 @@ fn further(before: &mut u64, value: u64) -> i64 {
     value.wrapping_sub(std::mem::replace(before, value)) as i64
 }
 
-/// A column in which each value is told less the one before it.
+/// Delta-encodes a column: each value is stored minus the one before it.
 pub(super) fn differences(values: impl Iterator<Item = u64>) -> Vec<i64> {
     let mut before = 0;
     values.map(|value| further(&mut before, value)).collect()
@@ -132,7 +132,7 @@ fn read_spans(row: &SpansRow) -> Option<Vec<StoredSpan>> {
     Some(all)
 }
 
-/// The `k`-th value of a column, which may be left out but not be short.
+/// The `k`-th value of a column. The column may be omitted entirely, but must not be too short.
 fn value<T: Copy + Default>(column: &[T], k: usize) -> Option<T> {
     if column.is_empty() {
         return Some(T::default());

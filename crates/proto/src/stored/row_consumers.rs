@@ -1,4 +1,4 @@
-//! Rows of a checkpoint that tell who gets messages and holds them: sessions, leases, attempts to receive.
+//! Rows of a checkpoint about consumers: sessions, leases and receive attempts.
 
 use ticketrail_core::row::{Alone, AttemptRange, AttemptRow, Lapse, LeaseRow, Renewal, SessionRow};
 use ticketrail_core::{Fence, LeaseTime, Offset, QueueId, SessionId, UserId};

@@ -118,10 +118,10 @@ pub fn encode_row_key(key: &RowKey) -> Vec<u8> {
     }
 }
 
-/// The key of bytes.
+/// Decodes the key of a row.
 ///
 /// # Errors
-/// When they are not a key that [`encode_row_key`] makes.
+/// When the bytes are not a key that [`encode_row_key`] makes.
 pub fn decode_row_key(bytes: &[u8]) -> Result<RowKey, DecodeError> {
     const BAD: DecodeError = DecodeError::OutOfRange { field: "row key" };
     let (kind, mut rest) = bytes.split_first().ok_or(BAD)?;

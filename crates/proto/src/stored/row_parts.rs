@@ -1,4 +1,4 @@
-//! What rows are made of.
+//! Conversions of the parts of rows.
 
 use ticketrail_core::row::{Allowance, Counters, CursorRow, StreamRow};
 use ticketrail_core::{

@@ -1,5 +1,5 @@
 //! Settings of a queue. Release 0.1.0 reads what is written here while the state has version 1, and ignores what it does not know: so
-//! what an owner leaves open is written as that release fills it in, and beside it that it is open.
+//! an unset setting is written with that release's default, together with a mark that it is unset.
 
 use ticketrail_core::{
     DeadLetter, Deduplication, OnKeyFailure, OnReject, Overflow, QueueChanges, QueueKind,
@@ -9,7 +9,7 @@ use ticketrail_core::{
 use super::DecodeError;
 use crate::store;
 
-/// What release 0.1.0 makes of `max_deliveries` that is left open.
+/// The value that release 0.1.0 uses for an unset `max_deliveries`.
 const MAX_DELIVERIES_OPEN: u32 = 10;
 
 impl From<&QueueSettings> for store::QueueSettings {
@@ -81,7 +81,7 @@ fn kind_from(kind: i32) -> Result<QueueKind, DecodeError> {
     }
 }
 
-/// Never to wait is written as no backoff at all.
+/// A backoff that never waits is stored as no backoff at all.
 fn backoff(backoff: RetryBackoff) -> Option<store::RetryBackoff> {
     (backoff != RetryBackoff::NO_WAIT).then(|| backoff.into())
 }

@@ -47,7 +47,7 @@ fn policy(policy: TlsPolicy) -> store::TlsPolicy {
     }
 }
 
-/// A policy that is not known is an error. A default could let in whom the cluster refuses.
+/// An unknown policy is an error. A default could admit connections that the cluster refuses.
 fn policy_from(stored: i32, field: &'static str) -> Result<TlsPolicy, DecodeError> {
     match store::TlsPolicy::try_from(stored) {
         Ok(store::TlsPolicy::AllowPlain) => Ok(TlsPolicy::AllowPlain),

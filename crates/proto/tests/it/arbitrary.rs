@@ -24,7 +24,7 @@ use self::settings::{changes, settings};
 
 pub(crate) use rows::{row, row_key};
 
-/// Boxed, as other parts of much else: what is inside of all that a command may be would not fit on a stack.
+/// Boxed, like other widely used strategies: unboxed, the strategy for all commands would not fit on the stack.
 fn name() -> BoxedStrategy<String> {
     prop_oneof![Just(String::new()), "[a-z/.# ü]{1,12}", any::<String>()].boxed()
 }
@@ -45,7 +45,7 @@ pub(crate) fn origin() -> impl Strategy<Value = Option<Origin>> {
     }))
 }
 
-/// Where a client connects from. The text of an address has no place for a flow, which nobody asks for.
+/// A client's address, without IPv6 flow information: the text form cannot hold it, and nothing needs it.
 fn client() -> BoxedStrategy<Option<SocketAddr>> {
     let short = any::<([u8; 4], u16)>().prop_map(SocketAddr::from);
     let long = any::<([u8; 16], u16, u32)>()

@@ -1,4 +1,4 @@
-//! Bytes that nobody wrote: refused as a value, never a panic.
+//! Garbage bytes are refused with an error, and never cause a panic.
 
 use bytes::Bytes;
 use proptest::collection::vec;
@@ -30,7 +30,7 @@ fn decode_as_everything(bytes: &[u8]) {
     let _ = v1::ConsumeRequest::decode(shared);
 }
 
-/// Something that was written, to be damaged.
+/// Valid encodings, for the tests to damage.
 fn written() -> Vec<Vec<u8>> {
     let mut all = vec![samples::entry().to_vec()];
     let commands = samples::commands()

@@ -30,7 +30,7 @@ fn path(name: &str) -> PathBuf {
         .join(format!("{name}.hex"))
 }
 
-/// Compares bytes with their fixture, and gives the fixture's.
+/// Compares bytes with their fixture, and returns the fixture's bytes.
 fn fixture(name: &str, bytes: &[u8]) -> Bytes {
     let path = path(name);
     if env::var_os("TICKETRAIL_WRITE_FIXTURES").is_some() && !path.exists() {
@@ -46,7 +46,7 @@ fn fixture(name: &str, bytes: &[u8]) -> Bytes {
     from_hex(&text)
 }
 
-/// A message against its fixture: encodes to it, and the fixture decodes and encodes to itself.
+/// Checks that a message encodes to its fixture, and that the fixture decodes and encodes to itself.
 pub(crate) fn golden<M: Message + Default + PartialEq>(name: &str, message: &M) {
     let stored = fixture(name, &message.encode_to_vec());
     let read = M::decode(stored.clone()).unwrap();
@@ -211,7 +211,7 @@ fn a_receipt() {
     assert_eq!(Receipt::decode(CLUSTER, &stored), Ok(receipt));
 }
 
-/// The schema and the fixtures tell the same list: nothing was forgotten.
+/// The schema and the fixtures list the same records: none was forgotten.
 #[test]
 fn every_record_has_a_fixture() {
     let bytes: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/ticketrail_all.fds"));

@@ -1,4 +1,4 @@
-//! What release 0.1.0 makes of what is written now, while the state has version 1: it ignores the fields that it does not know.
+//! How release 0.1.0 reads today's bytes while the state has version 1: it ignores the fields that it does not know.
 
 use prost::Message;
 use ticketrail_core::command::{CreateQueue, UpdateQueue};

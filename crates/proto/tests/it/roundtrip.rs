@@ -118,8 +118,8 @@ fn wanted(commands: &[AnyCommand], bits: u64) -> Vec<Items> {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 200, ..ProptestConfig::default() })]
 
-    /// What is kept is found where it was, nothing else is, and keeping fewer of it later is the same as
-    /// keeping fewer at once.
+    /// Kept messages are found in their old places, and no others are found. Dropping messages in two steps has the same result
+    /// as dropping them at once.
     #[test]
     fn what_is_kept_of_an_entry_reads_back(
         commands in vec((any_command(), arbitrary::origin()), 0..12),

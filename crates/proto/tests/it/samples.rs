@@ -112,7 +112,7 @@ fn backoff() -> RetryBackoff {
     }
 }
 
-/// Commands of a later date than the fixture of an entry.
+/// Commands that were added after the fixture of an entry was written.
 pub(crate) fn newer_commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
     let admit = AdmitNode {
         node: NodeId(4),
@@ -129,7 +129,7 @@ pub(crate) fn newer_commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
             below: Offset(1_000),
         }),
     };
-    // Every setting that may be left open is.
+    // Every optional setting is left unset.
     let create = CreateQueue {
         namespace: "shop".to_owned(),
         queue: "orders".to_owned(),

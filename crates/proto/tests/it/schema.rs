@@ -3,7 +3,7 @@
 //!
 //! `fixtures/schema_of_release_*.txt` is the list of a release. It never changes, and no test writes it.
 //! `fixtures/schema.txt` is today's, made by `TICKETRAIL_WRITE_FIXTURES=1 cargo test -p ticketrail-proto schema`: there `git diff`
-//! shows what a change does to what no release has yet.
+//! shows how a change affects the unreleased parts.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -100,7 +100,7 @@ fn the_list_is_that_of_the_protos() {
     );
 }
 
-/// Programs tell an absent value from 0 by it, so it is as much a part of the contract as the type.
+/// Field presence lets programs distinguish an absent value from 0, so it is as much a part of the contract as the type.
 #[test]
 fn a_line_tells_how_its_field_is_there() {
     let owner = DescriptorProto {

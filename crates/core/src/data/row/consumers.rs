@@ -12,15 +12,15 @@ use crate::data::id::{
 pub struct SessionRow {
     /// The queue that it consumes.
     pub queue: QueueId,
-    /// Who serves it, or last did.
+    /// The session's current or last owner.
     pub owner: Owner,
-    /// Most unsettled deliveries.
+    /// Maximum number of unsettled deliveries.
     pub prefetch: u32,
-    /// Most messages of one key among these, at least 1.
+    /// Maximum number of unsettled messages of one key, at least 1.
     pub key_prefetch: u32,
-    /// Most bytes of these.
+    /// Maximum bytes of unsettled deliveries.
     pub prefetch_bytes: Option<u64>,
-    /// Who has a higher one comes first.
+    /// A consumer with a higher priority is served first.
     pub priority: i32,
     /// Lease that it asked for; `None` = the queue's.
     pub lease_ms: Option<u64>,
@@ -32,9 +32,9 @@ pub struct SessionRow {
     pub renewal: Option<Renewal>,
     /// It let leases lapse and has not settled anything since: it gets one message at a time, after all others.
     pub lapse: Option<Lapse>,
-    /// What it has to do with messages that are granted alone.
+    /// Whether it waits for or holds a message that is granted alone.
     pub alone: Alone,
-    /// Where it comes from.
+    /// The client's address.
     pub client: Option<SocketAddr>,
     /// Its last connection ended with a goodbye.
     pub left_in_order: bool,
@@ -42,33 +42,33 @@ pub struct SessionRow {
     pub user: UserId,
 }
 
-/// All leases of a session that were granted after one.
+/// An extension of all leases of a session that were granted after a given lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Renewal {
-    /// The fence of that one.
+    /// The fence of the given lease.
     pub after: Fence,
-    /// When they end, unless they end later by themselves.
+    /// When the renewed leases end, unless their own deadline is later.
     pub until: LeaseTime,
 }
 
-/// Leases that a session let lapse: the last ones that have one fence after the other, so that none is of somebody else.
+/// The last leases with consecutive fences that a session let lapse. So the range contains no lease of another holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lapse {
-    /// The lowest fence of them.
+    /// The lowest fence.
     pub first_fence: Fence,
-    /// The highest fence of them.
+    /// The highest fence.
     pub last_fence: Fence,
 }
 
-/// What a session has to do with messages that are granted alone.
+/// Whether a session waits for or holds a message that is granted alone.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Alone {
-    /// Nothing.
+    /// The session does neither.
     #[default]
     No,
-    /// It is kept free for one: it gets nothing else, until `kept_free_until` of its queue at most.
+    /// The session is kept free for such a message: it gets nothing else, at most until its queue's `kept_free_until`.
     Waits,
-    /// It holds one, and gets nothing more until that is settled.
+    /// The session holds such a message, and gets nothing more until that is settled.
     Holds,
 }
 
@@ -77,7 +77,7 @@ pub enum Alone {
 pub struct LeaseRow {
     /// How many.
     pub count: u32,
-    /// Fence of the first.
+    /// Fence of the first message.
     pub first_fence: Fence,
     /// The holder; `None` for a receive.
     pub session: Option<SessionId>,
@@ -89,16 +89,16 @@ pub struct LeaseRow {
     pub granted_at: LeaseTime,
 }
 
-/// What a receive attempt was answered.
+/// The remembered answer to a receive attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AttemptRow {
     /// The client's id.
     pub id: Vec<u8>,
     /// When it was answered.
     pub answered_at: LeaseTime,
-    /// Who made it: remembered until then at least, since a lease of it may last so long. 0 at first.
+    /// The attempt's caller is remembered at least until this time, since one of its leases may last that long. 0 at first.
     pub held_until: LeaseTime,
-    /// Where it came from.
+    /// The client's address.
     pub client: Option<SocketAddr>,
     /// The leases that it got.
     pub leases: Vec<AttemptRange>,

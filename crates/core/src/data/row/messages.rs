@@ -7,11 +7,11 @@ use crate::data::id::{BodyRef, MessageId, WallTime};
 /// and `body.item + k`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Run {
-    /// How many there were at first.
+    /// How many messages the run had at first.
     pub count: u32,
-    /// Id of the first.
+    /// Id of the first message.
     pub first_message_id: MessageId,
-    /// Bytes of the first.
+    /// Where the first message's body is.
     pub body: BodyRef,
     /// When they were published.
     pub published_at: WallTime,
@@ -24,18 +24,18 @@ pub struct Run {
 /// Runs that follow each other at equal steps: run `k` is [`RunSeries::run`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RunSeries {
-    /// The first of them.
+    /// The first run.
     pub first: Run,
     /// How many runs, at least 1.
     pub runs: u32,
-    /// From the first id of one to that of the next; 0 if there is but one.
+    /// The distance between the first ids of consecutive runs; 0 if there is only one run.
     pub id_step: u64,
-    /// From the publish of one to that of the next, in their entry; 0 if there is but one.
+    /// The distance between the publishes of consecutive runs in their entry; 0 if there is only one run.
     pub place_step: u32,
 }
 
 impl RunSeries {
-    /// A run alone.
+    /// A series of one run.
     #[must_use]
     pub fn one(run: Run) -> Self {
         Self {
@@ -57,13 +57,13 @@ impl RunSeries {
         run
     }
 
-    /// Messages of all of them.
+    /// The number of messages in all runs.
     #[must_use]
     pub fn messages(&self) -> u64 {
         u64::from(self.runs).saturating_mul(u64::from(self.first.count))
     }
 
-    /// Bytes of the first `n` messages: each run's are shared evenly, and add up to all.
+    /// Bytes of the first `n` messages. A run's messages share its bytes evenly, and the shares add up to the total.
     #[must_use]
     pub fn bytes_before(&self, n: u64) -> u64 {
         let count = u64::from(self.first.count);
@@ -84,14 +84,14 @@ pub(crate) fn share(bytes: u64, part: impl Into<u64>, whole: impl Into<u64>) -> 
         .unwrap_or(0)
 }
 
-/// Neighbouring messages that have something in common, as the row of their chunk tells them.
+/// Neighbouring messages that share a value, as stored in the row of their chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StoredSpan {
-    /// Where it begins, from the chunk's first offset on.
+    /// Where the span begins, relative to the chunk's first offset.
     pub at: u8,
     /// How many messages, at least 1; they may go on beyond the chunk.
     pub count: u64,
-    /// What they have in common; which number that is depends on the row's key.
+    /// The shared value; its meaning depends on the row's key.
     pub value: u64,
 }
 

@@ -1,4 +1,4 @@
-//! Rows by which a repeated publish is known: requests, transactions, producers and deduplication ids.
+//! Rows by which a repeated publish is recognised: requests, transactions, producers and deduplication ids.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -20,7 +20,7 @@ pub struct RequestRow {
     pub first_message_id: MessageId,
     /// The first messages, with how many queues took each.
     pub first: Copies,
-    /// Those behind them.
+    /// The remaining messages.
     pub more: Vec<Copies>,
 }
 
@@ -31,7 +31,7 @@ pub struct Copies {
     pub messages: u32,
     /// How many queues took each.
     pub queues: u32,
-    /// 0, unless they were duplicates by their deduplication ids. Then the id that the first one was answered; the others follow.
+    /// 0, unless they were duplicates by deduplication id. Then the message id returned for the first; the others follow in sequence.
     pub duplicate_of: MessageId,
 }
 
@@ -40,7 +40,7 @@ pub struct Copies {
 pub struct TransactionRow {
     /// Its request and its answer. Without messages, `first` has none.
     pub request: RequestRow,
-    /// It is known before this time.
+    /// The transaction is recognised only before this time.
     pub until: LeaseTime,
 }
 
@@ -62,14 +62,14 @@ pub struct UntilDoneId {
     pub hash: DeduplicationHash,
     /// The message that was stored with it.
     pub message_id: MessageId,
-    /// Where that is.
+    /// The message's offset.
     pub offset: Offset,
 }
 
 /// Requests that are known for longer than usual, since nobody could repeat them during an outage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Reprieve {
-    /// Those that were stored at this time or later.
+    /// The reprieve covers requests that were stored at this time or later.
     pub stored_from: WallTime,
     /// None of them is forgotten before this time.
     pub until: WallTime,
@@ -94,7 +94,7 @@ pub struct ProducerRow {
     pub used_at: WallTime,
     /// Digests that outlast the others, ascending by sequence: of the first messages, and of the last ones when it rested.
     pub landmarks: Vec<Landmark>,
-    /// It has a name, and was not used for so long that only landmarks are left of what it stored.
+    /// Whether this named producer has been idle for so long that only landmarks are left of what it stored.
     pub rests: bool,
     /// The user to whom it belongs.
     pub user: UserId,

@@ -11,7 +11,7 @@ use crate::data::settings::{QueueKind, QueueSettings};
 pub struct QueueRow {
     /// Its namespace.
     pub namespace: String,
-    /// Its name; of a consumer group the joined name.
+    /// Its name; for a consumer group, the joined name.
     pub name: String,
     /// Changes of settings, from 1.
     pub revision: u64,
@@ -19,9 +19,9 @@ pub struct QueueRow {
     pub settings: QueueSettings,
     /// Its settings before their first change, and later declarations: see [`crate::Command::NoteDeclaration`].
     pub declarations: Vec<QueueSettings>,
-    /// What came and went.
+    /// Counts of the messages that entered and left.
     pub counters: Counters,
-    /// Offset that the next message gets; so many messages arrived. A stream counts only its delayed messages here, and a group has 0.
+    /// Offset of the next message, which is also the number that arrived. A stream counts only delayed messages here; a group has 0.
     pub next_offset: Offset,
     /// Fence that the next grant gets.
     pub next_fence: Fence,
@@ -31,11 +31,11 @@ pub struct QueueRow {
     pub next_attempt: u64,
     /// The next turn is that of messages which are granted alone.
     pub alone_next: bool,
-    /// Its consumers got all that one entry allows: it goes on when the next one begins.
+    /// Its consumers got all that one entry allows: the hand-out continues when the next entry begins.
     pub is_handing_out: bool,
-    /// Until when a consumer is kept free for such a message, or was in vain the last time.
+    /// Until when a consumer is kept free for a message that is granted alone, or last was kept free in vain.
     pub kept_free_until: Option<LeaseTime>,
-    /// Who alone gets messages, in a queue with `single_active_consumer`.
+    /// The only consumer that gets messages, in a queue with `single_active_consumer`.
     pub active: Option<SessionId>,
     /// Deliveries that its `rate` allows; none where nobody was granted anything yet.
     pub allowance: Option<Allowance>,
@@ -43,7 +43,7 @@ pub struct QueueRow {
     pub created_at: Option<WallTime>,
     /// The session that it was made for, and that alone gets messages.
     pub exclusive: Option<SessionId>,
-    /// When it is deleted unless it is used, or the time since when what is left of it is removed.
+    /// When the queue is deleted unless it is used, or since when its remains are being removed.
     pub unused_at: Option<LeaseTime>,
     /// What it keeps, if it is a stream.
     pub stream: Option<StreamRow>,
@@ -91,7 +91,7 @@ pub struct StreamRow {
     pub first_offset: Offset,
     /// The offset that its next message gets.
     pub end_offset: Offset,
-    /// Of the messages below this one, only those are still stored that a group has leased.
+    /// Below this offset, only messages that a group has leased are still stored.
     pub freed_below: Offset,
     /// The time of the newest message that was cut; none before the first cut.
     pub last_cut_time: Option<WallTime>,
@@ -106,7 +106,7 @@ pub struct CursorRow {
     pub position: Offset,
     /// The stream's end when its counters were last brought up to date.
     pub seen_end: Offset,
-    /// It has booked the stream's cuts up to here.
+    /// The group has accounted for the stream's cuts up to this offset.
     pub cut_below: Offset,
     /// The first fence since it was last moved.
     pub first_fence: Fence,
@@ -114,18 +114,18 @@ pub struct CursorRow {
     pub seeking: Option<Offset>,
 }
 
-/// How many deliveries a queue's `rate` allowed when the last ones were made.
+/// The token bucket of a queue's `rate`, as of the last deliveries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Allowance {
-    /// When that was.
+    /// The time of the last deliveries.
     pub at: LeaseTime,
-    /// So many millionths of a delivery were left.
+    /// The tokens left, in millionths of a delivery.
     pub left: u64,
-    /// Somebody may have been refused: when the queue hands out again.
+    /// When the queue hands out again, if a consumer may have been refused.
     pub until: Option<LeaseTime>,
 }
 
-/// What came and went in a queue, ever. At every index: `published + dead_lettered_in + redriven_in + replayed` =
+/// Counts of all messages that ever entered or left a queue. At every index: `published + dead_lettered_in + redriven_in + replayed` =
 /// `acknowledged + dead_lettered_out + expired + dropped + purged + moved + cut + skipped` + what is in the queue.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
@@ -141,13 +141,13 @@ pub struct Counters {
     pub granted: u64,
     /// Of these, grants of messages that had been granted before.
     pub redelivered: u64,
-    /// Leases that ended because their time did or their session did, without release.
+    /// Leases that expired, or ended with their session without a release.
     pub leases_expired: u64,
     /// Acknowledged.
     pub acknowledged: u64,
     /// Given up and moved to the dead-letter target.
     pub dead_lettered_out: u64,
-    /// Removed because their time was over.
+    /// Removed because their time to live ran out.
     pub expired: u64,
     /// Rejected with no dead-letter target set, or over the limit.
     pub dropped: u64,

@@ -1,4 +1,4 @@
-//! What is done with dead letters, and with messages that somebody chose one by one.
+//! Commands on dead letters, and on individually selected messages.
 
 use bytes::Bytes;
 use ticketrail_core::command::{

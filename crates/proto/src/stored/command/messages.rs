@@ -1,4 +1,4 @@
-//! `RemoveMessages`.
+//! The stored form of `RemoveMessages`.
 
 use ticketrail_core::command::{MessageRef, RemoveMessages};
 use ticketrail_core::{MessageId, Offset};

@@ -1,4 +1,4 @@
-//! `Publish`.
+//! The stored form of `Publish`.
 
 use std::num::{NonZeroU64, NonZeroU128};
 

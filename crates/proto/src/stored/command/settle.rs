@@ -1,4 +1,4 @@
-//! `Settle`.
+//! The stored form of `Settle`.
 
 use ticketrail_core::command::{Settle, SettleKind, SettleRange};
 use ticketrail_core::{Fence, Offset, QueueId, SessionId};

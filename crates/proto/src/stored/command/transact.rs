@@ -1,4 +1,4 @@
-//! `Transact`.
+//! The stored form of `Transact`.
 
 use bytes::Bytes;
 use ticketrail_core::command::Transact;

@@ -1,4 +1,4 @@
-//! Any row by which a repetition is known: requests, transactions and deduplication ids.
+//! Any row by which a retry is recognised: requests, transactions and deduplication ids.
 
 use proptest::collection::vec;
 use proptest::prelude::*;

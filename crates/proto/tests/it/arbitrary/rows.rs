@@ -195,7 +195,7 @@ fn cluster_row() -> impl Strategy<Value = Row> {
     ]
 }
 
-/// A session's renewal, lapse and part in what is granted alone.
+/// A session's renewal, lapse and `Alone` state.
 fn standing() -> impl Strategy<Value = (Option<Renewal>, Option<Lapse>, Alone)> {
     let renewal = any::<(u64, u64)>().prop_map(|(after, until)| Renewal {
         after: Fence(after),

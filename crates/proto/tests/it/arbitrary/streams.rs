@@ -1,4 +1,4 @@
-//! Any command for a consumer group, and any part of a row that tells of a stream or a group.
+//! Any command for a consumer group, and any part of a row that describes a stream or a group.
 
 use proptest::prelude::*;
 use ticketrail_core::command::*;

@@ -101,7 +101,7 @@ pub(super) fn command() -> impl Strategy<Value = Command> {
             })
         },
     );
-    // 0 must stay apart from none.
+    // `Some(0)` must stay distinct from `None`.
     let number = || of(prop_oneof![Just(0), any::<u64>()]);
     prop_oneof![
         create.boxed(),

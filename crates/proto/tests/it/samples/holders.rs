@@ -1,4 +1,4 @@
-//! Who holds messages, where they connect from, how that is ended, and queues that live as long as a consumer.
+//! Holders of leases, their addresses, the ending of leases, and queues that live as long as a consumer.
 
 use bytes::Bytes;
 use ticketrail_core::command::*;

@@ -1,4 +1,4 @@
-//! How publishes are known again: by the names of their producers, and by their requests.
+//! How retried publishes are recognised: by the names of their producers, and by their requests.
 
 use bytes::Bytes;
 use ticketrail_core::command::*;

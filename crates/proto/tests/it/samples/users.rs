@@ -111,7 +111,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
     all.into_iter().chain(owned).collect()
 }
 
-/// A command of release 0.1.0 as a user sends it, if it names one.
+/// A command of release 0.1.0 as a user sends it, if the command names a user.
 fn of_a_user(
     (_, mut command, messages): (&str, Command, Vec<Bytes>),
 ) -> Option<(&'static str, Command, Vec<Bytes>)> {
