@@ -11,15 +11,15 @@ use tokio::time::Instant;
 
 use crate::api::Answer;
 
-/// An answer is shared for so long after it came. A page that asks once a second gets a new one each time.
+/// How long an answer is cached. A page that asks once a second gets a new one each time.
 const FRESH_FOR: Duration = Duration::from_millis(900);
-/// So many answers are shared at a time. Further questions go to the cluster.
+/// The maximum number of cached answers. Further requests go to the cluster.
 const ANSWERS_MAX: usize = 256;
 
 /// An answer and when it came; empty while it is fetched.
 type Slot = Arc<OnceCell<(Instant, Answer)>>;
 
-/// See the top of the file.
+/// A short-lived cache of answers, shared by the pages of one login.
 #[derive(Default)]
 pub(crate) struct Cache {
     slots: Mutex<HashMap<String, Slot>>,
@@ -54,7 +54,7 @@ impl Cache {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<String, Slot>> {
-        // What it guards is changed by single calls that do not panic halfway.
+        // The guarded data is changed by single calls that do not panic halfway.
         self.slots.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -5,7 +5,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use axum::http::HeaderMap;
 use axum::http::header::{AUTHORIZATION, COOKIE, HOST};
 
-/// Begins the name of a cookie that HTTPS sets. With one name for both, a browser would not let a plain page set it afterwards.
+/// The name prefix of cookies set over HTTPS. If HTTP used the same name, a browser would not let a plain page set it afterwards.
 pub(crate) const SECURE_PREFIX: &str = "__Host-";
 
 /// Keeps the cookies of two consoles apart. Cookies know no ports, and through tunnels all consoles are on `localhost`.

@@ -123,7 +123,7 @@ fn meant_key(kind: ExchangeType, bound: &str, key: &str) -> Option<String> {
     meant.filter(|meant| meant != key)
 }
 
-/// The key that a pattern takes and that differs least from another one: its own words, and the others where it takes any.
+/// The key nearest to `key` that the pattern matches: the pattern's literal words, with those of `key` for its wildcards.
 fn fitting_key(pattern: &str, key: &str) -> Option<String> {
     let asked: Vec<&str> = key.split('.').collect();
     let wanted: Vec<&str> = pattern.split('.').collect();
@@ -258,7 +258,7 @@ mod tests {
             ("a.b*", ExchangeType::Direct, plain().key("a.b*")),
             ("a.b*", ExchangeType::Headers, plain().header("type", 7)),
             ("a.b", ExchangeType::Topic, plain().key("a.b")),
-            // Not each key is a pattern.
+            // Not every key is a valid pattern.
             ("a.b*", ExchangeType::Topic, plain().key("a.*")),
             ("a..b", ExchangeType::Topic, plain().key("a.*.b")),
             ("", ExchangeType::Topic, plain().key("#")),

@@ -15,11 +15,11 @@ use crate::listener::{Bounded, Connection};
 /// How long the first byte and the handshake may take together.
 const OPENING_MAX: Duration = Duration::from_secs(10);
 
-/// See the top of the file.
+/// A listener that accepts HTTP and HTTPS on one port.
 pub(crate) struct Door {
     listener: Bounded,
     certificates: Option<Certificates>,
-    /// Each holds one of the listener's places.
+    /// The handshakes in progress. Each holds one of the listener's connection slots.
     opening: JoinSet<Option<(Stream<Connection>, SocketAddr)>>,
     opening_max: Duration,
 }

@@ -1,8 +1,8 @@
-//! Who may ask: no other page in the same browser, and nobody on the network without the token or a login.
+//! Access control: keeps out other pages in the same browser, and network clients without the token or a login.
 //!
-//! A page of another site may send requests to whatever listens on this machine, and may have its own name lead here. So a request must
-//! name this machine as its host (or bring the token), come from our own pages where it is more than opening one, and say that it
-//! brings JSON where it changes something: that browsers send to strangers only when these agree, which we never do.
+//! A page of another site may send requests to this machine, and may point its own DNS name here. So a request must name this
+//! machine as its host (or bring the token), and come from our own pages unless it only opens one. A change must also be declared
+//! as JSON: browsers send that across origins only if the server agrees, which we never do.
 //!
 //! The token's cookie is `SameSite=Strict`, so no request that another site causes has it. A link from there still leads to its view: see
 //! [`pages::locked`].
@@ -32,7 +32,7 @@ use crate::door::Arrival;
 use crate::login::{self, Logins};
 use crate::{api, pages};
 
-/// Nothing from elsewhere, nothing inline: text that somebody made of markup stays text even where we forget to make it so.
+/// Allows nothing external and nothing inline, so markup in a user's text stays harmless even where we forget to escape it.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; \
                       worker-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
@@ -44,7 +44,7 @@ const FETCH_SITE: &str = "sec-fetch-site";
 const OWN_PAGE: &str = "ticketrail-page";
 const OTHER_SITE: &str = "another site's page asked for this";
 
-/// See the top of the file.
+/// Checks the host, origin and token of each request.
 pub(crate) struct Guard {
     /// None where only this machine reaches the console, and it lends no login.
     token: Option<String>,
@@ -63,7 +63,7 @@ pub(crate) struct Gate {
 #[derive(Clone, Copy)]
 pub(crate) struct HasToken(pub(crate) bool);
 
-/// What is known of a request besides its words.
+/// What is known about a request apart from its content.
 #[derive(Clone, Copy, Default)]
 struct Circumstances {
     is_encrypted: bool,
@@ -82,7 +82,7 @@ enum Verdict {
     Refused(StatusCode, &'static str),
 }
 
-/// A token that nobody guesses.
+/// Returns a new, unguessable token.
 pub(crate) fn fresh_token() -> String {
     format!("{:032x}", rand::random::<u128>())
 }
@@ -159,7 +159,7 @@ impl Guard {
         came: Circumstances,
     ) -> Verdict {
         let text = |name: HeaderName| text(headers, name);
-        // A site that lets its own name lead here has no login, and no certificate with which a proxy would serve it by HTTPS.
+        // A site that points its own DNS name here has no login, and no certificate with which a proxy would serve it by HTTPS.
         let is_any_name_safe =
             came.has_login || (came.is_closed && headers.contains_key(FETCH_SITE));
         match &self.token {
@@ -201,7 +201,7 @@ impl Guard {
         Verdict::Welcome
     }
 
-    /// Why the page that asks for a change may not, if it may not.
+    /// Returns the reason to refuse a change from the request's origin, if there is one.
     fn refusal_of_origin(
         &self,
         path: &str,
@@ -276,7 +276,7 @@ fn given_token(query: &str) -> Option<&str> {
         .find_map(|pair| pair.strip_prefix("token="))
 }
 
-/// The address of a view with all that it says but the token.
+/// The address of a view with all its parameters except the token.
 fn without_token(path: &str, query: &str) -> String {
     let pairs = query.split('&');
     let kept: Vec<&str> = pairs.filter(|pair| !pair.starts_with("token=")).collect();
@@ -286,7 +286,7 @@ fn without_token(path: &str, query: &str) -> String {
     }
 }
 
-/// Compares all of it, so that the time tells nothing.
+/// Compares the whole token, so that the timing reveals nothing.
 fn is_same(given: &str, token: &str) -> bool {
     let differs = given.bytes().zip(token.bytes());
     given.len() == token.len() && differs.fold(0, |sum, (one, other)| sum | (one ^ other)) == 0

@@ -6,12 +6,12 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ticketrail_client::{Bytes, HeaderValue, Message, proto};
 
-/// The message with all changes: another body where there is one, these headers new or with another value, those of these names gone. A
+/// Returns the corrected message: with the new body if there is one, the given headers set, and the named headers removed. A
 /// text for a header of another type gets that type where it fits. The times are left out: the cluster adds those of the letter, and a
 /// node of release 0.2.0 would begin them again.
 ///
 /// # Errors
-/// The name of a header that should go and is not there.
+/// The name of a header that should be removed but does not exist.
 pub fn changed(
     old: proto::Message,
     body: Option<Bytes>,
@@ -50,7 +50,7 @@ pub fn changed(
     Ok(message)
 }
 
-/// A text as a value of the type that `old` has; none where it says no such value.
+/// Parses a text as a value of the same type as `old`; `None` if it is not such a value.
 pub fn of_type(old: &HeaderValue, text: &str) -> Option<HeaderValue> {
     match old {
         HeaderValue::Text(_) => Some(HeaderValue::Text(text.to_owned())),

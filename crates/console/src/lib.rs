@@ -61,18 +61,18 @@ const FAREWELL_MAX: Duration = Duration::from_secs(5);
 pub struct Options {
     /// With an address that others reach, whoever opens the pages needs the token of [`Console::address`], or a login.
     pub listen: SocketAddr,
-    /// Who stops and starts nodes, where somebody can.
+    /// The channel for orders to stop and start nodes, if that is possible.
     pub nodes: Option<mpsc::Sender<NodeOrder>>,
 }
 
 /// Somebody at a page wants a node to stop or to start.
 #[derive(Debug)]
 pub struct NodeOrder {
-    /// Which.
+    /// The node's id.
     pub node_id: u64,
-    /// Start it; else kill it.
+    /// True starts the node; false kills it.
     pub start: bool,
-    /// Why it cannot be; `Ok` when it is done.
+    /// Receives `Ok` when the order is done, or the reason why it failed.
     pub done: oneshot::Sender<Result<(), String>>,
 }
 
@@ -98,7 +98,7 @@ impl Console {
     /// that login only to record the charts.
     ///
     /// # Errors
-    /// The address is taken, or none of this machine; or others reach it, and the client uses a node's admin socket.
+    /// The address is in use or is not this machine's; or others can reach it, and the client uses a node's admin socket.
     pub async fn bind(client: Client, options: Options) -> io::Result<Self> {
         let listener = TcpListener::bind(options.listen).await?;
         let listen = listener.local_addr()?;
@@ -129,7 +129,7 @@ impl Console {
         })
     }
 
-    /// Closes each new connection at once while this says no: for a console that shares its open files with a node.
+    /// Closes each new connection at once while `may_stay` returns false: for a console that shares its open files with a node.
     #[must_use]
     pub fn admitting_while(self, may_stay: fn() -> bool) -> Self {
         Self { may_stay, ..self }
@@ -198,10 +198,10 @@ impl Console {
         }
     }
 
-    /// Serves the pages until then.
+    /// Serves the pages until `stop` resolves.
     ///
     /// # Errors
-    /// An endpoint of the client is none, or the listener broke.
+    /// An endpoint of the client is invalid, or the listener failed.
     pub async fn serve(self, stop: impl Future<Output = ()>) -> Result<(), ServeError> {
         let playgrounds = Playgrounds::default();
         let suffix = CookieSuffix::new((self.listen, Vec::from_iter(self.client.endpoints())));
@@ -258,9 +258,9 @@ impl Console {
 /// Why a console ended by itself.
 #[derive(Debug)]
 pub enum ServeError {
-    /// Of the client.
+    /// The client failed.
     Client(Error),
-    /// Of the listener.
+    /// The listener failed.
     Io(io::Error),
 }
 

@@ -47,7 +47,7 @@ pub fn are_alike(one: &str, other: &str) -> bool {
     kinds(one) == kinds(other)
 }
 
-/// At least one line.
+/// Splits a text into lines. Returns at least one.
 fn lines(mut text: &str) -> Vec<Line<'_>> {
     let mut lines = Vec::new();
     while let Some(at) = text.find(['\r', '\n']) {

@@ -1,5 +1,5 @@
-//! The listener, with so many connections at a time: beside a node they share its open files. A silent connection is closed, so
-//! that it gives its place back.
+//! A listener with a connection limit, since a console beside a node shares its open files. A silent connection is closed to
+//! free its slot.
 
 use std::io;
 use std::net::SocketAddr;
@@ -14,14 +14,14 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, Sleep, sleep};
 
-/// A browser has six at most; a connection beyond the limit waits.
+/// The connection limit; further connections wait. A browser opens six at most.
 const CONNECTIONS_MAX: usize = 512;
 /// A connection ends after this silence. It is far above the pauses of a stream, and above the time that the cluster takes for a call.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
-/// A request that is being read counts as heard once for so many bytes: single bytes keep no connection open.
+/// While a request is read, the deadline moves once per this many bytes, so single bytes keep no connection open.
 const HEARD_BYTES: usize = 4_096;
 
-/// See the top of the file.
+/// A listener that limits the number of connections and closes silent ones.
 pub(crate) struct Bounded {
     listener: TcpListener,
     slots: Arc<Semaphore>,
@@ -34,7 +34,7 @@ pub(crate) struct Connection {
     stream: TcpStream,
     silence_max: Duration,
     deadline: Pin<Box<Sleep>>,
-    /// So many more bytes must be read before the deadline moves; 0 between two requests.
+    /// The bytes that must still be read before the deadline moves; 0 between two requests.
     unheard_bytes: usize,
     _place: Option<OwnedSemaphorePermit>,
 }
@@ -56,7 +56,7 @@ impl Listener for Bounded {
     type Addr = SocketAddr;
 
     async fn accept(&mut self) -> (Connection, SocketAddr) {
-        // Nobody closes it.
+        // The semaphore is never closed.
         let place = Arc::clone(&self.slots).acquire_owned().await.ok();
         let (stream, from) = loop {
             let accepted = Listener::accept(&mut self.listener).await;
@@ -90,7 +90,7 @@ impl Connection {
         self.deadline.as_mut().reset(deadline);
     }
 
-    /// What a read or write gives that has to wait.
+    /// Checks the deadline for a read or write that has to wait.
     fn poll_deadline<T>(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<T>> {
         let passed = self.deadline.as_mut().poll(cx);
         passed.map(|()| Err(io::ErrorKind::TimedOut.into()))

@@ -117,7 +117,7 @@ pub(crate) fn locked(why: &str) -> Response {
     ([(CONTENT_TYPE, HTML)], page).into_response()
 }
 
-/// A file as it is embedded. In a build for developers as it is in the checkout now, so that a change is seen when the page is loaded again.
+/// Returns an embedded file. A development build reads it from the checkout instead, so that a reload shows changes.
 fn newest(name: &str, embedded: &'static str) -> Cow<'static, str> {
     if cfg!(debug_assertions) {
         let file = Path::new(env!("CARGO_MANIFEST_DIR"))

@@ -16,7 +16,7 @@ pub async fn of(
     client.apply_topology(request).await
 }
 
-/// Makes all `left` changes of a plan. What one call has left when its time is over, the next one does.
+/// Makes all `left` changes of a plan. If a call times out, the next call makes the remaining changes.
 ///
 /// # Errors
 /// The error that stopped it, and how many changes are left.
@@ -34,7 +34,7 @@ pub async fn carry_out(
         if let Ok(0) = planned {
             return Ok(());
         }
-        // What stopped it may keep it from being planned, too.
+        // The error that stopped the changes may also prevent a new plan.
         let made = error.metadata("made").and_then(|made| made.parse().ok());
         left = planned.unwrap_or(before.saturating_sub(made.unwrap_or(0)));
         let may_go_on = error.is_outcome_unknown() || error.is_retryable();

@@ -22,7 +22,7 @@ const WHY: &str =
     "the cluster requires TLS, or no node has answered yet: open the console with https://\n";
 
 /// Whether the cluster requires TLS of clients, as nodes last said. `None` until one has answered. A closed cluster
-/// counts as one that does: it tells no stranger, and no login travels in plain.
+/// counts as one that does: it hides its policy from anonymous clients, and no login travels in plain.
 pub(crate) type RequiresTls = watch::Receiver<Option<bool>>;
 
 pub(crate) async fn check(
@@ -85,7 +85,7 @@ mod tests {
         from: IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)),
     };
 
-    /// Sends a request to a server that takes it for one which came like this.
+    /// Sends a request to a server that treats it as having arrived in the given way.
     async fn ask(
         request: &str,
         arrival: Arrival,

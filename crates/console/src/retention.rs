@@ -41,7 +41,7 @@ pub enum Precision {
 }
 
 impl Count {
-    /// One that was counted.
+    /// An exact count.
     pub fn exact(count: u64) -> Self {
         Self(count, Precision::Exact)
     }
@@ -75,7 +75,7 @@ pub fn unfinished(stats: &QueueStats) -> u64 {
 /// How many messages a stream would lose, and how many of these each of `groups` has not finished.
 ///
 /// # Errors
-/// The cluster does not tell its time.
+/// The cluster does not report its time.
 pub async fn forecast(
     client: &Client,
     queue: &Queue,

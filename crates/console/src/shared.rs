@@ -14,7 +14,7 @@ use crate::login::Standing;
 use crate::playground::Playgrounds;
 use crate::{NodeOrder, TopologyFile};
 
-/// See the top of the file.
+/// The state that the pages of one login share, including their client.
 pub(crate) struct Shared {
     pub(crate) client: Client,
     pub(crate) standing: watch::Receiver<Standing>,
@@ -24,7 +24,7 @@ pub(crate) struct Shared {
     pub(crate) house: Arc<House>,
 }
 
-/// What the console has once, for all users.
+/// The state that all users of the console share.
 pub(crate) struct House {
     pub(crate) looks: Looks,
     /// The past of all queues, also of those that a user may not watch.
@@ -73,7 +73,7 @@ impl Shared {
         }
     }
 
-    /// For what the console does by itself, where no node is asked first. A cluster that has never named a user has none.
+    /// Guards actions that the console performs without asking a node. A cluster that has never reported a user counts as having none.
     pub(crate) fn require_admin(&self, what: &str) -> Result<(), Refused> {
         let standing = self.standing.borrow();
         let Some(user) = &standing.user else {

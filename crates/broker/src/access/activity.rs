@@ -14,9 +14,9 @@ use super::source::Source;
 use super::tallies::{Occurrences, Recent, Tallies, Thing};
 use crate::input::limits::ACTIVITY_ITEMS_MAX;
 
-/// The node's log tells of the same refusal once in so many milliseconds.
+/// The same refusal is logged at most once in this many milliseconds.
 const TELL_EVERY_MS: u64 = 60_000;
-/// And of so many different ones.
+/// The maximum number of different refusals logged in that time.
 const LINES_MAX: u32 = 100;
 /// Secrets whose last use is remembered, besides those that are in use.
 const SECRETS_MAX: usize = 20_000;
@@ -24,7 +24,7 @@ const SECRETS_MAX: usize = 20_000;
 /// What a node has seen since its start. Each list has the newest first.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LoginActivity {
-    /// When it started.
+    /// When the node started.
     pub since: WallTime,
     /// The last use of each secret.
     pub secret_uses: Vec<SecretUse>,
@@ -37,13 +37,13 @@ pub struct LoginActivity {
 /// The last use of a secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SecretUse {
-    /// Whose it is.
+    /// The secret's user.
     pub user: String,
-    /// Which.
+    /// The secret's id.
     pub secret: SecretId,
-    /// When; now while a connection that logged in with it is open.
+    /// The time of the use; now while a connection that logged in with the secret is open.
     pub last_at: WallTime,
-    /// From where.
+    /// The client's host.
     pub host: String,
 }
 
@@ -52,15 +52,15 @@ pub struct SecretUse {
 pub struct AccessCount {
     /// Empty for a failed login of a user that does not exist.
     pub user: String,
-    /// From where.
+    /// The client's host.
     pub host: String,
-    /// What the client says that it is.
+    /// The program name that the client reports.
     pub program: String,
     /// `None` for a failed login.
     pub wanted: Option<Permission>,
     /// Why the login failed; else empty.
     pub login_failure: &'static str,
-    /// How often.
+    /// The number of occurrences.
     pub count: u64,
     /// The first time.
     pub first_at: WallTime,
@@ -68,7 +68,7 @@ pub struct AccessCount {
     pub last_at: WallTime,
 }
 
-/// See the module.
+/// This node's record of used secrets, anonymous uses and refusals.
 pub(crate) struct Activity {
     began: Instant,
     secrets: Mutex<BTreeMap<SecretId, Use>>,
@@ -96,7 +96,7 @@ impl Activity {
         }
     }
 
-    /// What concerns one user, or all if the name is empty.
+    /// Reports the activity of one user, or of all users if the name is empty.
     pub(crate) fn report(&self, user: &str, now: WallTime) -> LoginActivity {
         let now_ms = self.now_ms();
         let time = |ms: u64| WallTime(now.0.saturating_sub(now_ms.saturating_sub(ms)));

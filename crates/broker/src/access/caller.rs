@@ -1,4 +1,4 @@
-//! Who makes a call, and whether that user may.
+//! The user behind a call, and the checks of that user's rights.
 
 use std::fmt;
 use std::sync::Arc;
@@ -16,11 +16,11 @@ use crate::input::namespace::namespace_or_default;
 
 /// A user who has logged in on a connection. Cheap to clone.
 ///
-/// It judges by the rights that the user has now. Once the user is disabled or deleted, or the secret has ended, it may do nothing.
+/// Checks use the user's current rights. Once the user is disabled or deleted, or the secret has ended, they all fail.
 #[derive(Clone)]
 pub struct Caller(Arc<Login>);
 
-/// How a caller came in.
+/// How a caller authenticated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Proof {
     /// It presented nothing that belongs to a user, as of this revision of the directory.
@@ -138,13 +138,13 @@ impl Caller {
         self.holds(|row| allows(row, right, on))
     }
 
-    /// The same on any name in a namespace.
+    /// Like `may`, for any name in a namespace.
     #[must_use]
     pub fn may_somewhere(&self, right: Right, namespace: &str) -> bool {
         self.holds(|row| row.may_somewhere(right, namespace_or_default(namespace)))
     }
 
-    /// The same on all names and groups in a namespace.
+    /// Like `may`, for all names and groups in a namespace.
     #[must_use]
     pub fn may_everywhere(&self, right: Right, namespace: &str) -> bool {
         self.holds(|row| row.may_everywhere(right, namespace_or_default(namespace)))
@@ -185,7 +185,7 @@ impl Caller {
         self.verdict(self.may(right, on), right, on)
     }
 
-    /// The same, but before it refuses it lets this node catch up: a right that was just given works on every node.
+    /// Like `check`, but this node catches up before it refuses, so a newly granted right works on every node.
     ///
     /// # Errors
     /// As [`Self::check`]; `NO_LEADER` if this node cannot catch up.
@@ -194,7 +194,7 @@ impl Caller {
         self.verdict(may, right, on)
     }
 
-    /// The same on any name in a namespace.
+    /// Like `require`, for any name in a namespace.
     ///
     /// # Errors
     /// As [`Self::require`].
@@ -204,7 +204,7 @@ impl Caller {
         self.verdict(may, right, On::name(namespace, ""))
     }
 
-    /// The same on all names and groups in a namespace.
+    /// Like `require`, for all names and groups in a namespace.
     ///
     /// # Errors
     /// As [`Self::require`].
@@ -214,7 +214,7 @@ impl Caller {
         self.verdict(may, right, On::name(namespace, "*"))
     }
 
-    /// The same for the right `admin`.
+    /// Like `require`, for the right `admin`.
     ///
     /// # Errors
     /// As [`Self::require`].
@@ -223,7 +223,7 @@ impl Caller {
         self.verdict(may, Right::Admin, On::default())
     }
 
-    /// The same, unless the caller is this very node, which asks to be added or promoted.
+    /// Requires `admin`, unless the caller is `node` itself, which asks to be added or promoted.
     ///
     /// # Errors
     /// As [`Self::require`].
@@ -245,7 +245,7 @@ impl Caller {
         }
     }
 
-    /// The same, after this node has caught up if it can.
+    /// Like `check_login`, after this node has caught up if it can.
     ///
     /// # Errors
     /// `NOT_LOGGED_IN`; `NO_LEADER` if this node has not caught up since it started.
@@ -253,7 +253,7 @@ impl Caller {
         if self.is_let_in() {
             return Ok(());
         }
-        // Who has no login needs one, leader or not. But a node that has just started may be wrong about that.
+        // A caller without a login is refused even without a leader. But a node that has just started may be wrong about that.
         let caught_up = self.caught_up().await;
         if !self.0.access.directory.is_current() {
             caught_up?;
@@ -313,7 +313,7 @@ impl Caller {
         }
     }
 
-    /// The same for something that is in no namespace, such as a user or a node.
+    /// Like `act`, for something that is in no namespace, such as a user or a node.
     #[must_use]
     pub fn act_in_cluster(&self, action: &'static str, name: &str, detail: String) -> Act {
         Act {
@@ -401,7 +401,7 @@ impl Caller {
         problem
     }
 
-    /// Why the certificate that `anonymous` has shown is no login. It is for a refusal, of which the connection learns here.
+    /// Explains, for a refusal, why the certificate of an anonymous caller is not a login. The connection learns of the refusal here.
     fn remark(&self) -> Option<String> {
         Some(match self.0.source.certificate.as_ref()? {
             Ok(names) => {

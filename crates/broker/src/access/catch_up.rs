@@ -13,10 +13,10 @@ use crate::runtime::half_way;
 
 /// How long a refusal waits for this node to catch up.
 const WAIT_MAX: Duration = Duration::from_secs(2);
-/// The leader is asked no more often, however many are refused.
+/// The minimum interval between requests to the leader, however many callers are refused.
 const ROUND_MIN: Duration = Duration::from_millis(5);
 
-/// One round at a time, which serves all who asked before it began.
+/// Runs one catch-up round at a time. A round serves all callers that asked before it began.
 #[derive(Default)]
 pub(super) struct CatchUp {
     begun: AtomicU64,
@@ -50,12 +50,12 @@ impl Access {
         caught_up.unwrap_or_else(|_| Err(not_proposed()))
     }
 
-    /// The same before a refusal. Clients take a refusal for final, so a node that cannot know says that it has no leader.
+    /// Catches up before a refusal. Clients treat a refusal as final, so a node that cannot catch up reports that it has no leader.
     pub(crate) async fn catch_up_briefly(&self) -> Result<(), Problem> {
         self.catch_up_within(Instant::now() + 2 * WAIT_MAX).await
     }
 
-    /// The same in at most half of the time until a call's deadline, so that the call is still answered when the majority is gone.
+    /// Catches up in at most half of the time until a call's deadline, so that the call is still answered when the majority is gone.
     pub(crate) async fn catch_up_within(&self, deadline: Instant) -> Result<(), Problem> {
         if self.log.leadership.borrow().leader.is_none() {
             return Err(not_proposed());

@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 use super::lock;
 use super::open_to::OpenTo;
 
-/// See the module.
+/// This node's copy of the users, for logins and permission checks.
 pub(crate) struct Directory {
     pub(super) anonymous: Arc<Account>,
     index: Mutex<Index>,
@@ -31,11 +31,11 @@ pub(super) struct Account {
     pub(super) standing: ArcSwap<Standing>,
     /// The connections that have logged in as this user.
     pub(super) connections: AtomicU32,
-    /// The keyed hashes of the passwords that were found right.
+    /// The keyed hashes of the passwords that were verified as correct.
     pub(super) remembered: Mutex<BTreeMap<SecretId, [u8; 32]>>,
 }
 
-/// What holds for a user at one moment.
+/// A user's rights and valid secrets at one moment.
 pub(super) struct Standing {
     pub(super) row: Arc<UserRow>,
     pub(super) is_admin: bool,
@@ -95,7 +95,7 @@ pub(super) fn without_rights(row: &UserRow) -> Arc<UserRow> {
 }
 
 impl Directory {
-    /// One that lets nobody do anything, until it is given a state.
+    /// Creates a directory that allows nothing until it is given a state.
     pub(crate) fn new() -> Self {
         let nobody = without_rights(&UserRow::anonymous());
         Self {
@@ -137,7 +137,7 @@ impl Directory {
         });
     }
 
-    /// Until this node has caught up, it takes the cluster for no more open than this.
+    /// Until this node has caught up, it assumes that the cluster is no more open than `last_known`.
     pub(crate) fn presume(&self, last_known: OpenTo) {
         self.change(|index| index.last_known = last_known);
     }
@@ -147,7 +147,7 @@ impl Directory {
         if self.is_current() {
             return;
         }
-        // The rights first: whoever finds this node current must find them.
+        // Update the rights first: a reader that sees this node as current must see them too.
         self.presume(OpenTo::Everything);
         self.is_current.store(true, Ordering::Release);
         self.change(|_| {});
@@ -170,7 +170,7 @@ impl Directory {
         self.revision.load(Ordering::Acquire)
     }
 
-    /// Resolves when the revision is another one.
+    /// Resolves when the revision differs from `since`.
     pub(super) async fn changed(&self, since: u64) {
         loop {
             let rung = self.changes.notified();
@@ -231,7 +231,7 @@ impl Directory {
 }
 
 impl Index {
-    /// Gives a name the row that it has now, or none.
+    /// Sets the current row of a user name, or removes the user if there is no row.
     fn put(&mut self, name: &str, row: Option<&Arc<UserRow>>, now: WallTime) {
         if name == ANONYMOUS {
             self.anonymous = row.map_or_else(|| without_rights(&self.anonymous), Arc::clone);

@@ -22,7 +22,7 @@ const PAIRS_MAX: usize = 10_000;
 type Pair = (Option<IpAddr>, String);
 type Turns = Arc<tokio::sync::Mutex<Failures>>;
 
-/// See the module.
+/// The failed password attempts, by host and user name.
 #[derive(Default)]
 pub(super) struct Guesses(Mutex<BTreeMap<Pair, Turns>>);
 
@@ -47,7 +47,7 @@ impl Guesses {
     }
 }
 
-/// Forgets those with the fewest failures, so that a flood of other names does not end a pause.
+/// Forgets the pairs with the fewest failures, so that a flood of other names does not end a pause.
 fn forget_some(pairs: &mut BTreeMap<Pair, Turns>) {
     let idle_count = |turns: &Turns| {
         let failures = turns.try_lock().ok();

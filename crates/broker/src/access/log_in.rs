@@ -1,4 +1,4 @@
-//! From what a connection presents to a [`Caller`]: the one way in for all protocols.
+//! Authentication for all protocols: turns a connection's credentials into a [`Caller`].
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -42,7 +42,7 @@ pub enum Credentials<'a> {
 struct Failure {
     /// Empty unless it was about a user that exists.
     user: String,
-    /// For administrators, who may know more than the client.
+    /// The cause as shown to administrators, who may know more than the client.
     cause: &'static str,
     problem: Problem,
 }
@@ -76,7 +76,7 @@ impl From<Problem> for Failure {
 type Found = Result<(Arc<Account>, Proof), Failure>;
 
 impl Access {
-    /// By what this node knows now. Before it refuses, it catches up.
+    /// Authenticates against the users that this node knows now. Catches up before it refuses.
     pub(crate) async fn log_in(
         self: &Arc<Self>,
         credentials: Credentials<'_>,
@@ -113,7 +113,7 @@ impl Access {
     }
 
     async fn find(&self, presented: Credentials<'_>, source: &Source, deadline: Instant) -> Found {
-        // Read first: a user who comes meanwhile makes the connection log in again.
+        // Read the revision first: a user that is created meanwhile makes the connection log in again.
         let anonymous = Proof::Anonymous(self.directory.revision());
         let is_foreign = match presented {
             Credentials::Token(token) => !is_meant_as_token(token),
@@ -145,8 +145,8 @@ impl Access {
         }
     }
 
-    /// It catches up first, since the first user may be new. Without a leader an open node believes what it knows: it still tells
-    /// its status then.
+    /// Catches up first, since the first user may be new. Without a leader, an open node trusts its own directory, so that it still
+    /// reports its status.
     async fn has_no_users(&self, deadline: Instant) -> bool {
         if self.directory.has_users() {
             return false;
@@ -176,7 +176,7 @@ impl Access {
         match (self.catch_up_within(deadline).await, look()) {
             (Ok(()), Some(found)) => found,
             (Err(problem), Some(_)) => Err(problem.into()),
-            // If its user is still to come, the connection logs in again then.
+            // If the user is created later, the connection logs in again then.
             (_, None) => nobody,
         }
     }
@@ -239,7 +239,7 @@ impl Access {
         let host = source.ip().map(host_of);
         let turn = timeout_at(deadline, self.guesses.turn(host, user)).await;
         let mut failures = turn.map_err(|_| busy())?;
-        // Also for the right password: else a guess would cost nothing once that is remembered.
+        // The pause also applies to the correct password. Otherwise a guess would cost nothing once that password is cached.
         if let Some(left) = failures.pause_left(source.is_on_this_machine()) {
             let failure = Failure::new("too many wrong passwords", Problem::login_paused(left));
             return Err(failure.of(self.directory.named(user).as_ref()));
@@ -247,7 +247,7 @@ impl Access {
         if let Some(found) = self.remembered(user, password) {
             return Ok(found);
         }
-        // Counted before it is known: who hangs up or finds no place has learned that it is not the remembered one.
+        // Count the failure in advance: a client that hangs up or gets no hashing slot has learned that this is not the cached password.
         failures.add();
         let row = || self.directory.named(user).map(|account| account.row());
         let judged = row();
@@ -323,7 +323,7 @@ impl Access {
         Some((account, Proof::Secret(secret, SecretKind::PASSWORD)))
     }
 
-    /// Why a secret that was presented whole lets nobody in.
+    /// Why a correctly presented secret is not accepted.
     fn why_not(&self, account: &Account, secret: SecretId) -> Option<&'static str> {
         let standing = account.standing.load_full();
         let mut secrets = standing.row.secrets.iter();
@@ -350,7 +350,7 @@ fn stand_in(name: &str, proof: Proof) -> Arc<Account> {
     }))
 }
 
-/// What this node's memory keeps of a right password.
+/// The keyed hash under which this node caches a correct password.
 fn keyed(row: &UserRow, password: &str) -> [u8; 32] {
     let keyed = Sha256::new_with_prefix(row.key.to_le_bytes());
     keyed.chain_update(password).finalize().into()

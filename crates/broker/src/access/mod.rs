@@ -1,4 +1,4 @@
-//! Who calls, and what that user may do.
+//! Authentication and authorization of callers.
 //!
 //! The `directory` follows the users of the replicated state, so that a check takes no lock and no look at the state. `log_in` turns what a
 //! connection presents into a [`Caller`], which judges each call by the user's current rights. `activity` remembers who was
@@ -34,7 +34,7 @@ use self::password::Hashers;
 use self::token::TokenHash;
 use crate::log::Log;
 
-/// While a secret is still to end, the wall clock is read at least so often: it may jump.
+/// While a secret is due to expire, the wall clock is read at least this often, because it may jump.
 const END_LOOK_MAX: Duration = Duration::from_secs(1);
 
 /// This node's part in logins and rights.
@@ -84,12 +84,12 @@ pub(crate) async fn end_secrets(access: Arc<Access>) {
             continue;
         }
         let wait = Duration::from_millis(end.0 - now.0).min(END_LOOK_MAX);
-        // In time or not, the directory is looked at again.
+        // The directory is checked again whether or not this times out.
         let _ = tokio::time::timeout(wait, directory.changed(seen)).await;
     }
 }
 
-/// Compares two secrets in a time that does not tell where they differ.
+/// Compares two secrets in a time that does not reveal where they differ.
 #[must_use]
 pub fn is_same_secret(one: &[u8], other: &[u8]) -> bool {
     let pairs = one.iter().zip(other);
@@ -98,6 +98,6 @@ pub fn is_same_secret(one: &[u8], other: &[u8]) -> bool {
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // What these guard is changed by single calls that do not panic halfway.
+    // The guarded data is changed by single calls that do not panic halfway.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,4 +1,4 @@
-//! What a right is wanted on.
+//! The resource that a permission check is about.
 
 use ticketrail_core::split_group;
 
@@ -16,7 +16,7 @@ pub struct On<'a> {
 }
 
 impl<'a> On<'a> {
-    /// What a cluster-wide right is wanted on.
+    /// The resource for a cluster-wide right.
     pub const CLUSTER: Self = Self {
         namespace: "*",
         name: "*",
@@ -46,7 +46,7 @@ impl<'a> On<'a> {
         Self::group(namespace, name, group.unwrap_or_default())
     }
 
-    /// The same with the namespace spelled out.
+    /// Returns the resource with its namespace spelled out.
     pub(super) fn in_full(self) -> Self {
         Self {
             namespace: namespace_or_default(self.namespace),

@@ -17,24 +17,24 @@ use tokio::time::{Instant, timeout_at};
 use super::lock;
 use crate::input::limits::{PASSWORD_HASHES_MAX, PASSWORDS_OF_HOST_MAX, PASSWORDS_WAITING_MAX};
 
-/// The form that has these parameters. Others need another number.
+/// The number of the verifier format with these parameters. Other parameters need another number.
 const FORM: u8 = 1;
 const MEMORY_KIB: u32 = 19 * 1_024;
 const ROUNDS: u32 = 2;
 const HASH_BYTES: usize = 32;
-/// When a password that found no place may come again.
+/// The retry delay for a password that got no place in the hashing queue.
 const AGAIN_AFTER: Duration = Duration::from_millis(500);
 
 pub(crate) type Salt = [u8; 16];
 
-/// The turns to hash a password.
+/// Limits how many passwords are hashed, or wait to be hashed, at once.
 pub(crate) struct Hashers {
     turns: Arc<Semaphore>,
-    /// How many of each host wait or are hashed.
+    /// The number of passwords from each host that wait or are being hashed.
     present: Mutex<BTreeMap<Option<IpAddr>, usize>>,
 }
 
-/// A place among those who wait.
+/// A place in the hashing queue.
 struct Place<'a>(&'a Hashers, Option<IpAddr>);
 
 impl Default for Hashers {
@@ -47,8 +47,8 @@ impl Default for Hashers {
 }
 
 impl Hashers {
-    /// The verifier of a password with this salt. `host` is who asks; one host cannot take all places. Administrators who set a password
-    /// give none: they have places of their own, which no flood of logins takes.
+    /// Computes the verifier of a password with this salt. `host` is the client's; one host cannot take all places. Administrators who
+    /// set a password pass `None`: they have places of their own, which no flood of logins takes.
     pub(crate) async fn verifier(
         &self,
         password: &str,
@@ -60,11 +60,11 @@ impl Hashers {
         let hashed = async {
             let turn = Arc::clone(&self.turns).acquire_owned().await.ok()?;
             let (password, (tell, told)) = (password.to_owned(), oneshot::channel());
-            // A thread cannot get its priority back, so it is none of the runtime's.
+            // A thread cannot get its priority back, so this does not use a runtime thread.
             let thread = std::thread::Builder::new().name("password".to_owned());
             let work = move || {
                 give_way();
-                // Whoever has given up needs no answer.
+                // The caller may have stopped waiting.
                 let _ = tell.send(verifier(&password, salt));
                 drop(turn);
             };
@@ -118,7 +118,7 @@ fn verifier(password: &str, salt: Salt) -> Vec<u8> {
     [&[FORM][..], &salt, &hash].concat()
 }
 
-/// Only on Linux has each thread a priority of its own.
+/// Lowers this thread's priority. Only Linux has per-thread priorities.
 fn give_way() {
     const NICENESS: libc::c_int = 10;
     if cfg!(target_os = "linux") {

@@ -16,7 +16,7 @@ use super::lock;
 
 /// What stands for the address of a client on the node's admin socket.
 const ADMIN_SOCKET: &str = "admin socket";
-/// When a connection too many may try again.
+/// The retry delay for a connection that exceeds its user's limit.
 const SEAT_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// A connection of a client. Make one for each: it counts for the `max_connections` of its users until it and their callers are dropped.
@@ -82,14 +82,14 @@ impl Source {
         self.certificate_refused.notified().await;
     }
 
-    /// Says whether it comes from the node's own machine.
+    /// Sets whether the connection comes from the node's own machine.
     #[must_use]
     pub fn on_this_machine(mut self, is_here: bool) -> Self {
         self.is_on_this_machine = is_here;
         self
     }
 
-    /// What its client says that it is. The first word counts.
+    /// Records the program name that the client reports. The first report counts.
     pub fn introduce(&self, program: &str) {
         self.program.get_or_init(|| program.to_owned());
     }

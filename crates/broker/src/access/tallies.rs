@@ -13,9 +13,9 @@ use super::lock;
 use super::source::Source;
 use crate::input::limits::ACTIVITY_ITEMS_MAX;
 
-/// So many things that a connection wants in turn are counted without the table.
+/// How many recently counted lines a connection caches, to count them without the table.
 const RECENT_MAX: usize = 4;
-/// A client chooses the names, and is refused before they are checked.
+/// The maximum length of a recorded name. Clients choose the names, and are refused before the names are validated.
 const TEXT_CHARS_MAX: usize = 255;
 
 /// What is counted.
@@ -35,7 +35,7 @@ pub(super) struct Occurrences {
     pub(super) count: AtomicU64,
     pub(super) first_ms: u64,
     pub(super) last_ms: AtomicU64,
-    /// From when on the node's log may tell of it again.
+    /// The earliest time at which this line may be logged again.
     pub(super) tell_from_ms: AtomicU64,
     is_dropped: AtomicBool,
 }
@@ -76,7 +76,7 @@ impl Tallies {
     }
 }
 
-/// A quarter at once, so that a client with ever new names seldom causes this.
+/// Drops the oldest quarter at once, so that a client that keeps using new names seldom causes this.
 fn drop_oldest(lines: &mut BTreeMap<u64, Arc<Occurrences>>) {
     let age =
         |(key, tally): (&u64, &Arc<Occurrences>)| (tally.last_ms.load(Ordering::Relaxed), *key);
@@ -90,7 +90,7 @@ fn drop_oldest(lines: &mut BTreeMap<u64, Arc<Occurrences>>) {
 }
 
 impl Recent {
-    /// Counts it, if it is among these.
+    /// Counts a use if its line is among the recent ones.
     pub(super) fn count(&self, wanted: Wanted<'_>, now_ms: u64) -> bool {
         self.lines.iter().any(|line| {
             let line = line.load();

@@ -9,7 +9,7 @@ use ticketrail_core::{NewSecret, SecretId, SecretKind};
 const PREFIX: &str = "trk1_";
 const ID_DIGITS: usize = 16;
 const SECRET_DIGITS: usize = 64;
-/// The characters of a token.
+/// The length of a token in characters.
 pub(super) const TOKEN_CHARS: usize = PREFIX.len() + ID_DIGITS + 1 + SECRET_DIGITS;
 
 /// What the cluster keeps of a token. As text it is `ID:SHA256`, both in hexadecimal.

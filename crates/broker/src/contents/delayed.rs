@@ -1,6 +1,6 @@
-//! Messages that wait for their time, and are not wanted any more.
+//! Cancellation of delayed messages.
 //!
-//! To cancel is the work of publishers, as often as they like. So it needs `publish`, and has no entry in the audit log.
+//! Publishers cancel as often as they like. So cancelling needs `publish`, and has no entry in the audit log.
 
 use std::collections::BTreeSet;
 
@@ -16,8 +16,8 @@ use crate::input::namespace::namespace_or_default;
 use crate::log::sight::Sight;
 
 impl OnBehalf {
-    /// Removes messages that were published with a delay and still wait for their time, from one queue or from all that got them; those
-    /// that do not wait, or not any more. Without a queue many take several commands; the position is that of the last.
+    /// Removes messages whose publish delay has not passed yet, from one queue or from all that got them. Returns the messages
+    /// that were not waiting. Without a queue, this may take several commands; the position is that of the last.
     /// Only queues that the caller may publish to are looked into: ids are easy to guess.
     ///
     /// # Errors

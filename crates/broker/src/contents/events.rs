@@ -24,9 +24,9 @@ use crate::log::sight::Sight;
 /// The past of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MessageEvents {
-    /// The last ones, the oldest first.
+    /// The latest events, oldest first.
     pub events: Vec<MessageEvent>,
-    /// The number of older ones.
+    /// The number of older events.
     pub omitted: u64,
     /// This node knows all events from this time on.
     pub known_since: WallTime,
@@ -35,7 +35,7 @@ pub struct MessageEvents {
 /// Something that happened to a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MessageEvent {
-    /// When.
+    /// When it happened.
     pub time: WallTime,
     /// The queue that contained the message.
     pub queue: String,
@@ -231,7 +231,7 @@ impl Places {
         self.offsets = Some((lowest.min(offset), highest.max(offset)));
     }
 
-    /// Those that an event is about.
+    /// The places that an event is about.
     fn of(&self, event: &Event) -> impl Iterator<Item = (QueueId, Offset)> {
         let (first, end) = (
             event.first_offset,

@@ -1,4 +1,4 @@
-//! Which messages somebody means: a client's filter, and how messages are compared with it.
+//! A client's message filter, and how messages are matched against it.
 
 use std::str::FromStr;
 
@@ -17,14 +17,14 @@ use crate::input::limits::{HEADER_KEY_BYTES_MAX, HEADERS_BYTES_MAX};
 use crate::input::message::check_headers;
 use crate::log::sight::NOT_SHOWN;
 
-/// Ids that one filter names, and offsets.
+/// The maximum number of ids, and of offsets, in a filter.
 const IDS_MAX: usize = 1_000;
-/// Headers that it asks for.
+/// The maximum number of headers in a filter.
 const HEADERS_MAX: usize = 16;
-/// Text that it looks for.
+/// The maximum size of a filter's search text.
 const TEXT_BYTES_MAX: usize = 1_024;
 
-// It is stored with its job. An id or an offset has up to 10 bytes, and what goes around a header or a name fits into a key's length.
+// A filter is stored with its job. An id or offset has up to 10 bytes; the framing of a header or name fits into a key's length.
 const _: () = {
     let ids = 2 * 10 * IDS_MAX;
     let headers = HEADERS_BYTES_MAX + HEADERS_MAX * HEADER_KEY_BYTES_MAX;
@@ -32,10 +32,10 @@ const _: () = {
     assert!(ids + headers + texts + 1_024 <= JOB_FILTER_BYTES_MAX);
 };
 
-/// A client's filter, held to its bounds. The default one fits all messages.
+/// A client's validated filter. The default one matches all messages.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct MessageFilter {
-    /// As it was given, with its ids and offsets in order.
+    /// The filter as the client sent it, with its ids and offsets sorted.
     given: v1::MessageFilter,
     reasons: Vec<DeathReason>,
     died_after: Option<WallTime>,
@@ -43,7 +43,7 @@ pub struct MessageFilter {
 }
 
 impl MessageFilter {
-    /// Holds a filter to its bounds; none fits all messages.
+    /// Checks a filter against its limits. `None` matches all messages.
     ///
     /// # Errors
     /// A field is out of its bounds. Its path begins at `filter`.
@@ -122,26 +122,26 @@ impl MessageFilter {
         }
     }
 
-    /// As it is stored with a job.
+    /// Encodes the filter for storage with a job.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         self.given.encode_to_vec()
     }
 
-    /// Out of a job; none where this program cannot read it.
+    /// Decodes a job's filter; `None` if this program cannot read it.
     #[must_use]
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let given = v1::MessageFilter::decode(bytes).ok()?;
         Self::checked(given).ok()
     }
 
-    /// As a client gave it; none where it fits all messages.
+    /// Returns the filter as the client sent it; `None` if it matches all messages.
     #[must_use]
     pub fn into_proto(self) -> Option<v1::MessageFilter> {
         (!self.fits_all()).then_some(self.given)
     }
 
-    /// Whether it asks what messages contain. The reason of a failure may quote them.
+    /// Whether the filter tests the content of messages. The reason of a failure may quote that content.
     pub(crate) fn needs_peek(&self) -> bool {
         let given = &self.given;
         self.asks_for_content()
@@ -149,7 +149,7 @@ impl MessageFilter {
             || !given.failure_pattern().is_empty()
     }
 
-    /// For somebody who may not read messages: he sees that there are texts, and not which.
+    /// Redacts the filter for a caller who may not read messages: it shows that there are texts, but not which.
     pub(crate) fn without_content(mut self) -> Self {
         let given = &mut self.given;
         given.headers.truncate(1);
@@ -226,7 +226,7 @@ impl MessageFilter {
         !self.given.headers.is_empty() || !self.given.body_text.is_empty()
     }
 
-    /// Whether it fits then.
+    /// Whether the content of a message matches.
     pub(crate) fn fits_content(&self, message: &v1::Message) -> bool {
         let mut headers = self.given.headers.iter();
         headers.all(|wanted| message.headers.iter().any(|there| is_like(wanted, there)))
@@ -288,7 +288,7 @@ fn value(header: &v1::Header) -> Option<&Value> {
     header.value.as_ref()?.value.as_ref()
 }
 
-/// Whether a text is a value, or says what it is. Who looks for a header at a terminal has nothing but text.
+/// Whether `text` is the value or its written form. A user at a terminal can only type text.
 fn is_written(text: &str, value: &Value) -> bool {
     match value {
         Value::Text(there) => text == there,
@@ -304,8 +304,8 @@ fn says<T: FromStr + PartialEq>(text: &str, value: &T) -> bool {
     text.parse().is_ok_and(|said: T| said == *value)
 }
 
-/// Whether a text is in a body, whatever else is. All of it is in one valid part then, since no character begins with a byte that
-/// may go on an invalid one.
+/// Whether a body contains a text, even if it is not all UTF-8. A match lies within one valid part, since no character begins
+/// with a byte that could continue an invalid sequence.
 fn has_text(body: &[u8], text: &str) -> bool {
     let mut parts = body.utf8_chunks();
     text.is_empty() || parts.any(|part| part.valid().contains(text))

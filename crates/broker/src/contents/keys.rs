@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use crate::broker::on_behalf::OnBehalf;
 use crate::input::hashes::key_hash;
 
-/// Keys that are looked at while the state is held: apply waits meanwhile.
+/// How many keys are examined per lock of the state. Apply waits meanwhile.
 const LOOK_KEYS: usize = 512;
 
 /// Which keys come first in a list.
@@ -31,9 +31,9 @@ pub struct KeyQuery<'a> {
     pub key: &'a str,
     /// Only keys that a parked message holds.
     pub held_only: bool,
-    /// Which come first.
+    /// The sort order.
     pub order: KeyOrder,
-    /// So many are listed at most.
+    /// The maximum number of keys to list.
     pub keys_max: usize,
 }
 
@@ -85,7 +85,7 @@ impl OnBehalf {
             None => self.walk_keys(id, &mut first).await,
         }
         let total = first.total;
-        // Once more, and each together with its head: a busy key has moved on since the walk.
+        // Read each key again, together with its head: a busy key has moved on since the walk.
         let look = |state: &State| {
             let keys = first.into_keys().filter_map(|key| listed(state, id, key));
             keys.collect()
@@ -125,7 +125,7 @@ fn listed(state: &State, queue: QueueId, key: KeyHash) -> Option<ListedKey> {
 /// The place of a key in a list, the lowest first: by its messages if that is asked for, then by its wait, then by the age of its head.
 type Rank = (Reverse<u64>, Option<WallTime>, Offset, KeyHash);
 
-/// The first keys of all that it was given.
+/// Keeps the keys that rank first among those added.
 struct First<'a> {
     query: KeyQuery<'a>,
     /// The last of them is on top.

@@ -12,20 +12,20 @@ use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::Written;
 use crate::input::namespace::namespace_or_default;
 
-/// The lock of the state is not fair: who takes it again at once may keep apply waiting through all parts.
+/// A pause between parts. The state's lock is not fair: retaking it at once may keep apply waiting through all parts.
 const BETWEEN_PARTS: Duration = Duration::from_millis(1);
 
 /// Who holds messages of a queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaseHolders {
-    /// Replicated lease time, by which theirs are to be read.
+    /// The replicated lease time, against which the holders' times are read.
     pub now: LeaseTime,
-    /// Who holds most comes first.
+    /// The holders; the one with the most messages comes first.
     pub holders: Vec<HolderView>,
 }
 
 impl OnBehalf {
-    /// Tells who holds messages of a queue. Many leases are counted in parts, between which entries are applied.
+    /// Returns the holders of a queue's messages. Many leases are counted in parts, between which entries are applied.
     ///
     /// # Errors
     /// No such namespace or queue; no leader in time.
@@ -46,8 +46,8 @@ impl OnBehalf {
         })
     }
 
-    /// Takes messages back from a holder, or from everybody; how many. They are ready again, and that delivery does not count. Many take
-    /// several commands, between which others have their turn; the position is that of the last.
+    /// Takes messages back from one holder or all, and returns how many. They are ready again, and that delivery does not count.
+    /// Many leases take several commands, between which other commands run; the position is that of the last.
     ///
     /// # Errors
     /// No such namespace or queue; no leader in time. Whatever the error, a part may be taken back; asking again does the rest.
@@ -58,7 +58,7 @@ impl OnBehalf {
         holder: Option<Holder>,
         deadline: Instant,
     ) -> Result<Written<u64>, Problem> {
-        // What is granted again meanwhile is not meant.
+        // Leases that are granted meanwhile must not be ended.
         let held = self.read_queue_as(Right::Pause, namespace, queue, deadline, |_, view| {
             view.in_flight
         });

@@ -17,9 +17,9 @@ use crate::runtime::half_way;
 pub struct PeekedPart {
     /// The queue's incarnation.
     pub queue: QueueId,
-    /// Those that fit, by their offsets.
+    /// The matching messages, ordered by offset.
     pub messages: Vec<Peeked>,
-    /// What was not looked at yet begins here; none: that was all. There may be more behind few messages, or none.
+    /// The offset at which to continue; `None` at the end. More may follow even if `messages` is short or empty.
     pub next: Option<Offset>,
 }
 
@@ -48,8 +48,8 @@ impl PeekedMessage {
 }
 
 impl OnBehalf {
-    /// Looks at messages of a queue from an offset on, without changing anything: for up to `limit` that fit, and at a bounded number
-    /// of others. What is in them is read one by one, by [`Broker::peeked_message`].
+    /// Returns up to `limit` matching messages from an offset on, and skips a bounded number of others. Changes nothing.
+    /// Their content is read one by one, by [`Broker::peeked_message`].
     ///
     /// # Errors
     /// No such namespace or queue; no leader in time; bytes that cannot be read here, where the filter asks for them.
@@ -92,7 +92,7 @@ impl OnBehalf {
 }
 
 impl Broker {
-    /// A message that was looked at, with its bytes; `None`: it is gone since. The call that found it has checked the right.
+    /// Reads the bytes of a peeked message; `None` if it is gone by now. The call that found it has checked the right.
     ///
     /// # Errors
     /// Bytes that cannot be read here, or not in time.

@@ -1,5 +1,5 @@
-//! Goes through the messages of a queue in their order, and finds those that fit. Whoever looks at dead letters or works on them reads
-//! them here: the state is held for a moment at a time, and the log is read only for what somebody asks of a message.
+//! Scans a queue in order for matching messages. All code that shows or processes dead letters reads them here.
+//! The state is locked only briefly each time, and the log is read only when the content of a message is needed.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -15,32 +15,32 @@ use tokio::time::Instant;
 use super::filter::MessageFilter;
 use crate::bodies::{Bodies, Browser, NotRead, Unreadable};
 
-/// Messages that are looked at while the state is held: apply waits meanwhile.
+/// How many messages are examined per lock of the state. Apply waits meanwhile.
 pub(crate) const LOOK_MESSAGES: usize = 256;
-/// How often one call looks at so many, at most: at 100,000 messages.
+/// The maximum number of such batches per call: about 100,000 messages.
 pub(crate) const CALL_LOOKS: usize = 400;
 /// How long the leader's work on one queue waits for the disk before others have their turn. The read goes on meanwhile.
 pub(crate) const TURN_WAIT_MAX: Duration = Duration::from_millis(100);
-/// Bytes of log entries that one reader reads, at most, but for the last one.
+/// The maximum bytes of log entries that one reader reads, not counting the last entry.
 pub(crate) const READ_BYTES_MAX: usize = 16 << 20;
-/// After so many of them others have their turn.
+/// A reader yields to other tasks after this many bytes.
 pub(crate) const TURN_BYTES: usize = 256 << 10;
-/// Exchanges of a namespace that are looked at for one that compares headers; where there are more, one may be.
+/// How many exchanges of a namespace are checked for one that compares headers. If there are more, one is assumed to.
 const EXCHANGES_LOOKED_MAX: usize = 1_000;
 
-/// See the top of the file.
+/// A bounded scan of a queue for the messages that match a filter.
 pub(crate) struct Reader<'a> {
     replica: &'a Replica,
     browser: Browser<'a>,
     queue: QueueId,
     filter: PeekFilter<'a>,
     looked: VecDeque<Peeked>,
-    /// What was not looked at yet begins here.
+    /// The first offset that has not been examined yet.
     next: Option<Offset>,
     end: Offset,
     looks_left: usize,
     look_messages: usize,
-    /// Others have their turn once so many bytes are read.
+    /// The byte count at which the reader next yields to other tasks.
     turn_at: usize,
     is_late: bool,
 }
@@ -50,7 +50,7 @@ pub(crate) struct Reader<'a> {
 pub struct PeekFilter<'a> {
     /// Only those in one of these states; empty: in any.
     pub states: &'a [MessageState],
-    /// Only those that fit this.
+    /// Only messages that match this filter.
     pub messages: &'a MessageFilter,
     /// Only dead letters.
     pub dead_letters_only: bool,
@@ -58,13 +58,13 @@ pub struct PeekFilter<'a> {
 
 /// A message that a reader came to.
 pub(crate) enum Found {
-    /// It fits.
+    /// The message matches.
     Fits(Peeked),
-    /// Whether it fits this node cannot tell.
+    /// This node cannot read the message to see whether it matches.
     Unreadable(Peeked, Unreadable),
 }
 
-/// What an exchange asks of a message.
+/// The parts of a message that an exchange needs for routing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Asked {
     /// The key that it was published with.
@@ -73,7 +73,7 @@ pub(crate) struct Asked {
 }
 
 impl<'a> Reader<'a> {
-    /// From an offset of a queue on, looking so often at most, and waiting for the disk until `reads_until`.
+    /// Starts at an offset of a queue. Examines a limited number of batches, and waits for the disk until `reads_until`.
     pub(crate) fn new(
         replica: &'a Replica,
         browsed: &'a Bodies,
@@ -98,26 +98,26 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Only what is in front of an offset.
+    /// Stops the scan before `end`.
     pub(crate) fn until(self, end: Offset) -> Self {
         Self { end, ..self }
     }
 
-    /// Somebody wants no more than so many messages.
+    /// Hints that the caller wants at most this many messages.
     pub(crate) fn for_few(mut self, messages: usize) -> Self {
         let PeekFilter {
             states,
             messages: filter,
             dead_letters_only,
         } = self.filter;
-        // Where all that is looked at will be found, it need not be more.
+        // If every examined message will match, there is no need to examine more.
         if filter.fits_all() && (states.is_empty() || !dead_letters_only) {
             self.look_messages = messages.clamp(1, LOOK_MESSAGES);
         }
         self
     }
 
-    /// The next message; none: that was all, or as much as one reader looks at. [`Self::rest`] says which.
+    /// Returns the next message; `None` at the end, or at this reader's limit. [`Self::rest`] says which.
     pub(crate) async fn next(&mut self) -> Option<Found> {
         loop {
             let read = self.browser.bytes();
@@ -149,7 +149,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Where to go on behind the last message that was found; none: that was all.
+    /// The offset at which to continue after the last message found; `None` at the end.
     pub(crate) fn rest(&self) -> Option<Offset> {
         let looked = self.looked.front();
         looked.map(|message| message.offset).or(self.next)
@@ -160,7 +160,7 @@ impl<'a> Reader<'a> {
         self.is_late
     }
 
-    /// [`Self::rest`] for a client that asked from there on. One that got nowhere is told why, or it would ask for ever.
+    /// [`Self::rest`] for a client that started at `from`. Fails if there was no progress, or the client would retry for ever.
     pub(crate) fn rest_behind(&self, from: Offset) -> Result<Option<Offset>, Problem> {
         match self.is_late && self.rest() == Some(from) {
             true => Err(NotRead::Late.told()),
@@ -168,7 +168,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Leaves out what is in front of an offset.
+    /// Skips the messages before an offset.
     pub(crate) fn skip_to(&mut self, offset: Offset) {
         self.looked.retain(|message| message.offset >= offset);
         if self.looked.is_empty() {
@@ -177,8 +177,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// A message that was found, as commands name it, with what an exchange asks for; none where it is gone since, or where the
-    /// disk is late: then the rest begins with it.
+    /// Turns a found message into a letter for a command, with what the exchange needs. `None` if the message is gone, or if the
+    /// disk is late: then the rest begins with that message.
     pub(crate) async fn letter(
         &mut self,
         found: &Peeked,
@@ -254,7 +254,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// One of which no exchange asks anything.
+/// A letter without routing key or headers, for when no exchange needs them.
 pub(crate) fn letter(at: MessageAt) -> Letter {
     Letter {
         at,
@@ -298,7 +298,7 @@ impl PeekFilter<'_> {
 }
 
 impl Asked {
-    /// For letters that go there.
+    /// What is needed to route dead letters to `target`.
     pub(crate) fn on_the_way_to(target: &DeadLetter, state: &State, namespace: &str) -> Self {
         if target.to_queue().is_some() {
             return Self::default();

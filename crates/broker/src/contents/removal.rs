@@ -10,7 +10,7 @@ use crate::broker::state::Written;
 use crate::input::namespace::namespace_or_default;
 
 impl OnBehalf {
-    /// Moves messages that are not leased to the end of `to_queue`, or deletes them if there is none; what became of each.
+    /// Moves messages that are not leased to the end of `to_queue`, or deletes them if there is none. Returns the result for each.
     ///
     /// # Errors
     /// No such namespace, queue or target; none or too many messages; the target is the queue itself; no leader in time.

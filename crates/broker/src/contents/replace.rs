@@ -17,7 +17,7 @@ use crate::log::submit::unexpected;
 use crate::publishing::publish::{Publishing, command};
 
 impl OnBehalf {
-    /// Publishes a message to the end of a queue, in the place of one that is not leased; the new id. The exchange and the key of
+    /// Publishes a message to the end of a queue, replacing one that is not leased. Returns the new id. The exchange and the key of
     /// `message` do not matter: consumers see those of the old one. With `keep_times` they also see its time to live and its delay.
     ///
     /// # Errors
@@ -72,7 +72,7 @@ impl OnBehalf {
         }
     }
 
-    /// Publishes what [`in_place_of`] has made; its id, and how many queues took it.
+    /// Publishes what [`in_place_of`] has made. Returns its id, and how many queues took it.
     pub(crate) async fn publish_in_place(
         &self,
         namespace: &str,
@@ -144,9 +144,9 @@ pub(crate) fn in_place_of(
         routing_key,
     };
     let message = NewMessage {
-        // One that reached no queue would be lost, with the old one.
+        // An unroutable replacement would be lost, along with the old message.
         mandatory: true,
-        // So would one that was taken for a duplicate of the old one.
+        // A replacement that counted as a duplicate of the old message would be lost too.
         deduplication_id: None,
         message: encode_corrected(&message, correction),
         ..new

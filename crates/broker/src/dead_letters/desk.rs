@@ -1,4 +1,4 @@
-//! Who works on dead letters: one task, which is idle unless this node leads and there is something to do. Queues whose letters go to
+//! The task that works on dead letters. It is idle unless this node leads and there is something to do. Queues whose letters go to
 //! exchanges have their turns, and then each job, so that a large one holds up nobody for long.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,7 +18,7 @@ use crate::contents::filter::MessageFilter;
 use crate::hub::dead_letter_news::Told;
 use crate::log::Log;
 
-/// Queues that have their turn together: each waits for the disks of the nodes.
+/// How many queues are served concurrently: each waits for the disks of the nodes.
 const QUEUES_TOGETHER: usize = 32;
 
 /// Runs until the replica ends.
@@ -27,7 +27,7 @@ pub(crate) async fn work(log: Arc<Log>, browsed: Arc<Bodies>) {
     let mut desk = Desk::default();
     loop {
         let lead = *leadership.borrow_and_update();
-        // What earlier leaders did is applied then.
+        // Once an entry of this term is applied, so are all entries of earlier leaders.
         let knows_all = log.hub.applied_term() == lead.term;
         let due = match lead.is_leader && knows_all {
             true => desk.turn(&log, &browsed).await,
@@ -47,7 +47,7 @@ pub(crate) async fn work(log: Arc<Log>, browsed: Arc<Bodies>) {
     }
 }
 
-/// Says how many letters a job has deleted, when it is done, cancelled or paused. The node that took the call has said who asked for it.
+/// Logs how many letters a job has deleted, when it is done, cancelled or paused. The node that took the call logged the caller.
 fn tell_deleted(log: &Log, id: JobId) {
     let job = log.replica.with_state(|state| state.job(id).cloned());
     if let Some(job) = job.filter(|job| job.task == JobTask::Delete) {
@@ -73,13 +73,13 @@ async fn at(due: Option<Instant>) {
 /// What there is to do.
 #[derive(Default)]
 struct Desk {
-    /// Those that run; none for one that cannot be worked on here.
+    /// The running jobs; `None` for one that this node cannot work on.
     jobs: BTreeMap<JobId, Option<Job>>,
-    /// The pace of those that ran here and are paused: they go on with it, or each resume would send letters at once.
+    /// The pace of paused jobs that ran here. They resume with it, or each resume would send letters at once.
     paused: BTreeMap<JobId, Pace>,
-    /// Those whose letters go to exchanges.
+    /// The queues whose dead letters go to exchanges.
     queues: BTreeMap<QueueId, Forwarding>,
-    /// All such queues that there were are among them.
+    /// Whether `queues` has been filled with all such queues.
     knows_queues: bool,
 }
 
@@ -109,7 +109,7 @@ impl Desk {
         queues.chain(jobs).min()
     }
 
-    /// Takes up what is new, and drops what is done.
+    /// Takes up new jobs and drops finished ones.
     fn look_for_jobs(&mut self, log: &Log) {
         let open = log.replica.with_state(|state| {
             let open = state.jobs().filter(|(_, job)| !job.has_ended());
@@ -134,8 +134,7 @@ impl Desk {
         }
     }
 
-    /// The same with queues. There may be very many, and apply waits while they are looked for: that is done only where one has something
-    /// to do.
+    /// Updates the set of queues. There may be very many, and apply waits during the scan, so it runs only when a queue has work.
     fn look_for_queues(&mut self, log: &Log, told: &Told) {
         let now = Instant::now();
         let knows_all = mem::replace(&mut self.knows_queues, true);
@@ -161,7 +160,7 @@ impl Desk {
     }
 }
 
-/// A job as it is worked on here. None if it is gone, or its filter is of a release that knows more of them.
+/// Prepares a job to run here. `None` if it is gone, or if its filter comes from a newer release.
 fn take_up(log: &Log, id: JobId, pace: Option<Pace>, now: Instant) -> Option<Job> {
     let look = |state: &State| {
         let job = state.job(id)?;

@@ -18,32 +18,32 @@ use crate::contents::filter::MessageFilter;
 use crate::contents::reader::{Asked, CALL_LOOKS, Found, PeekFilter, Reader, TURN_WAIT_MAX};
 use crate::log::Log;
 
-/// What stays is tried again after so long, then after twice that, and so on.
+/// The first retry delay for letters that stay parked. It doubles with each retry.
 const AGAIN_MIN: Duration = Duration::from_secs(1);
 const AGAIN_MAX: Duration = Duration::from_secs(30);
-/// But no sooner than after so many times what that takes.
+/// The retry delay is at least this multiple of the time that a round takes.
 const AGAIN_TIMES: u32 = 10;
-/// Letters that stay are told of after so many tries: a queue that was full for a moment alarms nobody.
+/// Letters that stay are logged after this many tries, so a queue that was full for a moment alarms nobody.
 const TOLD_AFTER: u32 = 3;
 
-/// See the top of the file.
+/// The progress and retry state of forwarding one queue's dead letters to an exchange.
 pub(super) struct Forwarding {
-    /// Letters that were not tried yet may be there since then.
+    /// Since when there may be untried letters.
     new_since: Option<Instant>,
-    /// What stayed since the last round began, and when the next one does.
+    /// The letters that stayed since the last round began.
     tried: Tried,
     again_at: Option<Instant>,
     /// When the present round began.
     began: Instant,
-    /// Rounds after which something stayed, since all went the last time.
+    /// The number of rounds that left letters behind, since the last time all were forwarded.
     in_vain: u32,
-    /// What the present round took.
+    /// How long the current round has taken.
     took: Duration,
-    /// Nothing of the round that has just begun went yet.
+    /// Whether a round has just begun and has forwarded nothing yet.
     is_retry: bool,
-    /// That letters stay was told since all went the last time.
+    /// Whether stuck letters were logged since the last time all were forwarded.
     is_told: bool,
-    /// That one cannot be read was told.
+    /// Whether an unreadable letter was logged.
     is_unreadable_told: bool,
 }
 
@@ -62,7 +62,7 @@ impl Forwarding {
         }
     }
 
-    /// When there is something to do; none: once there is news.
+    /// When the next turn is due; `None` if only a change can bring more work.
     pub(super) fn due(&self) -> Option<Instant> {
         self.new_since.into_iter().chain(self.again_at).min()
     }
@@ -76,8 +76,8 @@ impl Forwarding {
         self.new_since.get_or_insert(now);
     }
 
-    /// There may be a way for what stayed. Where it takes long to find out, that has its time; and whoever makes a thousand bindings does not
-    /// have it tried a thousand times.
+    /// Notes that stuck letters may have a route now. Slow rounds are still spaced out, and a thousand new bindings do not
+    /// cause a thousand retries.
     pub(super) fn ways_changed(&mut self, now: Instant) {
         if !self.tried.is_empty() && self.took * AGAIN_TIMES <= AGAIN_MIN {
             self.in_vain = 0;
@@ -112,7 +112,7 @@ impl Forwarding {
         self.new_since = Some(now);
     }
 
-    /// All that there are were tried.
+    /// Ends a round, after all letters were tried.
     fn end_round(&mut self, now: Instant) {
         self.new_since = None;
         if self.tried.is_empty() {
@@ -125,7 +125,7 @@ impl Forwarding {
         }
     }
 
-    /// Whether there is nothing left that was not tried.
+    /// Forwards some letters. Returns whether all letters have been tried.
     async fn send_on(&mut self, log: &Log, browsed: &Bodies, queue: QueueId) -> bool {
         let asked = log
             .replica
@@ -152,18 +152,18 @@ impl Forwarding {
         false
     }
 
-    /// So many of these letters went.
+    /// Records that `moved` of these letters were forwarded.
     fn note(&mut self, moved: u64, offsets: &[Offset], asked: Asked) {
         let is_retry = mem::take(&mut self.is_retry);
         if moved > 0 {
-            // Those that stayed go with the next ones: perhaps their queue was only too full for so many.
+            // The letters that stayed are retried with the next ones: their target may only have lacked room for the whole batch.
             if is_retry {
                 self.in_vain = 0;
             }
             return;
         }
         if asked == Asked::default() && offsets.len() >= MOVED_PER_COMMAND_MAX {
-            // All of them go the same way, and a thousand found that it is closed.
+            // All letters take the same route, and a thousand have failed on it.
             self.tried.add_all();
         }
         offsets.iter().for_each(|at| self.tried.add(*at));
@@ -221,7 +221,7 @@ impl Forwarding {
                 Err(why) => {
                     self.tried.add(found.offset);
                     if !mem::replace(&mut self.is_unreadable_told, true) {
-                        // Who leads next may be able to.
+                        // The next leader may be able to read the letter.
                         drop(why.told());
                     }
                 }
@@ -234,7 +234,7 @@ impl Forwarding {
     }
 }
 
-/// What the exchange asks of the dead letters of a queue; none where it is not there.
+/// What the target exchange needs to route a queue's dead letters; `None` if it does not exist.
 fn asked_by_target(state: &State, queue: QueueId) -> Option<Asked> {
     let view = state.queue_by_id(queue)?;
     let target = view.settings.dead_letter.as_ref()?;
@@ -318,7 +318,7 @@ mod tests {
         forwarding.more_came(now);
         assert_eq!(forwarding.due(), Some(now));
         assert_eq!(forwarding.tried.skip(Offset(0)), Offset(2));
-        // Nothing of it went: the others keep their time.
+        // Nothing was forwarded, so the other letters keep their retry time.
         forwarding.note(0, &[Offset(7)], KEYS);
         assert_eq!(pause(&mut forwarding, now), 1);
     }

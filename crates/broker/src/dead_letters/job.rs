@@ -1,5 +1,5 @@
-//! One job, as whoever leads works on it: it reads the next letters, chooses, and has the log do the rest. Where the job stands is in
-//! the state, which takes no step twice: so whatever becomes of one, the next turn begins with a look there.
+//! One job as the leader runs it: it reads the next letters, filters them, and has the log do the rest. The job's progress is in
+//! the state, which applies no step twice. So whatever becomes of a step, the next turn begins by reading the state.
 
 use std::time::Duration;
 
@@ -24,27 +24,27 @@ use crate::log::Log;
 
 /// Steps that are on their way to the log together, so that a job does not wait for the disks of the nodes after each.
 const STEPS_TOGETHER: usize = 4;
-/// How often one step looks at the state, at most: where few letters fit it ends early, and tells how far it is.
+/// The maximum reads of the state per step. If few letters match, the step ends early and records its progress.
 const STEP_LOOKS: usize = 64;
-/// What keys and headers make a step larger than this, the next one has.
+/// The size limit for the keys and headers of a step. Further letters go into the next step.
 pub(super) const STEP_BYTES_MAX: usize = 256 << 10;
-/// After so long without an outcome it is looked where the job stands.
+/// How long to wait for a step's outcome before the job's progress is read again.
 pub(super) const STEP_TIME_MAX: Duration = Duration::from_secs(10);
-/// A job that cannot go on, mostly because a queue is full, tries again after so long, then after twice that, and so on.
+/// The first retry delay of a job that is blocked, usually by a full queue. It doubles with each retry.
 const WAIT_MIN: Duration = Duration::from_millis(50);
 const WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// See the top of the file.
+/// The leader's working state for one running job.
 pub(super) struct Job {
     id: JobId,
     filter: MessageFilter,
     pace: Pace,
-    /// Letters that go together at most: few at first where a queue was full.
+    /// The maximum number of letters sent together. It starts small after a queue was full.
     most: usize,
-    /// Since it could not go on.
+    /// The current backoff, while the job is blocked.
     wait: Duration,
     due: Instant,
-    /// That a letter cannot be read was told.
+    /// Whether an unreadable letter was logged.
     is_told: bool,
 }
 
@@ -70,7 +70,7 @@ struct Went {
 }
 
 impl Plan {
-    /// None where a job does not run.
+    /// Returns `None` if the job is not running.
     fn of(state: &State, id: JobId) -> Option<Self> {
         let job = state.job(id)?;
         let asked = match &job.task {
@@ -110,7 +110,7 @@ impl Job {
         self.pace
     }
 
-    /// When it goes on.
+    /// When the job's next turn is due.
     pub(super) fn due(&self) -> Instant {
         self.due.max(self.pace.due())
     }
@@ -196,7 +196,7 @@ impl Job {
         steps
     }
 
-    /// Letters that fit, from a place on, and where to go on.
+    /// Returns matching letters from a place on, and the place at which to continue.
     async fn read(
         &mut self,
         log: &Log,
@@ -299,7 +299,7 @@ fn left_alone(from: JobPlace, found: &Peeked) -> Letter {
     })
 }
 
-/// What a letter takes of its command beside its place.
+/// The bytes that a letter adds to its command, apart from its place.
 pub(super) fn bytes_of(letter: &Letter) -> usize {
     let headers = letter.headers.iter();
     let headers = headers.map(|(name, value)| name.len() + value.len());
@@ -337,7 +337,7 @@ mod tests {
         assert_eq!((job.most, job.due()), (1, start + WAIT_MAX));
         job.note(went(1, true, false), start);
         assert_eq!((job.most, job.due()), (4, start));
-        // Where only the ways of a step were used up, nothing is waited for.
+        // The job does not wait if a step only reached its routing limit.
         job.note(went(200, false, false), start);
         assert_eq!((job.most, job.due()), (200, start));
     }

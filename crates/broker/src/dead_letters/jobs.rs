@@ -1,6 +1,6 @@
-//! Jobs as somebody starts, watches and stops them.
+//! The calls that start, watch and stop jobs.
 //!
-//! A job belongs to its queue: who may not watch that is told that there is no such job.
+//! A job belongs to its queue: a caller who may not watch the queue is told that there is no such job.
 
 use ticketrail_core::command::{ChangeJob, JobChange, StartJob};
 use ticketrail_core::{
@@ -19,11 +19,11 @@ use crate::input::namespace::namespace_or_default;
 use crate::log::sight::{NOT_SHOWN, Sight};
 
 impl OnBehalf {
-    /// Begins work on the dead letters of a queue that fit.
+    /// Starts a job on the matching dead letters of a queue.
     ///
     /// # Errors
-    /// No such namespace or queue, nor what they are to go to: then nothing is done. They are to go to the queue itself; as many jobs
-    /// as may run; no leader in time.
+    /// No such namespace, queue or destination: then nothing is done. The destination is the queue itself; too many running
+    /// jobs; no leader in time.
     pub async fn start_job(
         &self,
         namespace: &str,
@@ -59,10 +59,10 @@ impl OnBehalf {
         .await
     }
 
-    /// Begins to take back what a redrive sent and nobody got since.
+    /// Starts a job that takes back the messages of a redrive that have not been delivered since.
     ///
     /// # Errors
-    /// No such job, or it is no redrive, or its queue is gone; as many jobs as may run; no leader in time.
+    /// No such job, or it is not a redrive, or its queue is gone; too many running jobs; no leader in time.
     pub async fn undo_redrive(
         &self,
         namespace: &str,
@@ -105,7 +105,7 @@ impl OnBehalf {
             .await
     }
 
-    /// A job as it is.
+    /// Returns the current state of a job.
     ///
     /// # Errors
     /// No such job; no leader in time.
@@ -134,8 +134,8 @@ impl OnBehalf {
         Ok(shown(&sight, row))
     }
 
-    /// Up to `limit` jobs of a namespace that are older than one of them, the newest first. The filter of each may have 64 KiB: there are no
-    /// more than begin within the size of an answer.
+    /// Lists up to `limit` jobs of a namespace that are older than a given job, newest first. Each filter may have 64 KiB, so the list
+    /// ends with the job that reaches the size limit of an answer.
     ///
     /// # Errors
     /// No such namespace; no leader in time.

@@ -1,8 +1,8 @@
 //! Dead letters: what an operator asks of them, and the work on them that the leader does.
 //!
-//! `Reader` in `contents` reads them and `MessageFilter` there chooses, for whoever looks and for all work. Work on many is a job of the state machine
-//! (`ticketrail_core::job`). Its steps are made here, and so is the way of letters to exchanges, which only who can read them may send
-//! on: start at [`work`].
+//! `Reader` in `contents` reads them and `MessageFilter` selects them. Bulk work is a job of the state machine
+//! (`ticketrail_core::job`). This module makes a job's steps. It also forwards letters to exchanges, which requires reading
+//! them. Start at [`work`].
 
 mod desk;
 mod forwarding;

@@ -5,10 +5,10 @@ use std::time::Duration;
 use ticketrail_core::Rate;
 use tokio::time::Instant;
 
-/// The letters of so long go together, since each step costs an entry of the log.
+/// The letters that are due within this interval are sent together, since each step costs an entry of the log.
 const TOGETHER: Duration = Duration::from_millis(100);
 
-/// See the top of the file.
+/// The rate limiter of a job.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Pace {
     rate: Option<Rate>,
@@ -17,7 +17,7 @@ pub(super) struct Pace {
 }
 
 impl Pace {
-    /// The first ones may go now.
+    /// Creates a pace that allows the first letters at once.
     pub(super) fn new(rate: Option<Rate>, now: Instant) -> Self {
         Self { rate, due: now }
     }
@@ -34,7 +34,7 @@ impl Pace {
         self.due
     }
 
-    /// How many may go then.
+    /// How many letters may be sent when the job is due.
     pub(super) fn letters(&self) -> usize {
         let Some(Rate(rate)) = self.rate else {
             return usize::MAX;
@@ -43,12 +43,12 @@ impl Pace {
         usize::try_from(letters).unwrap_or(usize::MAX).max(1)
     }
 
-    /// So many went.
+    /// Records that this many letters were sent.
     pub(super) fn note(&mut self, letters: u64, now: Instant) {
         let Some(Rate(rate)) = self.rate else {
             return;
         };
-        // Time in which nothing went is not made up for.
+        // Idle time is not made up for.
         if now.saturating_duration_since(self.due) > TOGETHER {
             self.due = now;
         }
@@ -62,7 +62,7 @@ impl Pace {
 mod tests {
     use super::*;
 
-    /// Letters that go in so many seconds, where each step takes 5 ms; and the most that go together.
+    /// Returns how many letters are sent in `seconds` if each step takes 5 ms, and the largest batch.
     fn gone(per_1_000_seconds: u64, seconds: u64) -> (u64, u64) {
         let start = Instant::now();
         let mut pace = Pace::new(Some(Rate(per_1_000_seconds)), start);

@@ -15,7 +15,7 @@ use crate::contents::replace::in_place_of;
 use crate::input::message::NewMessage;
 use crate::log::submit::not_proposed;
 
-/// So many letters of one id are listed in a refusal.
+/// The maximum number of letters with the same id that a refusal lists.
 const LISTED_MAX: usize = 10;
 
 /// Which dead letter is replaced, and how. It has an id, an offset, or both.
@@ -40,7 +40,7 @@ impl From<MessageId> for Replacing {
 }
 
 impl OnBehalf {
-    /// Publishes a message in the place of a dead letter, which is gone then, in one command; its id, and how many queues took it. With neither
+    /// Replaces a dead letter with a new message, in one command. Returns the new id, and how many queues took it. With neither
     /// exchange nor key it goes to the queue that gave the letter up last. One that reaches no queue is refused, as nothing would be left.
     /// The caller needs `operate` and `peek`, and `publish` on a destination that he names. On the queue that gave the letter up, `operate`
     /// will do as well, and a group needs it.

@@ -14,11 +14,11 @@ use crate::contents::filter::MessageFilter;
 use crate::contents::reader::{CALL_LOOKS, Found, PeekFilter, Reader};
 use crate::runtime::half_way;
 
-/// Groups that one part may contain: any answer does for so many.
+/// The maximum number of groups in one part. That many always fit into an answer.
 const GROUPS_MAX: usize = 8_000;
-/// The same where they have the reasons of failures.
+/// The maximum number of groups if they include the reasons of failures.
 const FAILURE_GROUPS_MAX: usize = 1_000;
-/// Different reasons that a group counts.
+/// The maximum number of different reasons that a group counts.
 const REASONS_MAX: usize = 10;
 
 /// Dead letters that one queue gave up last for one reason.
@@ -26,13 +26,13 @@ const REASONS_MAX: usize = 10;
 pub struct DeadLetterGroup {
     /// Name of that queue; the joined name for a consumer group.
     pub source_queue: String,
-    /// Why.
+    /// Why the letters were given up.
     pub reason: DeathReason,
-    /// How many.
+    /// The number of letters.
     pub count: u64,
     /// When the first of them was given up.
     pub first_time: WallTime,
-    /// When the last of them was.
+    /// When the last of them was given up.
     pub last_time: WallTime,
     /// How their last deliveries failed. None where that was not asked for, or is not recorded.
     pub failure: Option<FailureGroup>,
@@ -54,9 +54,9 @@ pub struct FailureGroup {
 pub struct DeadLetterSummary {
     /// By source queue, reason and failure.
     pub groups: Vec<DeadLetterGroup>,
-    /// So many of all these are held by consumers.
+    /// How many of these letters are held by consumers.
     pub in_flight: u64,
-    /// What was not looked at yet begins here; none: that was all.
+    /// The place at which to continue; `None` at the end.
     pub next: Option<(QueueId, Offset)>,
 }
 
@@ -84,7 +84,7 @@ impl OnBehalf {
     /// As [`Self::summarize_dead_letters`], with groups that also tell failures apart.
     ///
     /// # Errors
-    /// The same.
+    /// As for `summarize_dead_letters`.
     pub async fn summarize_failures(
         &self,
         namespace: &str,

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use ticketrail_core::Offset;
 
-/// Ranges that are told apart. Where there are more, what lies between two of them waits with them.
+/// The maximum number of ranges. Beyond it two ranges merge, and the letters between them wait too.
 const RANGES_MAX: usize = 256;
 
-/// See the top of the file. Ranges by their first offset, with the first one behind them; they do not touch.
+/// The offsets of tried letters, as a map from the start of a range to its exclusive end. Ranges do not touch.
 #[derive(Debug, Default)]
 pub(super) struct Tried(BTreeMap<Offset, Offset>);
 
@@ -28,7 +28,7 @@ impl Tried {
         {
             (first, end) = (*below, end.max(*its_end));
         }
-        // What it reaches is one with it.
+        // Merge the ranges that the new one touches.
         while let Some((above, its_end)) = self.0.range(first.plus(1)..=end).next() {
             let (above, its_end) = (*above, *its_end);
             self.0.remove(&above);
@@ -37,12 +37,12 @@ impl Tried {
         self.0.insert(first, end);
     }
 
-    /// All that there are, and those that come.
+    /// Marks all offsets as tried, including future ones.
     pub(super) fn add_all(&mut self) {
         self.0 = BTreeMap::from([(Offset(0), Offset(u64::MAX))]);
     }
 
-    /// The first offset from this one on that is none of them.
+    /// Returns the first untried offset from `at` on.
     pub(super) fn skip(&self, at: Offset) -> Offset {
         match self.0.range(..=at).next_back() {
             Some((_, end)) => at.max(*end),

@@ -29,13 +29,13 @@ const TOGETHER_MAX: usize = 64;
 pub struct ApplyOptions {
     /// Delete what is not declared.
     pub delete_others: bool,
-    /// Tell what would change, and do nothing; also which queues have messages and could not be deleted.
+    /// Only report what would change, and which queues have messages and could not be deleted.
     pub validate_only: bool,
 }
 
 impl OnBehalf {
-    /// Makes a namespace as declared, and tells what was changed, in this order. Everything is checked before anything is done,
-    /// also the rights for each change. What the caller may not watch is neither told nor deleted.
+    /// Makes a namespace as declared, and returns the changes in order. Everything is checked before anything is done,
+    /// including the rights for each change. What the caller may not watch is neither reported nor deleted.
     ///
     /// # Errors
     /// A field of the declaration is wrong, or what it leads to is missing (nothing was done); what the single changes may be
@@ -95,7 +95,7 @@ impl OnBehalf {
         Ok(changes.into_iter().map(|planned| planned.change).collect())
     }
 
-    /// Declares the queues and groups again that were there and end without use: that is a use, too.
+    /// Redeclares the existing queues and groups that expire when unused: a declaration counts as a use.
     async fn declare_again(
         &self,
         namespace: &str,
@@ -186,7 +186,7 @@ impl OnBehalf {
     }
 }
 
-/// What is changed must fit into the answer: whoever cannot read that would not know that anything was done.
+/// Checks that the changes fit into the answer: a client that cannot read it would not know that anything was done.
 fn check_answer(changes: &[PlannedChange]) -> Result<(), Problem> {
     let bytes: usize = changes
         .iter()
@@ -202,11 +202,11 @@ fn check_answer(changes: &[PlannedChange]) -> Result<(), Problem> {
     Err(Problem::new(Reason::TopologyTooLarge, message))
 }
 
-/// A problem with one of the changes that went `together`, told for the whole call, of which so many changes are `made`.
+/// Turns a problem with one of the changes sent `together` into one for the whole call, which has `made` this many changes.
 fn in_part(problem: Problem, made: usize, together: usize) -> Problem {
     let is_alone = made == 0 && together == 1;
     let problem = match problem.reason() {
-        // It says that nothing was done, which is so for this change only.
+        // This reason means that nothing was done, which is true of this change only.
         Reason::NoLeader if !is_alone => Problem::new(
             Reason::OutcomeUnknown,
             "the cluster has no leader at the moment, and a part of the changes may be made; repeat this to make the rest",

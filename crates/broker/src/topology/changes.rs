@@ -2,7 +2,7 @@
 
 use ticketrail_core::{Binding, Destination, HeaderMatch, Labelled};
 
-/// What a change takes of an answer beside its names and words, at most; and what each header and each setting of it does.
+/// The maximum overhead of a change in an answer, apart from its texts. Below: that of each of its headers and settings.
 const CHANGE_BYTES: usize = 32;
 const PART_BYTES: usize = 12;
 
@@ -11,7 +11,7 @@ const PART_BYTES: usize = 12;
 pub struct TopologyChange {
     /// What happens.
     pub kind: ChangeKind,
-    /// To what.
+    /// The part that changes.
     pub subject: Subject,
     /// For an update: what differs.
     pub settings: Vec<SettingChange>,
@@ -38,14 +38,14 @@ pub type Subject = Labelled;
 pub struct SettingChange {
     /// Its name, as clients call it.
     pub name: String,
-    /// Before.
+    /// The old value.
     pub before: String,
-    /// After.
+    /// The new value.
     pub after: String,
 }
 
 impl TopologyChange {
-    /// What it takes of an answer, or a little more.
+    /// An upper bound on the change's size in an answer.
     #[must_use]
     pub fn answer_bytes(&self) -> usize {
         let subject = match &self.subject {

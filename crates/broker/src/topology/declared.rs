@@ -1,4 +1,4 @@
-//! Queues, exchanges and bindings as they are declared; and all that a namespace has, read so.
+//! Declarations of queues, exchanges and bindings, and the export of a namespace in that form.
 
 use std::collections::BTreeMap;
 
@@ -21,15 +21,15 @@ use crate::streams::place::Place;
 /// Queues, exchanges and bindings of a namespace. The headers of a binding come in the order of their names.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeclaredTopology {
-    /// By name, with their settings. Whether a queue is paused is not declared.
+    /// The queues by name, with their settings. Whether a queue is paused is not declared.
     pub queues: Vec<(String, QueueSettings)>,
     /// The consumer groups of those streams among them that have any, by the name of the stream.
     pub groups: BTreeMap<String, Vec<DeclaredGroup>>,
-    /// By name, with their settings.
+    /// The exchanges by name, with their settings.
     pub exchanges: Vec<(String, ExchangeSettings)>,
     /// The bindings.
     pub bindings: Vec<Binding>,
-    /// The labels of those of them that have any, and of the namespace.
+    /// The labels of the parts that have any, and of the namespace.
     pub labels: BTreeMap<Subject, Labels>,
 }
 
@@ -74,7 +74,7 @@ impl DeclaredTopology {
             .chain(bindings.enumerate())
     }
 
-    /// All that a namespace has but labels, as far as somebody sees it, unless that is too much.
+    /// Reads the parts of a namespace that the caller may see, without labels. Fails if there are too many.
     pub(super) fn of(state: &State, sight: &Sight, namespace: &str) -> Result<Self, Problem> {
         let max = TOPOLOGY_PARTS_MAX;
         if !has_few_parts(state, sight, namespace) {
@@ -126,7 +126,7 @@ impl DeclaredTopology {
         self
     }
 
-    /// Leaves out the queues that consumers have for themselves, and what leads to these: nobody declares them.
+    /// Leaves out exclusive queues and what leads to them: nobody declares them.
     fn without_exclusive(mut self, state: &State, namespace: &str) -> Self {
         let is_exclusive = |name: &str| is_exclusive(state, namespace, name);
         self.queues.retain(|(name, _)| !is_exclusive(name));
@@ -154,7 +154,7 @@ fn groups(state: &State, sight: &Sight, namespace: &str) -> BTreeMap<String, Vec
     groups
 }
 
-/// The labels of those that are there and have any.
+/// Returns the labels of the subjects that exist and have any.
 pub(super) fn labels_of(
     state: &State,
     namespace: &str,
@@ -172,8 +172,8 @@ fn is_exclusive(state: &State, namespace: &str, queue: &str) -> bool {
     queue.is_some_and(|queue| queue.exclusive)
 }
 
-/// Whether a namespace has no more parts than may be declared. Queues that consumers have for themselves do not count, nor does what leads
-/// to them; but as many of these are looked at as bindings are read.
+/// Whether a namespace has no more parts than may be declared. Exclusive queues and what leads to them do not count,
+/// but only as many of them are examined as bindings are read.
 fn has_few_parts(state: &State, sight: &Sight, namespace: &str) -> bool {
     let mut left = TOPOLOGY_PARTS_MAX;
     let mut take = |count: usize| {

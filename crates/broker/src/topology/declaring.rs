@@ -1,4 +1,4 @@
-//! Declarations: something is made, or found as it is wanted.
+//! Declarations: they create a resource, or find that it exists as wanted.
 //!
 //! Programs declare what they use at each start. What is there already needs only `watch`, and has no entry in the audit log. For a
 //! caller who may not create it nothing is written then: a command would create it, if it went meanwhile.
@@ -23,7 +23,7 @@ struct Declaration {
     labels: Labels,
 }
 
-/// It is there, with settings that fit.
+/// A declared resource that already exists with matching settings.
 struct There {
     /// What a command would answer.
     outcome: Outcome,
@@ -31,8 +31,8 @@ struct There {
 }
 
 impl OnBehalf {
-    /// Makes a namespace, queue, exchange or binding, or finds it made, and sets these labels on it in the same command. Tells whether it was
-    /// made; of a namespace that is not known, and told as false.
+    /// Creates a namespace, queue, exchange or binding unless it exists, and sets these labels in the same command. Returns whether it
+    /// was created. For a namespace that is unknown, so the result is always false.
     ///
     /// # Errors
     /// Those of the call that makes it without labels; the labels are too large with those that it has, or for the cluster.
@@ -50,7 +50,7 @@ impl OnBehalf {
         Ok(Written { position, value })
     }
 
-    /// The same, with the whole outcome.
+    /// Like `declare`, but returns the whole outcome.
     pub(super) async fn declared(
         &self,
         creation: Creation,
@@ -105,7 +105,7 @@ impl OnBehalf {
             .await
     }
 
-    /// Who may not watch something is not told whether it exists, so he is told of both rights.
+    /// A caller who may not watch the subject must not learn whether it exists, so the refusal names both rights.
     fn refusal_to_declare(&self, problem: Problem, namespace: &str, subject: &Labelled) -> Problem {
         let sight = self.sight();
         let sees = match subject {
@@ -214,7 +214,7 @@ impl Declaration {
         })
     }
 
-    /// To declare a queue that ends without use is to use it, which the log must know. A namespace always answers with a position.
+    /// Declaring a queue that expires when unused is a use, which the log must record. A namespace always answers with a position.
     fn is_written_again(&self) -> bool {
         match &self.creation {
             Creation::Namespace(_) => true,

@@ -10,7 +10,7 @@ use crate::broker::state::Written;
 use crate::log::submit::RETRY_AFTER;
 
 impl OnBehalf {
-    /// Checks the rights that a deletion needs, and makes it whole.
+    /// Checks the rights that a deletion needs, and runs it to completion.
     pub(super) async fn perform_whole(
         &self,
         namespace: &str,
@@ -22,8 +22,8 @@ impl OnBehalf {
             .await
     }
 
-    /// Repeats a command for as long as it deletes only a part; what went in all. The position is that of the last. The act goes with
-    /// the first, so that nothing is gone without it.
+    /// Repeats a command for as long as it deletes only a part. Returns the totals, with the position of the last command. The act goes
+    /// with the first command, so that nothing is deleted without an audit entry.
     pub(super) async fn write_whole(
         &self,
         namespace: &str,
@@ -71,7 +71,7 @@ impl OnBehalf {
     }
 }
 
-/// A problem with a later part: nobody may take it that nothing was done.
+/// Rewrites a problem with a later part, so that the client does not assume that nothing was done.
 fn in_part(problem: Problem, gone: DeletedQueue) -> Problem {
     match problem.reason() {
         Reason::NoLeader | Reason::OutcomeUnknown => {

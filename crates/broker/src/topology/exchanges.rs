@@ -18,7 +18,7 @@ use crate::input::limits::ANSWER_BYTES_MAX;
 use crate::input::namespace::namespace_or_default;
 use crate::log::sight::Sight;
 
-/// What a binding takes of the budget for many, beside 1 for itself: 1 for so many bytes of its headers, which may have 64 KiB.
+/// A binding costs 1 unit of the budget, plus 1 per this many bytes of its headers, which may have 64 KiB.
 const BUDGET_UNIT_BYTES: usize = 1_024;
 /// The budget for bindings that a list passes over while the state is held, because its caller may not see them.
 const PASSED_BUDGET: usize = 2_000;
@@ -27,7 +27,7 @@ const PASSED_BUDGET: usize = 2_000;
 type Listed = (BindingPlace, Binding, Labels);
 
 impl OnBehalf {
-    /// Makes an exchange, or finds it made with the same settings, which writes nothing; whether it was made.
+    /// Creates an exchange, and returns whether it is new. Writes nothing if it exists with the same settings.
     ///
     /// # Errors
     /// Bad name; no such namespace or alternate exchange; there with other settings; too many.
@@ -66,7 +66,7 @@ impl OnBehalf {
         self.perform(namespace, &command, deadline, done).await
     }
 
-    /// Removes an exchange; how many bindings went with it.
+    /// Removes an exchange. Returns how many bindings were removed with it.
     ///
     /// # Errors
     /// Not found; other exchanges lead to it, or it has bindings (unless `with_bindings`).
@@ -113,7 +113,7 @@ impl OnBehalf {
         found.ok_or_else(|| Problem::exchange_not_found(namespace, exchange, None))
     }
 
-    /// Adds a binding, or finds it there, which writes nothing; whether it was added. Its headers come in the order of their names.
+    /// Adds a binding, and returns whether it is new. Writes nothing if it exists. Its headers come in the order of their names.
     ///
     /// # Errors
     /// One of its ends is not there; it does not fit the type of the exchange; messages could go round in a circle; too many.
@@ -131,7 +131,7 @@ impl OnBehalf {
     /// Removes the binding that is equal to this one.
     ///
     /// # Errors
-    /// One of its ends is not there, or the binding.
+    /// The binding or one of its ends does not exist.
     pub async fn delete_binding(
         &self,
         namespace: &str,
@@ -230,7 +230,7 @@ pub(crate) fn bindings_between<'a>(
     };
     let exchange = state.exchange(namespace, exchange);
     exchange.into_iter().flat_map(move |exchange| {
-        // They are by exchange, and then by their numbers.
+        // Bindings are ordered by exchange, and then by number.
         let found = state.bindings(namespace, to, (exchange.id, 0));
         let found = found.take_while(move |((of, _), _)| *of == exchange.id);
         found.map(|(_, binding)| binding)

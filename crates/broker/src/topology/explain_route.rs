@@ -21,10 +21,10 @@ use crate::log::suggestions::Named;
 /// The budget for bindings that are looked at for one message. Apply waits while they are copied, and not while they are compared.
 const CANDIDATES_MAX: usize = 10_000;
 
-/// The way of a message.
+/// The route of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExplainedRoute {
-    /// The way itself.
+    /// The route itself.
     pub route: RouteExplanation,
     /// Where no queue gets it: the binding that comes nearest, if one is like it. On the default exchange that stands for the queue
     /// which may have been meant.
@@ -32,7 +32,7 @@ pub struct ExplainedRoute {
 }
 
 impl OnBehalf {
-    /// Tells which way a message with this key and these headers would go. It names only what the caller may watch. Its counts
+    /// Returns the route that a message with this key and these headers would take. It names only what the caller may watch. Its counts
     /// include the rest, so that nobody takes a message for unroutable that is not.
     ///
     /// # Errors
@@ -98,7 +98,7 @@ fn by_default(queue: String) -> Binding {
     }
 }
 
-/// Bindings of the exchanges on a message's way that do not take it, with the types of these.
+/// The non-matching bindings of the exchanges on a message's route, each with the type of its exchange.
 fn candidates(
     state: &State,
     namespace: &str,

@@ -1,4 +1,4 @@
-//! What is there of all that a declaration names, as it is at one moment.
+//! The existing resources among those that a declaration names, read at one moment.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,10 +16,10 @@ use crate::input::limits::BINDINGS_BUDGET;
 use crate::log::sight::Sight;
 use crate::streams::place::Stream;
 
-/// See the top of the file.
+/// The existing parts of a namespace, against which a declaration is planned.
 #[derive(Debug, Default)]
 pub(super) struct Known {
-    /// By name.
+    /// Queues, by name.
     pub(super) queues: BTreeMap<String, KnownQueue>,
     /// Consumer groups, by their joined names.
     pub(super) groups: BTreeMap<String, KnownQueue>,
@@ -27,7 +27,7 @@ pub(super) struct Known {
     pub(super) starts: BTreeMap<String, Result<StreamPosition, Problem>>,
     pub(super) exchanges: BTreeMap<String, ExchangeSettings>,
     pub(super) bindings: Vec<Binding>,
-    /// Of what is declared with labels, those that it has.
+    /// The current labels of the parts that are declared with labels.
     pub(super) labels: BTreeMap<Subject, Labels>,
 }
 
@@ -35,16 +35,16 @@ pub(super) struct Known {
 #[derive(Clone, Debug)]
 pub(super) struct KnownQueue {
     pub(super) settings: QueueSettings,
-    /// How many it has, in any state.
+    /// The number of its messages, in any state.
     pub(super) messages: u64,
     /// Their bytes.
     pub(super) bytes: u64,
-    /// It was made for one consumer: nobody declares it, and it ends with that.
+    /// The queue was made for one consumer: nobody declares it, and it ends with that consumer.
     pub(super) exclusive: bool,
 }
 
 impl Known {
-    /// All that a namespace has, as far as somebody sees it.
+    /// Reads all parts of a namespace that the caller may see.
     pub(super) fn all(state: &State, sight: &Sight, namespace: &str) -> Result<Self, Problem> {
         let all = DeclaredTopology::of(state, sight, namespace)?;
         let queues = sight.queues(state, namespace, None);
@@ -85,7 +85,7 @@ impl Known {
         }
     }
 
-    /// What a declaration names; and as far as that is not too much, which exchanges lead to those that it names.
+    /// Reads the parts that a declaration names and, within a budget, the exchanges that lead to them.
     pub(super) fn named(state: &State, namespace: &str, declared: &DeclaredTopology) -> Self {
         let mut known = Self::default();
         let mut open: Vec<String> = Vec::new();
@@ -95,8 +95,7 @@ impl Known {
         }
         let mut queues: BTreeSet<&str> = BTreeSet::new();
         queues.extend(declared.queues.iter().map(|(name, _)| name.as_str()));
-        // Of what lies between two ends and is not seen for being too much, a part is taken for missing: to make it again changes
-        // nothing.
+        // Bindings beyond the budget are treated as missing. That is harmless: creating one again changes nothing.
         let mut budget = BINDINGS_BUDGET;
         let mut seen = BTreeSet::new();
         for binding in &declared.bindings {
@@ -118,7 +117,7 @@ impl Known {
         known
     }
 
-    /// Forgets what somebody may not see, so that no error names it. A circle through that is found when its change is made.
+    /// Drops what the caller may not see, so that no error names it. A cycle through a hidden part is found when the change is made.
     pub(super) fn seen_by(mut self, sight: &Sight, namespace: &str) -> Self {
         self.queues.retain(|name, _| sight.sees(namespace, name));
         self.exchanges.retain(|name, _| sight.sees(namespace, name));

@@ -10,7 +10,7 @@ use crate::broker::state::{Written, done};
 use crate::input::namespace::namespace_or_default;
 
 impl OnBehalf {
-    /// Sets and removes labels, and tells all that there are then. With nothing to set or remove it writes nothing.
+    /// Sets and removes labels, and returns all resulting labels. With nothing to set or remove it writes nothing.
     ///
     /// # Errors
     /// The subject is not there; the labels are too large with those that stay, or for the cluster; the cluster is being upgraded.

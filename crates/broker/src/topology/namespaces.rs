@@ -10,7 +10,7 @@ use crate::broker::state::{Written, done};
 use crate::input::namespace::namespace_or_default;
 
 impl OnBehalf {
-    /// Makes a namespace, or finds it made.
+    /// Creates a namespace unless it exists.
     ///
     /// # Errors
     /// Bad name; too many.

@@ -1,7 +1,7 @@
-//! The binding that comes nearest to a message which none takes: somebody misspelt a word, left one out, or wrote `*` for several.
+//! Finds the binding nearest to a message that matches none: somebody misspelt a word, left one out, or wrote `*` for several.
 //!
-//! What differs is counted in letters. A binding is like a message if that is little for the length of its key, as with names
-//! that are not found.
+//! The distance is counted in characters. A binding is similar if the distance is small for the length of its key, as with
+//! suggestions for names that are not found.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,12 @@ use ticketrail_core::exchange::Headers;
 use ticketrail_core::{Binding, BindingRule, ExchangeType, HeaderMatch};
 use ticketrail_proto::error::edits;
 
-/// Letters that are compared for one message, each with each: some 10 ms.
+/// The maximum number of pairwise character comparisons for one message: about 10 ms.
 const COMPARISONS_MAX: usize = 5_000_000;
 
 type Word = Vec<char>;
 
-/// The headers of a message by their names in small letters; the first one where several are alike.
+/// The headers of a message by their lowercase names. Of several with the same name, the first is kept.
 type ByName<'a> = BTreeMap<String, &'a (String, Vec<u8>)>;
 
 /// The nearest of some bindings, which come with the types of their exchanges; the first one among equals.
@@ -58,7 +58,7 @@ pub(crate) fn nearest_binding(
     nearest.map(|(_, binding)| binding)
 }
 
-/// Small and large letters are the same here.
+/// Ignores case.
 fn word_of(text: &str) -> Word {
     text.to_lowercase().chars().collect()
 }
@@ -67,18 +67,18 @@ fn words_of(text: &str) -> Vec<Word> {
     text.split('.').map(word_of).collect()
 }
 
-/// By how much something of so many letters may differ and still be like another.
+/// The maximum distance at which a text of this length still counts as similar.
 fn little(letters: usize) -> usize {
     1 + letters / 4
 }
 
-/// How much a pattern differs from a key, if that is little: the least over all ways to put the words of one beside those of the other.
+/// The distance between a pattern and a key, if it is small: the minimum over all alignments of their words.
 fn pattern_differs(pattern: &[Word], key: &[Word]) -> Option<usize> {
-    // For the words of the pattern so far, and so many of the key: one that the pattern has no place for counts 1.
+    // `row[n]` is the distance between the pattern so far and the first n words of the key. An extra word of the key costs 1.
     let mut row: Vec<usize> = (0..=key.len()).collect();
     let mut letters = 0;
     for word in pattern {
-        // What it counts if the key has nothing for it. Words that have nothing in common never look alike by that.
+        // The cost if the key lacks this word. It never makes words with nothing in common look alike.
         let (left_out, more) = match word[..] {
             ['#'] => (0, 0),
             ['*'] => (1, 1),

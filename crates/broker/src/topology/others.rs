@@ -1,4 +1,4 @@
-//! What is deleted where nothing but what is declared shall stay.
+//! Plans the deletion of everything that is not declared.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use super::plan::{Key, behind_alternates, binding_at, exchange_at, key, queue_at
 use super::planned_change::PlannedChange;
 
 /// The changes that delete all that is known and not declared: bindings, exchanges, groups, queues, with messages or without. What is declared
-/// must not lead to these. A queue that a consumer has for itself stays, and what leads to it from an exchange that does.
+/// must not lead to these. An exclusive queue stays, and so do its bindings from exchanges that stay.
 ///
 /// # Errors
 /// Alternate exchanges go round in a circle.
@@ -47,7 +47,7 @@ pub(super) fn delete_others(
     let others: Vec<_> = others
         .map(|(name, settings)| (name.clone(), settings.clone()))
         .collect();
-    // Each before its alternate one, which is needed as long as it is there.
+    // Delete each exchange before its alternate exchange, which it needs for as long as it exists.
     for place in behind_alternates(&others)?.into_iter().rev() {
         if let Some((name, _)) = others.get(place) {
             let command = Command::DeleteExchange(DeleteExchange {
@@ -77,10 +77,10 @@ pub(super) fn delete_others(
     Ok(plan)
 }
 
-/// No message is deleted with its queue.
+/// Checks that the queues to be deleted are empty.
 ///
 /// # Errors
-/// The first queue that has some.
+/// Names the first queue that has messages.
 pub(super) fn check_empty(plan: &[PlannedChange]) -> Result<(), Problem> {
     let changes = plan.iter().map(|planned| &planned.change);
     let mut full = changes.filter(|change| change.messages > 0);
@@ -130,7 +130,7 @@ impl<'a> Staying<'a> {
         }
     }
 
-    /// What is declared must not lead to what goes.
+    /// Checks that no declared part leads to a part that is deleted.
     fn check(&self, declared: &DeclaredTopology, known: &Known, problems: &mut Problems) {
         let mut check = |stay: &BTreeSet<&str>, name: &str, field: String| {
             if !stay.contains(name) {
@@ -149,7 +149,7 @@ impl<'a> Staying<'a> {
             };
             let exchange = &target.exchange;
             let field = || format!("{at}.settings.dead_letter");
-            // A target that is not there yet is nobody's loss.
+            // A target that does not exist yet is not deleted either.
             match target.to_queue() {
                 Some(queue) if known.queues.contains_key(queue) => {
                     check(&self.queues, queue, field());

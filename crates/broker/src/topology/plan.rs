@@ -78,7 +78,7 @@ pub(super) fn binding_at(place: usize) -> String {
     format!("topology.bindings[{place}]")
 }
 
-/// What makes a binding another one: exchange, whether it leads to a queue, to which or to which exchange, and the rule.
+/// The identity of a binding: its exchange, whether it leads to a queue, the name of its destination, and its rule.
 pub(super) type Key<'a> = (&'a str, bool, &'a str, &'a BindingRule);
 
 pub(super) fn key(binding: &Binding) -> Key<'_> {
@@ -228,13 +228,13 @@ fn exchange_changes(
             updates.push((after.is_some(), planned));
         }
     }
-    // First those that lead to no other any more: until then they may close a circle.
+    // Updates that remove an alternate exchange come first: the old edge could otherwise close a cycle.
     updates.sort_by_key(|(leads_on, _)| *leads_on);
     changes.extend(updates.into_iter().map(|(_, planned)| planned));
     Ok(changes)
 }
 
-/// Places of exchanges in an order in which each comes behind its alternate one.
+/// Returns the indexes of the exchanges, ordered so that each comes after its alternate exchange.
 pub(super) fn behind_alternates(
     exchanges: &[(String, ExchangeSettings)],
 ) -> Result<Vec<usize>, Problem> {
@@ -248,7 +248,7 @@ pub(super) fn behind_alternates(
         places.get(alternate).copied()
     };
     let mut order = Vec::with_capacity(exchanges.len());
-    // Each that was come to, and where that way began.
+    // Each visited exchange, with the exchange at which that walk began.
     let mut seen: BTreeMap<usize, usize> = BTreeMap::new();
     for first in 0..exchanges.len() {
         let mut way = Vec::new();

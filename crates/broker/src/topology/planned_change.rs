@@ -4,12 +4,12 @@ use ticketrail_core::Command;
 
 use super::changes::{ChangeKind, SettingChange, Subject, TopologyChange};
 
-/// See the top of the file.
+/// One change of a plan, with the commands that make it.
 #[derive(Debug)]
 pub(super) struct PlannedChange {
     pub(super) change: TopologyChange,
     pub(super) command: Command,
-    /// What follows it, where labels change beside settings.
+    /// A second command, if labels change as well as settings.
     pub(super) then: Option<Command>,
     /// The path of what is declared; empty for what is deleted.
     pub(super) declared_at: String,

@@ -29,7 +29,7 @@ pub struct QueueInfo {
     pub created: bool,
 }
 
-/// What went with a queue.
+/// What was deleted along with a queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DeletedQueue {
     /// Messages in it.
@@ -39,7 +39,7 @@ pub struct DeletedQueue {
 }
 
 impl OnBehalf {
-    /// Makes a queue, or finds it made with settings that fit.
+    /// Creates a queue, unless it exists with matching settings.
     ///
     /// # Errors
     /// Bad name or setting; no such namespace; there with other settings; too many.
@@ -61,7 +61,7 @@ impl OnBehalf {
         Ok(Written { position, value })
     }
 
-    /// In what a queue or group that was just declared differs from that declaration, as this node has it.
+    /// Returns the settings in which a just-declared queue or group differs from its declaration, in this node's state.
     #[must_use]
     pub fn tuned(
         &self,
@@ -98,11 +98,11 @@ impl OnBehalf {
             .await
     }
 
-    /// Changes a queue's settings by what they are now: `change` is asked again where they were changed meanwhile, unless it is
-    /// this `revision` that was to change.
+    /// Changes a queue's settings based on their current values. If they change meanwhile, `change` is called again, unless the
+    /// caller named a `revision`.
     ///
     /// # Errors
-    /// What `change` says; and as [`Self::update_queue`].
+    /// The error of `change`, and those of [`Self::update_queue`].
     pub async fn change_queue(
         &self,
         namespace: &str,
@@ -160,8 +160,8 @@ impl OnBehalf {
         self.perform_whole(namespace, &command, deadline).await
     }
 
-    /// Removes the messages of a queue that has more than one command removes, but for those in flight; how many. That goes by
-    /// what this node knows: it costs time if that is old, nothing else. The first command takes the act.
+    /// Purges a queue that has more messages than one command removes, except those in flight. Returns how many were removed.
+    /// It decides by this node's state; if that is stale, only time is lost. The first command takes the act.
     pub(super) async fn empty_queue(
         &self,
         namespace: &str,
@@ -185,8 +185,8 @@ impl OnBehalf {
             .value)
     }
 
-    /// Removes a queue's ready (and delayed) messages; how many. Many of them take several commands,
-    /// between which others have their turn; the position is that of the last.
+    /// Removes a queue's ready (and delayed) messages, and returns how many. Many messages take several commands,
+    /// between which other commands run; the position is that of the last.
     ///
     /// # Errors
     /// Not found. Whatever the error, a part may have been removed; asking again removes the rest.

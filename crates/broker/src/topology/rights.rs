@@ -11,7 +11,7 @@ use crate::broker::on_behalf::OnBehalf;
 use crate::broker::wants::Wants;
 
 impl OnBehalf {
-    /// Refuses a declaration of what the caller may not watch, as if it were to be created: whether it is there is not his to know.
+    /// Refuses to declare a part that the caller may not watch, as if it had to be created: the caller must not learn whether it exists.
     pub(super) async fn require_sight_of(
         &self,
         namespace: &str,

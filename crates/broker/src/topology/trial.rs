@@ -17,7 +17,7 @@ use super::changes::Subject;
 use super::known::Known;
 use super::planned_change::PlannedChange;
 
-/// So many changes that are refused are told at most: for each all names are compared.
+/// The maximum number of refused changes that are reported: each one compares all names.
 const TOLD_MAX: usize = 20;
 
 /// Tries what is created and changed.
@@ -27,7 +27,7 @@ const TOLD_MAX: usize = 20;
 pub(super) fn check(namespace: &str, known: &Known, plan: &[PlannedChange]) -> Result<(), Problem> {
     let mut commands = what_is_there(namespace, known);
     let there = commands.len();
-    // The plan has judged labels by those that are there, which this state has not.
+    // The plan has already checked labels against the existing ones, which the trial state lacks.
     let is_tried = |planned: &&PlannedChange| {
         !planned.deletes() && !matches!(planned.command, Command::UpdateLabels(_))
     };
@@ -57,7 +57,7 @@ pub(super) fn check(namespace: &str, known: &Known, plan: &[PlannedChange]) -> R
         let Outcome::Rejected(rejection) = outcome else {
             continue;
         };
-        // What needs something that is refused itself may be right.
+        // A change that depends on a refused change may itself be correct.
         let may_be_right = needs(rejection).is_some_and(|name| missing.contains(&name));
         missing.extend(made_by(planned));
         if !may_be_right {
@@ -101,7 +101,7 @@ fn needs(rejection: &Rejection) -> Option<Name<'_>> {
     }
 }
 
-/// Commands that make what is there, as far as it matters to others.
+/// Commands that recreate the existing parts, as far as other parts depend on them.
 fn what_is_there(namespace: &str, known: &Known) -> Vec<Command> {
     let namespace = || namespace.to_owned();
     let mut commands = vec![
@@ -143,7 +143,7 @@ fn what_is_there(namespace: &str, known: &Known) -> Vec<Command> {
             },
         })
     }));
-    // Once all of them are there.
+    // Set the alternate exchanges once all exchanges exist.
     commands.extend(known.exchanges.iter().map(|(exchange, settings)| {
         Command::UpdateExchange(UpdateExchange {
             namespace: namespace(),

@@ -26,12 +26,12 @@ const DEFAULT: &str = "default";
 const NONE: &str = "none";
 const LABEL_CHARACTERS: usize = 60;
 
-/// What makes a queue with these settings one with those, and the same in words.
+/// Returns the changes from a queue's current settings to the wanted ones, and their description in words.
 pub(super) fn queue_changes(
     there: &QueueSettings,
     wanted: &QueueSettings,
 ) -> (QueueChanges, Vec<SettingChange>) {
-    // Whoever leaves `max_deliveries` open has another number with a target than without one, so the new target comes first.
+    // The default of `max_deliveries` depends on whether there is a dead-letter target, so the new target is applied first.
     let with_target = QueueSettings {
         dead_letter: wanted.dead_letter.clone(),
         ..there.clone()
@@ -182,7 +182,7 @@ pub(super) fn alternate_change(there: Option<&str>, wanted: Option<&str>) -> Set
     }
 }
 
-/// A label that is set. Of a long text only the beginning is told.
+/// Describes a label that is set. A long text is truncated.
 pub(super) fn label_change(key: &str, there: Option<&str>, wanted: &str) -> SettingChange {
     let words = |text: &str| match text.char_indices().nth(LABEL_CHARACTERS) {
         Some((end, _)) => format!("{}…", &text[..end]),

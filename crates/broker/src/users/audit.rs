@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use crate::access::On;
 use crate::broker::OnBehalf;
 
-/// Rows that one page looks at. No entry is applied meanwhile.
+/// The maximum number of rows scanned for one page. No entry is applied meanwhile.
 const LOOKED_AT_MAX: usize = 10_000;
 
 /// Which rows are wanted. An empty text matches all.
@@ -25,9 +25,9 @@ pub struct AuditQuery {
     pub since: Option<WallTime>,
     /// Before this time.
     pub until: Option<WallTime>,
-    /// With a higher number.
+    /// Only rows with a higher number.
     pub after_number: u64,
-    /// With a lower number: [`AuditPage::next_before`] of the page before.
+    /// Only rows with a lower number: [`AuditPage::next_before`] of the previous page.
     pub before_number: Option<u64>,
 }
 

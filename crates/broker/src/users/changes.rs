@@ -25,7 +25,7 @@ pub struct NewUser {
     pub permissions: Vec<Permission>,
     /// Its first secret.
     pub secret: Option<SecretRequest>,
-    /// Its connections on each node; 0 means no limit of its own.
+    /// The maximum number of its connections on each node; 0 means no limit of its own.
     pub max_connections: u32,
 }
 
@@ -33,11 +33,11 @@ pub struct NewUser {
 pub struct ChangedUser {
     /// The user.
     pub user: Arc<UserRow>,
-    /// It was different before.
+    /// Whether the call changed the user.
     pub changed: bool,
     /// The secret that the call has added.
     pub secret: Option<SecretId>,
-    /// Its text, if that is a token. Nothing keeps it.
+    /// The text of that secret, if it is a token. It is stored nowhere.
     pub token: Option<String>,
 }
 

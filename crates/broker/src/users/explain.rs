@@ -36,7 +36,7 @@ impl OnBehalf {
 
 fn explain(row: &UserRow, wanted: &Permission) -> ExplainedAccess {
     let found = row.permission_for(wanted.right, &wanted.namespace, &wanted.name, &wanted.group);
-    // Of equals the last one wins, so backwards it is the first.
+    // The last of equal candidates wins, so iterate backwards to get the first.
     let all = row.permissions.iter().rev();
     let nearest = || all.max_by_key(|permission| likeness(permission, wanted));
     ExplainedAccess {

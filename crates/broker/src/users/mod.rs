@@ -28,7 +28,7 @@ impl OnBehalf {
     /// # Errors
     /// The login is over.
     pub async fn who_am_i(&self) -> Result<Arc<UserRow>, Problem> {
-        // What this node knows must do if it learns no more.
+        // If catching up fails, answer from what this node knows.
         let _ = timeout(CATCH_UP_MAX, self.access().catch_up_briefly()).await;
         if !self.caller().is_anonymous() {
             self.caller().check_login()?;

@@ -46,7 +46,7 @@ pub(super) struct Made {
 }
 
 impl OnBehalf {
-    /// Gives a user another secret. Who logged in with a password may give itself a password, or a token that ends soon.
+    /// Adds a secret to a user. A user who logged in with a password may add a password, or a short-lived token, to its own account.
     /// Neither lasts longer than that password.
     ///
     /// # Errors
@@ -191,7 +191,7 @@ impl OnBehalf {
 }
 
 impl Made {
-    /// For the audit log.
+    /// Describes the secret for the audit log.
     pub(super) fn words(&self) -> String {
         let NewSecret { id, verifier, .. } = &self.secret;
         let what = match self.secret.kind {

@@ -1,4 +1,4 @@
-//! The cluster: who leads, and, where somebody can, which nodes run.
+//! The cluster: its leadership and, where the console can, starting and stopping nodes.
 
 use std::sync::Arc;
 
@@ -41,7 +41,7 @@ async fn lead(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<Node
 #[derive(Deserialize)]
 struct Order {
     node: u64,
-    /// Else it is killed.
+    /// True starts the node; false kills it.
     start: bool,
 }
 

@@ -15,7 +15,7 @@ use super::{Answer, QueueName, Refused};
 use crate::Shared;
 use crate::json::{consumer, lease, time};
 
-/// So many consumers are on a page, and so many holders of leases.
+/// The maximum number of consumers, and of lease holders, on a page.
 const SHOWN_MAX: u32 = 100;
 
 pub(super) fn routes() -> Router {
@@ -41,7 +41,7 @@ async fn show(Extension(shared): Extension<Arc<Shared>>, Query(of): Query<QueueN
     shared.cached(format!("consumers {of:?}"), fetch).await
 }
 
-/// Null if the node is of a release that cannot tell.
+/// Returns null if the node's release cannot list workers.
 async fn workers(client: &Client, of: &QueueName) -> Result<Value> {
     let request = ListConsumersRequest {
         queue: of.queue.clone(),
@@ -63,7 +63,7 @@ async fn workers(client: &Client, of: &QueueName) -> Result<Value> {
 struct End {
     #[serde(flatten)]
     of: QueueName,
-    /// As `/api/consumers` calls it.
+    /// The holder's id, as `/api/consumers` reports it.
     holder: Option<String>,
     #[serde(default)]
     everybody: bool,

@@ -135,7 +135,7 @@ async fn create(Extension(shared): Extension<Arc<Shared>>, Json(new): Json<New>)
 struct Alternate {
     #[serde(flatten)]
     of: ExchangeName,
-    /// Null is none.
+    /// Null means no alternate exchange.
     alternate_exchange: Option<String>,
 }
 

@@ -16,7 +16,7 @@ pub(super) fn routes() -> Router {
     Router::new().route("/api/labels", post(change))
 }
 
-/// It is about the namespace if it names nothing else. So a misspelt field is refused.
+/// A change of labels. It applies to the namespace if it names nothing else, so a misspelt field is refused.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Change {

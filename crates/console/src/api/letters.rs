@@ -23,13 +23,13 @@ use crate::Shared;
 use crate::json::{job, message};
 use which::Which;
 
-/// So many letters are looked at for their headers: enough to see what they have in common.
+/// The maximum number of letters scanned for their headers: enough to see what they have in common.
 const LOOKED_AT_MAX: usize = 5_000;
 const LOOK_PAGE: u32 = 1_000;
-/// So many values of a header are told, the most frequent ones.
+/// How many of a header's most frequent values are returned.
 const VALUES_MAX: usize = 50;
 const PAGE_SIZE: u32 = 50;
-/// So many jobs are told, the newest ones.
+/// How many of the newest jobs are returned.
 const JOBS_MAX: usize = 100;
 
 pub(super) fn routes() -> Router {

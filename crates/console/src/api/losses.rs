@@ -16,7 +16,7 @@ use crate::Shared;
 use crate::json::{duration, text};
 use crate::retention::{self, Count, Limits, lower, unfinished};
 
-/// So many groups are named, those that lose most first.
+/// The maximum number of groups that are listed. Those that lose most come first.
 const GROUPS_NAMED_MAX: usize = 20;
 
 pub(super) fn routes() -> Router {
@@ -127,7 +127,7 @@ fn by_group(stream: &Queue, groups: &[Group], counts: Vec<Count>) -> Value {
     let mut named = Vec::from_iter(groups.iter().map(|group| &group.name).zip(counts));
     named.sort_by_key(|(_, count)| Reverse(count.0));
     named.truncate(GROUPS_NAMED_MAX);
-    // With those that the user may not watch.
+    // This count includes the groups that the user may not watch.
     let all = stream.stream.unwrap_or_default().groups as usize;
     json!({ "queue": stream.name, "groups": named, "more_groups": all.saturating_sub(named.len()) })
 }

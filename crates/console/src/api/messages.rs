@@ -1,4 +1,4 @@
-//! Messages of a queue: a look at them, which takes none.
+//! Browsing the messages of a queue without consuming them.
 
 mod changes;
 pub(super) mod correction;
@@ -25,10 +25,10 @@ use crate::json::{dead_letter, message, route};
 use crate::letter::type_name;
 use exact::{Exact, with_exact_ids};
 
-/// So many messages are on a page, and so much of each.
+/// The number of messages on a page. Below: how much of each is shown.
 const PAGE_SIZE: u32 = 50;
 const BEGINNING_CHARS: usize = 200;
-/// So many messages of one id are offered to choose from.
+/// The maximum number of messages with the same id that are offered to choose from.
 const COPIES_MAX: usize = 20;
 /// All ways in which a delivery fails.
 const FAILURES: [FailureKind; 4] = [
@@ -111,7 +111,7 @@ fn whole(peeked: &PeekedMessage) -> Value {
     told
 }
 
-/// A message for a list: of its body the first characters.
+/// A message for a list, with only the first characters of its body.
 pub(super) fn beginning(peeked: &PeekedMessage) -> Value {
     let mut told = whole(peeked);
     if let Some(Value::String(body)) = told.get_mut("body")
@@ -127,7 +127,7 @@ struct One {
     #[serde(flatten)]
     of: QueueName,
     id: Exact,
-    /// Where it lies. Needed where several messages of the queue have this id.
+    /// The message's offset. Needed if several messages of the queue have this id.
     offset: Option<Exact>,
 }
 
@@ -148,7 +148,7 @@ async fn show(Extension(shared): Extension<Arc<Shared>>, Query(one): Query<One>)
     })))
 }
 
-/// A history does not tell: a message that was sent back keeps it.
+/// The history alone cannot answer this: a redriven message keeps its history.
 async fn is_dead_letter(
     client: &Client,
     of: &QueueName,

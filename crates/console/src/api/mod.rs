@@ -38,7 +38,7 @@ use crate::{Shared, playground};
 /// A message of the largest size that there can be, as base64.
 const BODY_BYTES_MAX: usize = 24 << 20;
 
-/// So many exchanges, and so many bindings, are on a page: more would be no picture.
+/// The maximum number of exchanges, and of bindings, on a page: a picture of more would be unreadable.
 const DRAWN_MAX: usize = 500;
 
 /// How far back a history goes unless the page says otherwise.
@@ -46,7 +46,7 @@ const HISTORY_SPAN_MS: u64 = 3_600_000;
 
 pub(crate) type Answer = Result<Json<Value>, Refused>;
 
-/// Whether a path is one of these, and no page.
+/// Whether a path belongs to the API rather than to a page.
 pub(crate) fn is_one(path: &str) -> bool {
     path.starts_with("/api/")
 }
@@ -129,7 +129,7 @@ async fn unknown() -> Refused {
     )
 }
 
-/// Why something was not done, for whoever asked.
+/// An error response: why a request was not carried out.
 #[derive(Debug, Clone)]
 pub(crate) struct Refused {
     code: StatusCode,

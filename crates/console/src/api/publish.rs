@@ -45,7 +45,7 @@ struct Content {
     deduplication_id: String,
     priority: Option<u32>,
     delay_seconds: Option<f64>,
-    /// As RFC 3339 has it.
+    /// A time in RFC 3339 format.
     deliver_at: Option<String>,
     ttl_seconds: Option<f64>,
 }

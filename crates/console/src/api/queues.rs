@@ -75,7 +75,7 @@ struct Change {
 struct New {
     #[serde(flatten)]
     of: QueueName,
-    /// It is a stream, and no work queue.
+    /// Whether to create a stream instead of a work queue.
     #[serde(default)]
     stream: bool,
     /// As in a [`Change`].
@@ -150,7 +150,7 @@ fn declared(of: &QueueName, of_queue: QueueSettings, changed: QueueSettings) -> 
     queue
 }
 
-/// Lets the cluster check the new settings, and tells what differs in effect.
+/// Has the cluster check the new settings, and returns the effective differences.
 async fn difference(
     client: &Client,
     declared: DeclaredQueue,

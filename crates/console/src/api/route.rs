@@ -18,7 +18,7 @@ pub(super) fn routes() -> Router {
     Router::new().route("/api/route", post(explain))
 }
 
-/// A message that somebody thinks of.
+/// A hypothetical message to route.
 #[derive(Deserialize)]
 struct Thought {
     namespace: String,

@@ -23,9 +23,9 @@ use crate::playground::is_played;
 
 /// The longest text that the cluster looks for.
 const TEXT_BYTES_MAX: usize = 1_024;
-/// So many exchanges are offered.
+/// The maximum number of exchanges in a result.
 const EXCHANGES_MAX: usize = 20;
-/// How long the namespaces are asked, one after the other.
+/// The time limit for querying the namespaces, one after the other.
 const NAMESPACES_LOOK_MAX: Duration = Duration::from_secs(5);
 
 pub(super) fn routes() -> Router {

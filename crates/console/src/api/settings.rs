@@ -51,7 +51,7 @@ fn default_deliveries(settings: &QueueSettings) -> u32 {
     }
 }
 
-/// Changes what is named; null is the default. Tells which fields of the settings these are.
+/// Changes the named settings; null means the default. Returns the names of their fields.
 ///
 /// # Errors
 /// No such setting, or no such value of it.

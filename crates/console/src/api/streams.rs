@@ -18,7 +18,7 @@ use super::{Answer, QueueName, Refused, done, settings};
 use crate::Shared;
 use crate::json::{change, group};
 
-/// So many messages are on a page.
+/// The number of messages on a page.
 const PAGE_SIZE: u32 = 50;
 
 pub(super) fn routes() -> Router {
@@ -83,7 +83,7 @@ async fn newest(client: &Client, stream: &str) -> Result<ReadStreamResponse> {
     let kept = client.get_queue(stream).await?.stream.unwrap_or_default();
     let first = kept.end_offset.saturating_sub(PAGE_SIZE.into());
     match read(client, stream, StreamPosition::Offset(first)).await {
-        // It keeps less than a page.
+        // The stream keeps less than a page.
         Err(error) if error.is(Reason::PositionOutOfRange) => {
             read(client, stream, StreamPosition::Earliest).await
         }

@@ -19,7 +19,7 @@ use super::{Answer, DRAWN_MAX, NamespaceName, Refused, losses};
 use crate::json::{binding, change, exchange};
 use crate::{Declaration, Shared, TopologyFile, plan};
 
-/// So many pages of bindings are searched for those between exchanges.
+/// The maximum number of pages of bindings that are searched for bindings between exchanges.
 const BINDING_PAGES_MAX: usize = 4;
 
 pub(super) fn routes() -> Router {
@@ -42,7 +42,7 @@ async fn show(
 async fn look(client: &Client) -> Answer {
     let mut exchanges = client.list_exchanges().await?;
     if exchanges.len() > DRAWN_MAX {
-        // Those that have lost messages are not left out.
+        // Exchanges that have lost messages come first, so that they are not left out.
         exchanges.sort_by_key(|one| one.unroutable == 0);
     }
     let (mut bindings, mut page_token) = (Vec::new(), String::new());
@@ -149,7 +149,7 @@ async fn import(Extension(shared): Extension<Arc<Shared>>, Json(import): Json<Im
         Some(_) => Vec::new(),
     };
     if let Some(agreed) = &import.agreed {
-        // People take their time, and others work meanwhile.
+        // The topology may have changed while the user reviewed the plan.
         if *agreed != fingerprint {
             let text = "the namespace has changed since this plan was shown, and nothing was done: look at the new plan";
             return Err(Refused::new(StatusCode::CONFLICT, "PLAN_CHANGED", text));
@@ -198,7 +198,7 @@ fn refusal(error: Error, declared: &dyn Declaration) -> Refused {
     if let Some(text) = with_lines {
         refused.told["message"] = text.into();
         refused.told["field"] = "file".into();
-        // They say the same in the names of the API.
+        // The violations only repeat this with the API's field names.
         refused.told["violations"] = json!([]);
     }
     refused
@@ -217,7 +217,7 @@ fn stopped(mut refused: Refused, planned: usize, left: usize) -> Refused {
     refused
 }
 
-/// Tells one plan from another. It is text, since a browser rounds large numbers.
+/// Identifies a plan. It is text, since a browser rounds large numbers.
 fn fingerprint(changes: &Value) -> String {
     let mut hasher = DefaultHasher::new();
     changes.to_string().hash(&mut hasher);

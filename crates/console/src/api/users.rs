@@ -22,10 +22,10 @@ use super::{Answer, Refused};
 use crate::Shared;
 use crate::json::{text, time};
 
-/// So many users are on a page, and so many refusals.
+/// The maximum number of users, and of refusals, on a page.
 const SHOWN_MAX: usize = 200;
 const AUDIT_PAGE_SIZE: u32 = 50;
-/// A page of the audit log may be empty although more follow. The console reads on for so long.
+/// How long the console keeps reading the audit log, where a page may be empty although more follow.
 const AUDIT_LOOK_MAX: Duration = Duration::from_secs(3);
 
 pub(super) fn routes() -> Router {
@@ -46,7 +46,7 @@ pub(crate) fn permission(one: &Permission) -> Value {
 
 #[derive(Debug, Deserialize)]
 struct Named {
-    /// For the users a part of a name, and for the refusals a whole one.
+    /// A part of a name when listing users; a whole name when listing refusals.
     #[serde(default)]
     user: String,
 }
@@ -59,7 +59,7 @@ async fn users(Extension(shared): Extension<Arc<Shared>>, Query(of): Query<Named
         all.retain(|one| one.name.to_lowercase().contains(&part));
         let mut uses = Vec::from_iter(activity.nodes.iter().flat_map(|node| &node.secret_uses));
         uses.sort_by_key(|one| order(one.last_at));
-        // Of two for one secret, the later one stays.
+        // Of two uses of one secret, the later one is kept.
         let uses = uses.into_iter().map(|one| (one.secret_id.as_str(), one));
         let uses = BTreeMap::from_iter(uses);
         let shown = all.iter().take(SHOWN_MAX).map(|one| user(one, &uses));

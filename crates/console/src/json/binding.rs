@@ -35,7 +35,7 @@ pub fn json(binding: &Binding) -> Value {
     })
 }
 
-/// The same with its labels, where it comes from a call that tells them.
+/// Like `json`, with the binding's labels, for calls that return them.
 pub fn with_labels(binding: &Binding) -> Value {
     let mut object = json(binding);
     object["labels"] = json!(binding.labels);

@@ -1,4 +1,4 @@
-//! Who works on a queue.
+//! The consumers of a queue.
 
 use serde_json::{Value, json};
 use ticketrail_client::proto::{QueueConsumer, QueueConsumers};
@@ -25,7 +25,7 @@ pub fn json(consumer: &QueueConsumer) -> Value {
     })
 }
 
-/// All who work on one queue, and the one that left last.
+/// All consumers of one queue, and the one that left last.
 pub fn of_queue_json(queue: &QueueConsumers) -> Value {
     json!({
         "stream_count": queue.stream_count,

@@ -1,4 +1,4 @@
-//! Which dead letters work is done on.
+//! The filters that select dead letters.
 
 use serde_json::{Value, json};
 use ticketrail_client::proto::Header;

@@ -18,7 +18,7 @@ pub fn json(queue: &str, holder: &LeaseHolder) -> Value {
     })
 }
 
-/// How a holder is called; none for those who are forgotten. The id of an attempt to receive is text, that of a consumer is not.
+/// A holder's id; `None` for forgotten holders. The id of an attempt to receive is text, that of a consumer is not.
 pub fn id(holder: &LeaseHolder) -> Option<String> {
     let attempt = &holder.receive_attempt_id;
     if !holder.session_id.is_empty() {

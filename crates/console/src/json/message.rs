@@ -252,7 +252,7 @@ pub fn removal(outcome: RemovalOutcome) -> &'static str {
     }
 }
 
-/// What a message does, in a word.
+/// The state of a message, in a word.
 pub fn state(peeked: &PeekedMessage) -> &'static str {
     use ticketrail_client::MessageState;
     match peeked.state() {

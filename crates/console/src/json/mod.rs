@@ -24,7 +24,7 @@ pub fn seconds(value: Option<&prost_types::Duration>) -> Value {
     })
 }
 
-/// A point in time, as RFC 3339 has it: in UTC and always with milliseconds, so that one format reads all, and they sort as text.
+/// Formats a time as RFC 3339, in UTC and always with milliseconds, so that all times have one format and sort as text.
 pub fn time(time: Option<&prost_types::Timestamp>) -> Option<String> {
     let mut time = *time?;
     time.normalize();

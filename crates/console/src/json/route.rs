@@ -1,4 +1,4 @@
-//! The ways of messages through exchanges.
+//! The routes of messages through exchanges.
 
 use serde_json::{Value, json};
 use ticketrail_client::proto::route_step::Step;
@@ -6,12 +6,12 @@ use ticketrail_client::proto::{Binding, ExplainRouteResponse};
 
 use super::binding;
 
-/// The way of a message: the queues that get it, and each hop.
+/// The route of a message: the queues that get it, and each hop.
 pub fn json(exchange: &str, key: &str, route: &ExplainRouteResponse) -> Value {
     written(exchange, key, route, binding::json)
 }
 
-/// The same for a page, with [`binding::exact`] bindings.
+/// Like `json`, for a page, with [`binding::exact`] bindings.
 pub(crate) fn exact(exchange: &str, key: &str, route: &ExplainRouteResponse) -> Value {
     written(exchange, key, route, binding::exact)
 }

@@ -1,4 +1,4 @@
-//! The last day, so that a page which is opened now shows how it came to this.
+//! The samples of the last day, so that a newly opened page can show the past.
 //!
 //! The last hour is kept in fine samples, and the day in coarse ones. With more queues both are further apart, so that there are never
 //! more than about 1.5 million samples of 32 bytes.
@@ -12,24 +12,24 @@ use super::row::Queue;
 
 const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
-/// Between two samples; longer where there are many queues, so that all hours together stay small.
+/// The interval between samples. It is longer with many queues, so that the history stays small.
 const INTERVAL_MS: u64 = 10_000;
 const QUEUES_PER_INTERVAL: u64 = 2_000;
 const SPARSE_QUEUES_PER_INTERVAL: u64 = QUEUES_PER_INTERVAL / 8;
-/// So many fine samples make a coarse one.
+/// The number of fine samples in a coarse one.
 const FINE_PER_COARSE: u32 = 24;
-/// So many events are kept.
+/// The maximum number of events that are kept.
 const EVENTS_MAX: usize = 500;
 
-/// A point of a chart: when, ready, in flight, came a second, done a second, age of the oldest in seconds.
+/// A point of a chart: time, ready, in flight, arrivals per second, done per second, age of the oldest in seconds.
 type Sample = (u64, u32, u32, f32, f32, u32);
 
-/// See the top of the file.
+/// The last day's samples of each queue, and the events of the nodes.
 #[derive(Debug, Default)]
 pub(crate) struct History {
     /// All queues together are number 0, which no queue has.
     samples: HashMap<u64, Series>,
-    /// What had come to each queue, and was done, at its last sample: bursts between two of them count, too.
+    /// Each queue's totals of arrived and finished messages at its last sample, so that bursts between samples count too.
     counted: HashMap<u64, (u64, u64)>,
     counted_at: u64,
     events: VecDeque<NodeEvent>,
@@ -51,7 +51,7 @@ struct Series {
 }
 
 impl History {
-    /// One of many: it keeps an eighth as many samples at most.
+    /// A history for when there are many of them: it keeps at most an eighth as many samples.
     pub(super) fn sparse() -> Self {
         Self {
             is_sparse: true,
@@ -126,7 +126,7 @@ impl History {
         all
     }
 
-    /// The samples and events of a user, after what `record` has of the time before them. Of `record` it tells only what is in the
+    /// Returns a user's samples and events, preceded by older ones from `record`. From `record` it takes only what is in the
     /// user's `look`.
     pub(super) fn after(
         &self,
@@ -221,7 +221,7 @@ fn add(all: &mut Sample, sample: Sample, of: &Queue) {
     all.5 = all.5.max(sample.5);
 }
 
-/// Adds a sample, and forgets what is older than `span_ms`. Where nothing changes, two of them say so.
+/// Adds a sample, and drops those older than `span_ms`. A stretch without change is stored as two samples.
 fn keep(samples: &mut VecDeque<Sample>, sample: Sample, span_ms: u64) {
     let is_same = |old: &Sample| {
         (old.1, old.2, old.3, old.4, old.5) == (sample.1, sample.2, sample.3, sample.4, sample.5)
@@ -231,7 +231,7 @@ fn keep(samples: &mut VecDeque<Sample>, sample: Sample, span_ms: u64) {
     }
     samples.push_back(sample);
     let begin = sample.0.saturating_sub(span_ms);
-    // One before the span, so that a line leads into it.
+    // Keep one sample before the span, so that the chart's line leads into it.
     while samples.get(1).is_some_and(|second| second.0 <= begin) {
         samples.pop_front();
     }

@@ -14,12 +14,12 @@ use super::tls::Tls;
 use crate::json::hex;
 use crate::json::node::role;
 
-/// See the top of the file.
+/// A snapshot of the cluster, with its differences from the previous one.
 #[derive(Debug, Default)]
 pub(crate) struct Look {
-    /// They follow each other without a gap.
+    /// The look's number. Numbers are consecutive.
     pub(crate) version: u64,
-    /// When that was, by the cluster's clock, in milliseconds since 1970.
+    /// The time of the look, by the cluster's clock, in milliseconds since 1970.
     pub(super) at: u64,
     pub(super) cluster: Cluster,
     pub(super) queues: Vec<Queue>,
@@ -27,7 +27,7 @@ pub(crate) struct Look {
     /// What happened to the nodes since the look before.
     pub(super) events: Vec<NodeEvent>,
     needs: Needs,
-    /// The text for whoever knows the look before.
+    /// The update for pages that have the previous look.
     changes: String,
 }
 
@@ -42,9 +42,9 @@ pub(super) struct Cluster {
     pub(super) error: Option<String>,
     /// There are more queues than are looked at.
     more_queues: bool,
-    /// The same for consumer groups.
+    /// There are more consumer groups than are looked at.
     more_groups: bool,
-    /// Why nobody can publish now, and from where on it goes on.
+    /// Why publishes are refused now, and at what point they resume.
     publishes_refused: Option<String>,
 }
 
@@ -53,7 +53,7 @@ pub(super) struct Node {
     pub(super) id: u64,
     role: Option<&'static str>,
     pub(super) up: bool,
-    /// How it is, where that is worth a word.
+    /// A remark on the node's condition, if there is anything to note.
     remark: String,
     /// Why no other node should stop now.
     why_not_well: Option<String>,
@@ -82,7 +82,7 @@ impl Look {
         self.queues.len() + self.groups.len()
     }
 
-    /// What is new for a page that was told the look `told` last.
+    /// Returns the update for a page whose last look had the version `told`.
     pub(super) fn since(&self, told: Option<u64>) -> String {
         if told.is_some_and(|told| told + 1 == self.version) {
             return self.changes.clone();
@@ -111,12 +111,12 @@ pub(super) struct Table {
     /// The exchanges with losses, if they were listed since the last look.
     listed: Option<Vec<Exchange>>,
     losses: Losses,
-    /// As they were listed last.
+    /// The namespaces with a quota, as last listed.
     pub(super) with_quota: Vec<Namespace>,
 }
 
 impl Table {
-    /// Takes the exchanges that have lost messages. The next look tells of them.
+    /// Records the exchanges that have lost messages. The next look reports them.
     pub(super) fn note_losing(&mut self, exchanges: Vec<Exchange>) {
         self.listed = Some(exchanges);
     }

@@ -13,13 +13,13 @@ use super::{Live, epoch_ms};
 use crate::api::Refused;
 use crate::login::{Standing, session_over};
 
-/// So many users have a look at a time.
+/// The maximum number of users that have a look at once.
 const LOOKS_MAX: usize = 32;
 
 /// A user's name, and when it was created: a new user of an old name gets nothing of the old one's.
 type Owner = (String, Option<u64>);
 
-/// See the top of the file.
+/// The live views of the cluster, one for each logged-in user.
 #[derive(Default)]
 pub(crate) struct Looks {
     /// Each with the time at which it was last asked for.
@@ -35,7 +35,7 @@ impl Looks {
     ) -> Result<Arc<Live>, Refused> {
         let user = standing.borrow().user.clone().ok_or_else(session_over)?;
         let owner = (user.name, user.created_at.as_ref().map(epoch_ms));
-        // What it guards is changed by single calls that do not panic halfway.
+        // The guarded data is changed by single calls that do not panic halfway.
         let mut all = self.all.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|_, (live, _)| !live.has_ended());
         if let Some((live, asked)) = all.get_mut(&owner) {

@@ -35,14 +35,14 @@ pub(crate) use looks::Looks;
 pub(crate) use needs::{Aside, Kind};
 pub(crate) use record::keep_recording;
 
-/// Between two looks, and how much longer for each queue: looks shall cost the cluster next to nothing, however many queues there are.
+/// The interval between looks. Each queue adds to it, so that looks cost the cluster next to nothing however many queues there are.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 const LOOK_LATER_PER_QUEUE: Duration = Duration::from_micros(300);
 const FIRST_LOOK_MAX: Duration = Duration::from_secs(10);
-/// So many queues are looked at.
+/// The maximum number of queues in a look.
 const QUEUES_MAX: usize = 20_000;
 
-/// See the top of the file.
+/// A live view of the cluster, shared by all pages of one user.
 pub(crate) struct Live {
     looks: watch::Receiver<Arc<Look>>,
     history: Arc<Mutex<History>>,
@@ -51,7 +51,7 @@ pub(crate) struct Live {
 }
 
 impl Live {
-    /// Looks from now on, for as long as this is there and the login lasts. It rests while the login is shut out.
+    /// Starts polling the cluster, until this is dropped or the login ends. Polling pauses while the login is shut out.
     pub(crate) fn start(client: &Client, standing: watch::Receiver<Standing>) -> Result<Self> {
         Self::with(History::default(), client, standing)
     }
@@ -150,7 +150,7 @@ fn pause_after(look: &Look) -> Duration {
 }
 
 fn lock(history: &Mutex<History>) -> MutexGuard<'_, History> {
-    // What it guards is changed by single calls that do not panic halfway.
+    // The guarded data is changed by single calls that do not panic halfway.
     history.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -160,7 +160,7 @@ fn epoch_ms(time: &Timestamp) -> u64 {
     u64::try_from(ms.saturating_add(i64::from(time.nanos / 1_000_000))).unwrap_or_default()
 }
 
-/// The task that looks.
+/// The task that polls the cluster.
 struct Looker {
     watcher: Watcher,
     table: Table,
@@ -171,7 +171,7 @@ struct Looker {
 }
 
 impl Looker {
-    /// Waits until the login is let in. False if it ends first, or nobody wants to know any more.
+    /// Waits until the login is let in. False if the login ends first, or no receiver is left.
     async fn is_let_in(&self, standing: &mut watch::Receiver<Standing>) -> bool {
         // If the login has ended, the next wait says so.
         let _ = standing.wait_for(|now| now.is_asked).await;
@@ -184,7 +184,7 @@ impl Looker {
         }
     }
 
-    /// Ends when nobody wants to know any more.
+    /// Polls until no receiver is left.
     async fn keep_looking(&mut self) {
         loop {
             let began = Instant::now();

@@ -10,13 +10,13 @@ use tokio::time::Instant;
 use super::needs::Aside;
 use crate::playground::is_played;
 
-/// The pause after a round, and how many times as long as the round it is at least. So the rounds take a small share of the
+/// The minimum pause after a round. Below: its minimum as a multiple of the round's duration. So rounds take a small share of the
 /// cluster's time, however many namespaces and exchanges it has.
 const PAUSE_MIN: Duration = Duration::from_secs(2);
 const PAUSE_PER_ROUND: u32 = 20;
 /// A round that waited for an election must not silence the next ones.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
-/// So many exchanges with losses are kept.
+/// The maximum number of exchanges with losses that are kept.
 const LOSING_MAX: usize = 2_000;
 
 /// What one round found.

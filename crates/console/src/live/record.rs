@@ -17,11 +17,11 @@ use super::history::History;
 use super::look::Table;
 use super::{QUEUES_MAX, lock, pause_after};
 
-/// It looks so many times less often than a user's pages do: a sample is taken only every 10 s.
+/// The factor by which the recorder polls less often than a user's pages: a sample is taken only every 10 s.
 const SLOWER: u32 = 5;
-/// The node may be starting.
+/// The pause after a node was unreachable. It may be starting.
 const UNREACHABLE_PAUSE: Duration = Duration::from_secs(1);
-/// Each try is a failed login at a node.
+/// The pause after a refusal. Each try is a failed login at a node.
 const REFUSED_PAUSE: Duration = Duration::from_secs(300);
 
 /// Uses one client for as long as it gets answers, and then the next.
@@ -40,7 +40,7 @@ pub(crate) async fn keep_recording(clients: &[Client], record: &Mutex<History>) 
 }
 
 async fn until_lost(client: &Client, record: &Mutex<History>) -> Result<Infallible> {
-    // This question is no refusal in a closed cluster, as a look without a login would be.
+    // A closed cluster does not count this call as a refusal, as it would a look without a login.
     let is_shut_out =
         |told: WhoAmIResponse| !told.open && told.user.is_some_and(|user| user.name == ANONYMOUS);
     while client.who_am_i().await.is_ok_and(is_shut_out) {

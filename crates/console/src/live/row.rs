@@ -14,7 +14,7 @@ use crate::playground::is_played;
 /// Ages that differ by less are those of the same message: they come from two clocks.
 const SAME_AGE_MS: u64 = 1_500;
 
-/// See the top of the file. The `name` of a group is that of its stream.
+/// A work queue, stream or consumer group, as pages get it. The `name` of a group is that of its stream.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(super) struct Queue {
     pub(super) id: u64,
@@ -24,7 +24,7 @@ pub(super) struct Queue {
     pub(super) in_flight: u64,
     delayed: u64,
     parked: u64,
-    /// Those with a stream, and the programs that call `Receive`.
+    /// The number of streaming consumers and of programs that call `Receive`.
     consumers: u32,
     /// The names of the first of them. None if the cluster cannot tell.
     workers: Option<Vec<String>>,
@@ -36,7 +36,7 @@ pub(super) struct Queue {
     full: bool,
     /// A playground made it.
     played: bool,
-    /// Messages a second: come, acknowledged, and delivered again since they had failed.
+    /// Rates per second: messages that arrived, were acknowledged, and were redelivered after a failure.
     pub(super) came: f64,
     pub(super) done: f64,
     failed: f64,
@@ -45,7 +45,7 @@ pub(super) struct Queue {
     /// The queue or exchange that gets its dead letters.
     dead_letter_queue: Option<String>,
     dead_letter_exchange: Option<String>,
-    /// Ever since it was created: what is no reason to worry, and what is.
+    /// Totals since the queue was created, of normal outcomes and of worrying ones.
     #[serde(skip)]
     pub(super) published: u64,
     pub(super) acknowledged: u64,
@@ -82,7 +82,7 @@ pub(super) struct Place {
 }
 
 impl Queue {
-    /// As it is at `at`. It was `known` at the look `passed_ms` before.
+    /// Builds the row at time `at`. `known` is the row of the look `passed_ms` earlier.
     pub(super) fn new(
         row: QueueRow,
         needs: Vec<Need>,
@@ -182,7 +182,7 @@ fn began(age: Duration, at: u64, known: Option<u64>) -> u64 {
     same.unwrap_or(began)
 }
 
-/// One digit behind the point.
+/// Rounds to one decimal place.
 fn rounded(rate: f64) -> f64 {
     (rate * 10.0).round() / 10.0
 }

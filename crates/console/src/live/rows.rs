@@ -23,7 +23,7 @@ pub(super) struct Rows {
 pub(super) struct Changed {
     pub(super) queues: Vec<Queue>,
     pub(super) groups: Vec<Queue>,
-    /// The incarnations of both.
+    /// The incarnations of the queues and groups that are gone.
     pub(super) gone: Vec<u64>,
 }
 

@@ -7,7 +7,7 @@ use ticketrail_client::proto::{CertificateInUse, CertificateUse, NodeTls, TlsPol
 use super::epoch_ms;
 
 pub(super) const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
-/// A certificate's end is near in its last so many days, but not before the last such part of its life: cert-manager and certbot
+/// (days, n): a certificate expires soon within these last days, but not before the last 1/n of its life. cert-manager and certbot
 /// renew when a third is left. `deploy/prometheus/alerts.yml` has the same numbers.
 const SOON: (u64, u64) = (30, 4);
 const VERY_SOON: (u64, u64) = (7, 10);

@@ -35,7 +35,7 @@ pub(crate) fn routes(logins: Arc<Logins>) -> Router {
         .with_state(logins)
 }
 
-/// It asks no node, so pages may call it often.
+/// Shows the session without asking a node, so pages may call it often.
 async fn show(
     State(logins): State<Arc<Logins>>,
     ConnectInfo(arrival): ConnectInfo<Arrival>,

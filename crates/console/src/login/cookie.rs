@@ -7,7 +7,7 @@ use axum::http::HeaderMap;
 use crate::credentials::{CookieSuffix, SECURE_PREFIX, cookies};
 use crate::door::Arrival;
 
-/// See the top of the file.
+/// Reads and sets the session cookie.
 pub(super) struct Cookie(pub(super) CookieSuffix);
 
 impl Cookie {
@@ -18,7 +18,7 @@ impl Cookie {
         arrival.is_private().then_some(id)
     }
 
-    /// It has no end of its own, so the browser forgets it when it is closed.
+    /// The cookie has no expiry, so the browser forgets it when it is closed.
     pub(super) fn set(&self, id: &str, headers: &HeaderMap, arrival: Arrival) -> String {
         let secure = if arrival.is_encrypted { "; Secure" } else { "" };
         let name = self.name(headers, arrival);

@@ -1,4 +1,4 @@
-//! As whom a request reaches the cluster. The console judges no secret and no right: it asks the cluster with the user's own.
+//! Decides as which user a request reaches the cluster. The console checks no secret and no right: it passes on the user's secret.
 //!
 //! [`admit`] gives each request its [`Shared`]: that of its session, of its bearer token, or else the console's own. `calls` logs in and
 //! out, `sessions` remembers who did, `standing` follows what the cluster says of each, and `pauses` slows down guessing.
@@ -42,12 +42,12 @@ pub(crate) use standing::Standing;
 
 /// Begins each token of a user. Any other `Bearer` is the console's token, or a proxy's business.
 const TOKEN_PREFIX: &str = "trk1_";
-/// So many secrets are tried at a time, each on a connection of its own. Others wait for so long.
+/// The maximum number of secrets tried at once, each on a connection of its own. Below: how long other logins wait.
 const TRIES_AT_ONCE_MAX: usize = 8;
 const TURN_WAIT_MAX: Duration = Duration::from_secs(10);
 const SWEEP_EVERY: Duration = Duration::from_secs(1);
 
-/// See the top of the file.
+/// The console's login state, which maps each request to a user.
 pub(crate) struct Logins {
     /// For those who do not log in: `anonymous`, or the login that the console lends.
     own: Arc<Shared>,
@@ -70,7 +70,7 @@ enum Visitor {
 }
 
 impl Logins {
-    /// Also tells the cluster's policy of TLS, as far as the console's own client can see it.
+    /// Also returns the cluster's TLS policy, as far as the console's own client can see it.
     pub(crate) fn new(
         client: Client,
         house: Arc<House>,
@@ -106,7 +106,7 @@ impl Logins {
         }
     }
 
-    /// Whether nobody gets anything without a login. Until a node has said so, the answer is no.
+    /// Whether the cluster requires a login for everything. False until a node has said so.
     pub(crate) async fn is_closed(&self) -> bool {
         let mut standing = self.own.standing.clone();
         let asked = standing.wait_for(|standing| standing.is_asked).await;
@@ -223,7 +223,7 @@ impl Drop for Logins {
     }
 }
 
-/// See the top of the file. It stands behind the guard.
+/// Middleware that gives each request the `Shared` of its login. It runs after the guard.
 pub(crate) async fn admit(
     State(logins): State<Arc<Logins>>,
     ConnectInfo(arrival): ConnectInfo<Arrival>,
@@ -259,7 +259,7 @@ pub(crate) async fn admit(
     ending_with_the_login(response, &shared, visit)
 }
 
-/// A page may read a stream for days.
+/// Ends a response when its login ends: a page may read a stream for days.
 fn ending_with_the_login(response: Response, shared: &Shared, visit: Option<Visit>) -> Response {
     let kind = response.headers().get(CONTENT_TYPE);
     if kind.is_none_or(|kind| kind != "text/event-stream") {
@@ -302,7 +302,7 @@ fn require_privacy(arrival: Arrival) -> Result<(), Refused> {
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // What they guard is changed by single calls that do not panic halfway.
+    // The guarded data is changed by single calls that do not panic halfway.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The pauses begin after so many wrong passwords of one address: for one user, and for all users together.
+/// How many wrong passwords an address may try for one user before pauses begin. Below: for all users together.
 const FREE_PER_USER: u32 = 5;
 const FREE_PER_ADDRESS: u32 = 20;
 /// Each pause is twice the one before.
@@ -20,7 +20,7 @@ const COUNTS_MAX: usize = 4_096;
 /// An address with the name that it tried, or with all names.
 type Guesser = (IpAddr, Option<String>);
 
-/// See the top of the file.
+/// Counts wrong passwords by address, and imposes pauses.
 #[derive(Default)]
 pub(super) struct Pauses {
     counts: HashMap<Guesser, Count>,
@@ -47,7 +47,7 @@ impl Pauses {
         Ok(())
     }
 
-    /// Takes one back: the password was right, or no node judged it.
+    /// Undoes the count of one attempt: the password was right, or no node checked it.
     pub(super) fn take_back(&mut self, from: IpAddr, user: &str, now: Instant) {
         for guesser in guessers(from, user) {
             if let Some(count) = self.counts.get_mut(&guesser) {

@@ -12,7 +12,7 @@ use crate::Shared;
 use crate::api::Refused;
 
 const AGE_MAX: Duration = Duration::from_secs(12 * 60 * 60);
-/// A page in sight is in use: it reads a look.
+/// The idle timeout of a session. A visible page is not idle: it reads a look.
 const IDLE_MAX: Duration = Duration::from_secs(60 * 60);
 const SESSIONS_MAX: usize = 256;
 /// A further session of a user ends the one that was idle the longest, so that one user cannot take all the room.
@@ -25,13 +25,13 @@ pub(super) enum Key {
     Token(String),
 }
 
-/// See the top of the file.
+/// All sessions of this console.
 #[derive(Default)]
 pub(super) struct Sessions {
     all: HashMap<Key, Session>,
 }
 
-/// The cluster, as one secret reaches it. It ends with the secret, or with its last session.
+/// The access to the cluster with one secret. It ends with the secret, or with its last session.
 pub(super) struct Seat {
     pub(super) user: String,
     pub(super) secret_id: String,

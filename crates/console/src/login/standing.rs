@@ -13,7 +13,7 @@ const FIRST_ANSWER_MAX: Duration = Duration::from_secs(2);
 /// The console's own login is tried again after a refusal, since its token file may get a new token. Each try is a refusal at a node.
 const REFUSED_PAUSE: Duration = Duration::from_secs(10);
 
-/// See the top of the file.
+/// The status of a login, as the cluster last reported it.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Standing {
     /// The first question has ended, with an answer or without.

@@ -1,4 +1,4 @@
-//! Who acts in a session: a producer, workers, and somebody who counts.
+//! The tasks of a session: a producer, workers, and one that counts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,9 +16,9 @@ use super::session::Play;
 use super::tally::{Drawn, Held, Marks};
 use crate::json::message::reason;
 
-/// So many messages a second are drawn.
+/// How many messages per second are drawn on the page.
 const DRAWN_PER_SECOND: f64 = 200.0;
-/// A publish that was not answered so soon is repeated: nodes are killed here.
+/// A publish that is not answered within this time is retried: nodes are killed here.
 const CALL_TIMEOUT: Duration = Duration::from_millis(500);
 const SEND_EVERY: Duration = Duration::from_millis(10);
 const UNDER_WAY_MAX: usize = 256;
@@ -58,11 +58,11 @@ pub(super) async fn send(play: Play, wishes: Arc<Mutex<mpsc::Receiver<()>>>) -> 
         }
         let rate = play.settings.borrow().rate;
         let now = Instant::now();
-        // What could not be sent in time is not made up for later than a second.
+        // At most one second of missed messages is made up for.
         due = f64::min(due + rate * (now - last).as_secs_f64(), rate.max(1.0));
         last = now;
         while is_urgent || (due >= 1.0 && under_way.len() < UNDER_WAY_MAX) {
-            // By chance: every second message would be of the same kinds.
+            // Sample at random: taking every second message would always pick the same kinds.
             let is_drawn = is_urgent || rand::random::<f64>() * rate < DRAWN_PER_SECOND;
             if !is_urgent {
                 due -= 1.0;
@@ -95,7 +95,7 @@ fn stamped(play: &Play, body: String, is_drawn: bool) -> Message {
         .header(DRAWN, is_drawn)
 }
 
-/// Publishes a message with a key and headers that somebody chose. Tells the places of the queues that it reached.
+/// Publishes a message with a key and headers that the user chose. Returns the indexes of the queues that it reached.
 pub(super) async fn send_own(
     play: &Play,
     key: &str,
@@ -186,7 +186,7 @@ pub(super) async fn work(play: Play, worker: usize, prefetch: u32) -> Result<()>
         .give_up_after(GIVE_UP_AFTER)
         .start();
     let mut consumer = consumer.await?;
-    // A worker goes on with the next message while it is stored that he is done with the last one.
+    // A worker starts the next message while the settlement of the last one is stored.
     let mut settled = JoinSet::new();
     loop {
         let delivery = tokio::select! {
@@ -210,10 +210,10 @@ pub(super) async fn work(play: Play, worker: usize, prefetch: u32) -> Result<()>
         let Some(habits) = play.settings.borrow().workers.get(worker).copied() else {
             return Ok(());
         };
-        // Nobody takes the same time twice.
+        // Vary the working time a little.
         let part = rand::random_range(0.8..1.2);
         sleep(Duration::from_millis(habits.ms).mul_f64(part)).await;
-        // That a lease was lost only means that the message comes again.
+        // A lost lease only means that the message is delivered again.
         if rand::random_range(0..100) < habits.fails {
             let reason = REASONS[rand::random_range(0..REASONS.len())];
             play.tally.failed(message, worker, reason);

@@ -14,7 +14,7 @@ const AGAIN_AFTER: Duration = Duration::from_secs(1);
 /// Namespaces of playgrounds that are older than this, and have lost their queues, are what a killed console left.
 const LEFT_BEHIND_S: i64 = 180;
 
-/// Makes the client's namespace for a session, or finds it made for that. None where somebody else has one of this name.
+/// Creates the client's namespace for a session, or reuses the session's own. `None` if somebody else has one of this name.
 pub(super) async fn claim(client: &Client) -> Result<Option<Namespace>> {
     let name = client.namespace();
     match client.get_namespace(name).await {

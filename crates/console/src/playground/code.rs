@@ -168,7 +168,7 @@ fn python_headers(headers: &[(&str, &str)]) -> String {
     format!(", headers={{{}}}", pairs.collect::<Vec<_>>().join(", "))
 }
 
-/// The same by hand.
+/// The shell commands that do what the Python program does.
 pub(super) fn shell(settings: &Settings) -> String {
     let plan = Plan::of(settings);
     let mut lines = vec![format!("ticketrail queue create {DEAD}")];
@@ -251,7 +251,7 @@ pub(super) fn shell(settings: &Settings) -> String {
     lines.join("\n") + "\n"
 }
 
-/// As the command line has it.
+/// The policy's name on the command line.
 fn overflow_word(overflow: Overflow) -> &'static str {
     match overflow {
         Overflow::Reject => "reject-publish",

@@ -33,12 +33,12 @@ pub(crate) use names::is_played;
 use session::Session;
 use settings::Settings;
 
-/// So many pages play at the same time.
+/// The maximum number of concurrent sessions.
 const SESSIONS_MAX: usize = 8;
-/// A message that is sent by hand has so many bytes of key and headers at most: they are drawn on it.
+/// The maximum bytes of key and headers in a message that is sent by hand: they are drawn on it.
 const LABEL_BYTES_MAX: usize = 100;
 
-/// All sessions, each with the login whose page began it. No other finds it.
+/// All sessions, each with the login whose page began it. No other login can find it.
 #[derive(Clone, Default)]
 pub(crate) struct Playgrounds {
     sessions: Arc<Mutex<HashMap<u64, Owned>>>,
@@ -48,7 +48,7 @@ type Owned = (Weak<Shared>, Arc<Session>);
 
 impl Playgrounds {
     fn lock(&self) -> MutexGuard<'_, HashMap<u64, Owned>> {
-        // What it guards is changed by single calls that do not panic halfway.
+        // The guarded data is changed by single calls that do not panic halfway.
         self.sessions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -200,7 +200,7 @@ struct Own {
     headers: BTreeMap<String, String>,
 }
 
-/// Sends one message through the playground's exchange, and tells the places of the queues that it reached.
+/// Sends one message through the playground's exchange, and returns the indexes of the queues that it reached.
 async fn send_own(Extension(shared): Extension<Arc<Shared>>, Json(own): Json<Own>) -> Answer {
     let headers = own.headers.iter();
     let headers = Vec::from_iter(headers.map(|(key, value)| (key.as_str(), value.as_str())));

@@ -4,7 +4,7 @@ use ticketrail_client::Labels;
 
 /// By this label alone a playground knows what is its own.
 const LABEL: &str = "tr.playground";
-/// Namespaces of playgrounds begin so. Those of people may, too.
+/// The prefix of playground namespaces. Users' own namespaces may have it too.
 const NAMESPACE: &str = "playground-";
 /// Where messages go that nobody could work on.
 pub(super) const DEAD: &str = "dead";

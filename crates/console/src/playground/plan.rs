@@ -14,16 +14,16 @@ use super::settings::{Overflow, Settings};
 pub(super) const MAX_DELIVERIES: u32 = 3;
 /// The first wait before a message that failed comes again.
 pub(super) const BACKOFF_MS: u64 = 500;
-/// Queues that a killed console left end by themselves after so long.
+/// The idle time after which queues expire, in case a killed console left them behind.
 const IDLE_EXPIRY_S: i64 = 60;
-/// The stream keeps its messages for so long.
+/// The stream's retention time.
 pub(super) const KEPT_S: i64 = 60;
-/// So many dead letters are kept.
+/// The maximum number of dead letters that are kept.
 const DEAD_MAX: u64 = 5_000;
 
-/// See the top of the file.
+/// A ready-made topology, and the messages that go through it.
 pub(super) struct Plan {
-    /// Its name; none is the default exchange.
+    /// The exchange's name; `None` is the default exchange.
     pub(super) exchange: Option<&'static str>,
     pub(super) kind: ExchangeType,
     pub(super) queues: &'static [&'static str],
@@ -200,7 +200,7 @@ impl Plan {
         queues.chain(groups).collect()
     }
 
-    /// All that must be there.
+    /// The topology to declare.
     pub(super) fn topology(&self, namespace: &str, settings: &Settings) -> Topology {
         let queue = |name: &str, settings| DeclaredQueue {
             name: name.to_owned(),

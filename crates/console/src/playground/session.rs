@@ -16,15 +16,15 @@ use super::plan::Plan;
 use super::settings::Settings;
 use super::tally::Tally;
 
-/// Between two messages to the page, and every which of them says how things stand.
+/// The interval between updates to the page. Below: every nth update includes the current state.
 const TELL_EVERY: Duration = Duration::from_millis(50);
 const STATE_EVERY: u32 = 5;
-/// After an error everything begins again.
+/// The delay before a session restarts after an error.
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
-/// To declare a queue is to use it: without workers it would end by its `idle_expiry`.
+/// How often queues are redeclared, which counts as a use: without workers they would end by their `idle_expiry`.
 const USE_EVERY: Duration = Duration::from_secs(20);
 
-/// See the top of the file.
+/// One page's playground: its namespace, producers and workers.
 pub(super) struct Session {
     settings: watch::Sender<Settings>,
     urgent: mpsc::Sender<()>,
@@ -92,7 +92,7 @@ impl Session {
     }
 
     pub(super) fn send_urgent(&self) {
-        // With so many of them waiting, one more would not be seen.
+        // If the channel is full, one more urgent message would not be noticed.
         let _ = self.urgent.try_send(());
     }
 
@@ -113,12 +113,12 @@ impl Session {
         Some(self.tally.take(with_state).to_string())
     }
 
-    /// Begins to end.
+    /// Starts to shut the session down.
     pub(super) fn end(&self) {
         self.stop.cancel();
     }
 
-    /// Until nothing of it is left in the cluster.
+    /// Waits until nothing of the session is left in the cluster.
     pub(super) async fn ended(&self) {
         self.gone.cancelled().await;
     }
@@ -221,7 +221,7 @@ async fn declare(client: &Client, plan: &Plan, settings: &Settings) -> Result<()
 }
 
 /// Declares what is there with other settings. A limit that is lower than what a queue holds is refused: then the queues are made anew.
-/// Tells whether they were.
+/// Returns whether they were.
 async fn declare_again(client: &Client, plan: &Plan, settings: &Settings) -> Result<bool> {
     match declare(client, plan, settings).await {
         Ok(()) => Ok(false),

@@ -1,4 +1,4 @@
-//! What somebody turns on the playground's page.
+//! The controls on the playground's page.
 
 use serde::{Deserialize, Serialize};
 use ticketrail_client::ExchangeType;
@@ -12,7 +12,7 @@ const WORK_MS_MAX: u64 = 60_000;
 const TTL_MS: std::ops::RangeInclusive<u64> = 100..=3_600_000;
 const PREFETCH_MAX: u32 = 1_000;
 
-/// See the top of the file.
+/// The values of the playground's controls.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Settings {
@@ -38,7 +38,7 @@ pub(super) struct Settings {
 #[serde(deny_unknown_fields)]
 pub(super) struct Worker {
     pub(super) ms: u64,
-    /// So many of a hundred deliveries fail.
+    /// The percentage of deliveries that fail.
     pub(super) fails: u8,
 }
 
@@ -79,7 +79,7 @@ pub(super) enum Overflow {
 }
 
 impl Settings {
-    /// Refuses what is beyond the controls.
+    /// Refuses values outside the range of the controls.
     pub(super) fn check(&self) -> Result<(), Refused> {
         let wrong = |field: &str, must: String| {
             Err(Refused::field(field, &format!("`{field}` must be {must}")))

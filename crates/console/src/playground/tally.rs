@@ -8,15 +8,15 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-/// Events that wait for a page which does not read: what is older is not drawn.
+/// The maximum number of events buffered for a page that does not read. Older ones are not drawn.
 const EVENTS_MAX: usize = 5_000;
-/// Waiting times are those of the last seconds.
+/// The window over which waiting times are measured.
 const WAITS_FOR: Duration = Duration::from_secs(5);
 const WAITS_MAX: usize = 10_000;
-/// So many messages are followed from their confirm to their first delivery.
+/// The maximum number of messages tracked from their confirm to their first delivery.
 const FOLLOWED_MAX: usize = 500_000;
 
-/// See the top of the file.
+/// The events and measurements of a session.
 #[derive(Default)]
 pub(super) struct Tally {
     inner: Mutex<Inner>,
@@ -54,7 +54,7 @@ struct Counts {
     received: u64,
     done: u64,
     failed: u64,
-    /// Dead letters, by why.
+    /// Dead letters, counted by reason.
     gave_up: u64,
     expired: u64,
     over_limit: u64,
@@ -89,7 +89,7 @@ pub(super) struct Marks {
 
 impl Tally {
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        // What it guards is changed by single calls that do not panic halfway.
+        // The guarded data is changed by single calls that do not panic halfway.
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -113,7 +113,7 @@ impl Tally {
         inner.draw(Drawn { id: 0, is_drawn }, json!(["refused"]));
     }
 
-    /// A worker has a message, which waited for so long.
+    /// Records that a worker received a message, and how long the message waited.
     pub(super) fn received(
         &self,
         message: Drawn,
@@ -180,7 +180,7 @@ impl Tally {
         self.lock().kept = kept;
     }
 
-    /// The queues are others, or were emptied: `told` says what the page has to know of them.
+    /// Records that the queues were replaced or emptied. `told` describes them for the page.
     pub(super) fn begin(&self, told: Value) {
         let mut inner = self.lock();
         inner.followed.clear();
@@ -194,7 +194,7 @@ impl Tally {
         text.clone_into(&mut self.lock().trouble);
     }
 
-    /// What is new; and how things stand, if that is asked for.
+    /// Takes the new events, and adds the current state if `with_state` is set.
     pub(super) fn take(&self, with_state: bool) -> Value {
         let mut inner = self.lock();
         let events: Vec<Value> = inner.events.drain(..).collect();
@@ -241,7 +241,7 @@ impl Inner {
         self.events.push_back(event);
     }
 
-    /// Confirm and first delivery are heard of in any order; after both it is done with.
+    /// The confirm and the first delivery arrive in any order. After both, the copy is no longer tracked.
     fn follow(&mut self, copy: (u64, usize), heard: Followed) {
         match self.followed.remove(&copy) {
             Some(known) if known != heard => {}

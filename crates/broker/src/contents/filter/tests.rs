@@ -22,7 +22,7 @@ fn text(key: &str, value: &str) -> v1::Header {
     header(key, Value::Text(value.to_owned()))
 }
 
-/// Whatever its value is.
+/// A header filter that matches any value.
 fn any(key: &str) -> v1::Header {
     v1::Header {
         key: key.to_owned(),
@@ -90,7 +90,7 @@ fn a_letter_fits_by_its_id_and_its_last_death() {
         let filter = filter(*change).unwrap();
         assert_eq!(filter.fits(&letter()), *fits, "{place}");
         assert!(!filter.asks_for_content());
-        // What never died fits only where nobody asks for that.
+        // A message that never died matches only filters that do not ask about deaths.
         assert_eq!(filter.fits(&alive), place < 2, "{place}");
     }
     let there = letter().offset;
@@ -110,7 +110,7 @@ fn a_message_fits_by_its_last_failure() {
         failures,
         ..letter()
     };
-    // Whether that one fits, and one that never failed.
+    // Whether the failed message matches, and whether one that never failed does.
     let table: &[(Change, [bool; 2])] = &[
         (|f| f.failure_kinds = vec![3, 2], [true, false]),
         (|f| f.failure_kinds = vec![1], [false, false]),
@@ -273,7 +273,7 @@ fn each_bad_field_is_named() {
             |f| f.headers = vec![v1::Header::default()],
             "filter.headers[0].key",
         ),
-        // A kind that this program does not know is no reason to take any.
+        // An unknown kind must not match every kind.
         (
             |f| f.headers = vec![any("a"), of_no_kind("b")],
             "filter.headers[1].value",

@@ -11,10 +11,10 @@ use ticketrail_core::{Offset, QueueId, QueueView, State};
 
 /// The most queues on the list.
 const LISTED_MAX: usize = 256;
-/// Queues that are looked at while the state is held.
+/// How many queues are examined per lock of the state.
 const LOOK_QUEUES: usize = 128;
 
-/// See the top of the file. As text, it is a part of a page token.
+/// The queues and offsets that remain to be searched. As text, it is a part of a page token.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SearchAgenda {
     /// The queue that is being searched.
@@ -44,7 +44,7 @@ pub(super) struct Unlisted {
 }
 
 impl Rest {
-    /// Goes on to a later offset of the same run; the number of messages in between.
+    /// Advances to a later offset of the same run. Returns the number of messages in between.
     pub(super) fn skip_to(&mut self, to: Offset) -> u64 {
         let skipped = to.0.saturating_sub(self.from.0);
         (self.from, self.messages) = (to, self.messages.saturating_sub(skipped));
@@ -72,7 +72,7 @@ impl Unlisted {
 }
 
 impl SearchAgenda {
-    /// All of one queue.
+    /// An agenda for one whole queue.
     pub(super) fn of_queue(view: &QueueView<'_>) -> Self {
         Self {
             listed: BTreeSet::from([(messages(view), view.id)]),
@@ -80,7 +80,7 @@ impl SearchAgenda {
         }
     }
 
-    /// All queues that were counted.
+    /// An agenda for all queues that were counted.
     pub(super) fn of_all(counted: Unlisted) -> Self {
         let after = QueueId(0);
         Self {

@@ -29,15 +29,15 @@ use crate::runtime::half_way;
 
 /// How long one call searches.
 const CALL_TIME: Duration = Duration::from_secs(1);
-/// Runs that are looked at while the state is held: apply waits meanwhile.
+/// How many runs are examined per lock of the state. Apply waits meanwhile.
 const LOOK_RUNS: usize = 256;
 
 /// The queues of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SearchScope<'a> {
-    /// All of the cluster.
+    /// All queues of the cluster.
     Everywhere,
-    /// All of a namespace.
+    /// All queues of a namespace.
     Namespace(&'a str),
     /// One queue, by its namespace and its name.
     Queue(&'a str, &'a str),
@@ -72,9 +72,9 @@ pub struct Searched {
 /// Whether a page has taken a match.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Offered {
-    /// It has, and it takes more.
+    /// The page took the match and has room for more.
     Taken,
-    /// It has, and is full now.
+    /// The page took the match and is now full.
     TakenAsLast,
     /// The match does not fit. The next call finds it again.
     Refused,
@@ -97,7 +97,7 @@ struct Search<'a, F> {
 /// Why a call ends before its time is over.
 enum End {
     PageIsFull,
-    /// A call that has come some way tells that instead. The next call meets the problem again if it lasts.
+    /// A call that has made progress reports its progress instead. The next call meets the problem again if it lasts.
     Failed(Problem),
 }
 
@@ -150,7 +150,7 @@ impl OnBehalf {
         }
     }
 
-    /// Waits for all that was confirmed before this call. The agenda, if the scope is one queue.
+    /// Waits for all that was confirmed before this call. Returns the agenda if the scope is one queue.
     async fn find_scope(
         &self,
         scope: SearchScope<'_>,

@@ -9,16 +9,16 @@ use tokio::time::{Instant, sleep};
 use crate::bodies::Sieves;
 use crate::hub::Hub;
 
-/// After so much work others have their turn.
+/// How long a search works before it yields to other tasks.
 const SLICE: Duration = Duration::from_micros(150);
-/// A pause is so many times as long as its slice. So all searches together take an eighth of a core at most.
+/// The ratio of a pause to its slice. So all searches together take an eighth of a core at most.
 const PAUSE_FACTOR: u32 = 7;
-/// A slice that was long mostly waited for the disk.
+/// The maximum pause: a long slice mostly waited for the disk.
 const PAUSE_MAX: Duration = Duration::from_millis(20);
-/// So long after the last entry searches go at full speed.
+/// How long after the last entry searches return to full speed.
 const QUIET_AFTER: Duration = Duration::from_millis(50);
 
-/// See the top of the file.
+/// Pauses a search between slices while the node has other work.
 pub(super) struct Throttle<'a> {
     hub: &'a Hub,
     sieves: &'a Sieves,

@@ -188,7 +188,7 @@ fn what_differs_is_changed_and_what_is_not_declared_goes_last() {
     let lease = &changed[0].change.settings[0];
     assert_eq!((lease.before.as_str(), lease.after.as_str()), ("30s", "1m"));
     assert!(check_empty(&changed).is_ok());
-    // It is told, so that all of them can be seen, and then not done.
+    // The plan lists the deletion, so that all such queues can be seen, but it is not carried out.
     let full = tried_plan(&wanted, &known(&there, 7), true).unwrap();
     assert_eq!(told(&full), expected);
     assert_eq!(full.last().unwrap().change.messages, 7);

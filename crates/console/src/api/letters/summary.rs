@@ -15,9 +15,9 @@ use crate::Shared;
 use crate::api::{Answer, Refused};
 use crate::json::{message, text, time};
 
-/// So many groups are told, the largest ones.
+/// How many of the largest groups are returned.
 const GROUPS_MAX: usize = 50;
-/// So many queues are named that gave letters up.
+/// The maximum number of source queues that are listed.
 const SOURCES_MAX: usize = 100;
 
 /// The groups, and the sums over all of them.

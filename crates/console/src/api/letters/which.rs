@@ -1,4 +1,4 @@
-//! Which dead letters a page means.
+//! A page's selection of dead letters.
 
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -16,7 +16,7 @@ use crate::json::message;
 pub(super) struct Which {
     ids: Vec<Exact>,
     offsets: Vec<Exact>,
-    /// Only those that were given up before this time of the cluster: what came since the page counted is not meant.
+    /// Only letters given up before this cluster time. This excludes those that arrived after the page counted.
     before: Option<String>,
     /// Why the queue gave them up.
     reason: Option<String>,
@@ -33,7 +33,7 @@ pub(super) struct Which {
 }
 
 impl Which {
-    /// None for all.
+    /// Returns `None` if all letters are selected.
     pub(super) fn filter(self) -> Result<Option<MessageFilter>, Refused> {
         let reason = self.reason.filter(|reason| !reason.is_empty());
         let reason = reason.as_deref().map(reason_of).transpose()?;

@@ -20,12 +20,12 @@ pub(in crate::api) struct Correction {
     pub(in crate::api) of: QueueName,
     id: Exact,
     offset: Option<Exact>,
-    /// Absent: as it is.
+    /// The new body; absent keeps the old one.
     body: Option<Body>,
     /// The texts come from a form, which has rewritten their line ends: they get those of the message again.
     #[serde(default)]
     keep_line_ends: bool,
-    /// Those that are new or differ.
+    /// The headers that are new or changed.
     #[serde(default)]
     headers: Map<String, Value>,
     #[serde(default)]

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde_json::Value;
 
-/// The largest whole number that a browser tells from its neighbours.
+/// The largest integer that a browser can distinguish from its neighbours.
 const BROWSER_INTEGER_MAX: u64 = (1 << 53) - 1;
 
 /// An id or an offset from a page: a number, or its digits as text.

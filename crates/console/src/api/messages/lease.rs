@@ -19,7 +19,7 @@ pub(super) fn routes() -> Router {
     Router::new().route("/api/message/end-lease", post(end))
 }
 
-/// The holders among which one has a certain message: as few as the cluster can tell.
+/// The possible holders of a message, narrowed down as far as the cluster's data allows.
 #[derive(Debug, PartialEq)]
 pub(super) struct Holders {
     /// The address that they all have; none if they are all holders of the queue.

@@ -47,7 +47,7 @@ pub(in crate::api) fn event_json(event: &MessageEvent) -> Value {
     with_exact_ids(message::event_json(event))
 }
 
-/// The copies of the message in all queues. Events cannot tell them, since a publish leaves none.
+/// The copies of the message in all queues. Events do not show them, since a publish leaves no event.
 async fn places(Extension(shared): Extension<Arc<Shared>>, Query(one): Query<ById>) -> Answer {
     let (client, mut copies) = (shared.of(&one.namespace), Vec::new());
     let looked = timeout(LOOK_MAX, look_everywhere(&client, one.id.0, &mut copies)).await;

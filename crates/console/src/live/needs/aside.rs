@@ -1,4 +1,4 @@
-//! Somebody's word that a trouble may wait.
+//! An operator's note that a trouble may wait.
 //!
 //! It is the label `tr.aside.KIND` of the queue or exchange, with JSON as its text. So all consoles know it, it is deleted with its
 //! owner, and a topology file may declare it. A group has no labels: its stream has `tr.aside.KIND.GROUP`.
@@ -27,7 +27,7 @@ pub(crate) struct Aside {
     /// It holds in these hours of each day. The pages judge them, because browsers have the rules of time zones and this program has not.
     #[serde(skip_serializing_if = "Option::is_none")]
     daily: Option<Hours>,
-    /// It holds while the exchange or the group has lost exactly so many messages.
+    /// It applies while the exchange or the group has lost exactly this many messages.
     #[serde(skip_serializing_if = "Option::is_none")]
     lost: Option<u64>,
 }
@@ -55,7 +55,7 @@ impl Aside {
         Some(format!("{KEY_PREFIX}{word}"))
     }
 
-    /// The same for a group, among the labels of its stream.
+    /// The key of a group's label, among the labels of its stream.
     pub(crate) fn key_of_group(kind: Kind, group: &str) -> Option<String> {
         Some(format!("{}.{group}", Self::key(kind)?))
     }
@@ -71,12 +71,12 @@ impl Aside {
         Ok(serde_json::to_string(self).expect("texts and numbers are JSON"))
     }
 
-    /// What the labels say of a trouble with so many messages, unless that has ended.
+    /// Reads from the labels whether a trouble with this many messages is put aside; `None` if not, or no longer.
     pub(super) fn of(labels: &Labels, kind: Kind, messages: u64, at: u64) -> Option<Self> {
         Self::read(labels.get(&Self::key(kind)?)?, kind, messages, at)
     }
 
-    /// The same for a group, given the labels of its stream.
+    /// Like `of`, for a group, given the labels of its stream.
     pub(super) fn of_group(
         labels: &Labels,
         group: &str,

@@ -3,16 +3,16 @@
 use ticketrail_client::QueueStats;
 
 const PERIOD_MS: u64 = 10_000;
-/// It begins with a period in which so many messages were dropped, and one for so many that were acknowledged.
+/// The minimum drops in a period for the trouble to begin. Below: it also takes one drop per that many acknowledged messages.
 const DROPPED_MIN: u64 = 10;
 const DONE_PER_DROPPED_MAX: u64 = 10;
 
-/// See the top of the file.
+/// Detects whether a queue drops a good part of its messages.
 #[derive(Debug, Default)]
 pub(super) struct Drops {
-    /// The begin of the present period.
+    /// The counts at the start of the current period.
     period: Option<Counts>,
-    /// The begin of the first period of those in a row that dropped many.
+    /// The counts at the start of the current run of periods with many drops.
     began: Option<Counts>,
 }
 
@@ -46,7 +46,7 @@ impl Drops {
             let dropped = now.since(period).all();
             let many = DROPPED_MIN.max(now.done.saturating_sub(period.done) / DONE_PER_DROPPED_MAX);
             self.began = match self.began {
-                // It ends only far below where it begins.
+                // Hysteresis: the trouble ends only far below the threshold at which it begins.
                 Some(began) => (dropped >= many / 4).then_some(began),
                 None => (dropped >= many).then_some(period),
             };

@@ -10,12 +10,12 @@ use super::sentence::{Sentence, count, many};
 use super::{Aside, Kind, Need, Subject, Weight};
 use crate::live::epoch_ms;
 
-/// An exchange that has lost nothing for so long has probably been mended.
+/// An exchange that has lost nothing for this long has probably been fixed.
 const RECENT_MS: u64 = 300_000;
-/// The same for one that has an alternate exchange: exchanges are listed once a minute at least.
+/// That time for an exchange with an alternate exchange. Exchanges are listed at least once a minute.
 const RECENT_WITH_ALTERNATE_MS: u64 = 65_000;
 
-/// See the top of the file.
+/// Tracks the unroutable messages of exchanges, and when their counts last rose.
 #[derive(Debug, Default)]
 pub(in crate::live) struct Losses {
     /// When the exchanges were first listed.

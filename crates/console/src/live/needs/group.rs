@@ -8,9 +8,9 @@ use super::{Aside, Kind, Need, Subject, Weight};
 
 /// A group is about to lose messages when its oldest one has used up this share of the stream's retention.
 const NEAR_CUT: f64 = 0.75;
-/// That must last so long. A replay from the start begins at the very edge, and soon leaves it.
+/// How long a group must stay near the cut to be reported. A replay from the start begins at the very edge, and soon leaves it.
 const NEAR_CUT_MS: u64 = 5_000;
-/// A group is still losing messages for so long after the last one.
+/// How long after its last loss a group still counts as losing messages.
 const LOSING_MS: u64 = 60_000;
 
 /// What must be remembered of a group from look to look.

@@ -8,14 +8,14 @@ use std::collections::VecDeque;
 /// Short periods notice steady growth within a quarter of a minute. Long ones notice growth in bursts, or by a trickle.
 const SHORT_MS: u64 = 3_000;
 const LONG_MS: u64 = 60_000;
-/// So many periods are kept. The speed is measured over them.
+/// The number of periods that are kept. The speed is measured over them.
 const PERIODS_MAX: usize = 10;
-/// The floor must rise so many times in a row, and by so many messages in all.
+/// How many times in a row the floor must rise. Below: by how many messages in all.
 const RISES_MIN: usize = 3;
 const RISE_MIN: u64 = 10;
-/// It must also rise by one message for so many that were done.
+/// The floor must also rise by one message per this many finished messages.
 const DONE_PER_RISE_MAX: u64 = 50;
-/// A speed that was told stays until it is wrong by this share, so that the sentence holds still.
+/// A reported speed is kept until it is off by this fraction, so that the sentence does not keep changing.
 const TOLERANCE: f64 = 0.12;
 
 /// A queue at one look.
@@ -35,7 +35,7 @@ pub(super) struct Speed {
     pub(super) done: f64,
 }
 
-/// See the top of the file.
+/// Detects a queue's growth from the floors of short and long periods.
 #[derive(Debug, Default)]
 pub(super) struct Growth {
     short: Floors,
@@ -57,7 +57,7 @@ impl Growth {
         let grew = self.short.speed.is_some();
         self.short.note(now, SHORT_MS);
         if grew && self.short.speed.is_none() {
-            // The long periods would go on telling of growth that has just ended.
+            // The long periods would keep reporting growth that has just ended.
             self.long = Floors::default();
         }
         self.long.note(now, LONG_MS);
@@ -132,7 +132,7 @@ mod tests {
 
     type Told = Option<(u64, u64, &'static str)>;
 
-    /// Each change of what is told, with its second. `each_second` says how many messages come, and how many the workers can do.
+    /// Each change of the report, with its second. `each_second` returns how many messages arrive, and how many the workers can do.
     fn told(seconds: u64, each_second: impl Fn(u64) -> (u64, u64)) -> Vec<(u64, Told)> {
         let mut growth = Growth::default();
         let (mut waiting, mut done) = (0, 0);

@@ -32,7 +32,7 @@ use sentence::Sentence;
 pub(super) use stream::StreamMemory;
 pub(super) use tls::of_tls;
 
-/// So many lines are in a look, and as many more that were put aside. Each queue carries all of its own.
+/// The maximum number of lines in a look, and separately of lines put aside. Each queue carries all of its own.
 const LINES_MAX: usize = 100;
 
 /// The lines of a look.
@@ -64,7 +64,7 @@ pub(super) struct Need {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Kind {
-    /// Of the cluster or one of its nodes.
+    /// A trouble of the cluster or one of its nodes.
     Cluster,
     /// A namespace is at its quota, or near it.
     Quota,
@@ -72,7 +72,7 @@ pub(crate) enum Kind {
     Full,
     /// Retention has cut messages that a group was not done with.
     Cut,
-    /// It soon will.
+    /// Retention will soon cut messages that a group is not done with.
     NearCut,
     /// A stream will fill a disk.
     FillsDisk,
@@ -102,9 +102,9 @@ pub(crate) enum Kind {
 enum Weight {
     /// It gets worse until somebody acts.
     Grave,
-    /// It has happened, or somebody may have meant it.
+    /// It has already happened, or may be intended.
     Notable,
-    /// It is probably meant.
+    /// It is probably intended.
     Minor,
 }
 
@@ -147,7 +147,7 @@ impl Subject {
 }
 
 impl Needs {
-    /// The worst of these.
+    /// Keeps the worst of the given troubles.
     pub(super) fn of<'a>(all: impl IntoIterator<Item = &'a Need>) -> Self {
         let mut all: Vec<&Need> = all.into_iter().collect();
         all.sort_by(|one, other| one.rank().cmp(&other.rank()));

@@ -6,7 +6,7 @@ use ticketrail_client::proto::{Openness, Right};
 use super::sentence::Sentence;
 use super::{Kind, Need, Subject, Weight};
 
-/// Those of the whole cluster first.
+/// Returns the troubles of the whole cluster first, then those of nodes.
 pub(in crate::live) fn of_nodes(seen: &Overview) -> Vec<Need> {
     let (up, all) = (seen.nodes_up(), seen.nodes.len());
     let no_leader = (all > 0 && seen.leader_node_id.is_none()).then(|| {

@@ -10,22 +10,22 @@ use super::sentence::{Sentence, count, many, waits};
 use super::{Aside, Kind, MessageAt, Need, Subject, Weight};
 use crate::live::workers::Worker;
 
-/// A worker may be away for so long while messages wait: it may be restarting.
+/// How long a worker may be away while messages wait: it may be restarting.
 const AWAY_MS: u64 = 5_000;
-/// The same where the cluster cannot tell who calls `Receive`, and only deliveries show that somebody does.
+/// That time if the cluster cannot list the callers of `Receive`, and only deliveries show that there are any.
 const AWAY_UNTOLD_MS: u64 = 30_000;
-/// Workers that finish nothing for so long are stuck. Slow ones get a multiple of what their last message took, up to a limit.
+/// Workers that finish nothing for this long are stuck. Slow ones get a multiple of what their last message took, up to a limit.
 const STUCK_MS: u64 = 20_000;
 const STUCK_PACES: u64 = 3;
 const STUCK_MS_MAX: u64 = 600_000;
 /// Messages that fail for a shorter time were only unlucky.
 const FAILING_MS: u64 = 5_000;
-/// A queue with workers is full at one look and has room at the next. It counts as full for so long, unless it has shrunk.
+/// How long a queue still counts as full, unless it has shrunk. With workers it is full at one look and has room at the next.
 const FULL_MS: u64 = 10_000;
 /// Workers that do this share of a queue's delivery rate are held back by it. More workers would not help.
 const NEAR_LIMIT: f64 = 0.85;
 
-/// See the top of the file. Its durations count only the time in which the cluster answered.
+/// What is remembered of a queue between looks. Its durations count only the time in which the cluster answered.
 #[derive(Debug, Default)]
 pub(in crate::live) struct QueueMemory {
     watched_ms: u64,
@@ -35,7 +35,7 @@ pub(in crate::live) struct QueueMemory {
     worked_ms: Option<u64>,
     /// Since when its workers have had work and finished none, and for how long.
     fruitless: Option<(u64, u64)>,
-    /// For how long that was before the last acknowledgement.
+    /// How long the workers had finished nothing before the last acknowledgement.
     pace_ms: u64,
     failing_ms: Option<u64>,
     /// The value of `watched_ms` when it was last full, and its bytes then.

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-/// See the top of the file.
+/// A sentence as a list of parts, which the page formats.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub(super) struct Sentence(Vec<Part>);
 

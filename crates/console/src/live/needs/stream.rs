@@ -7,12 +7,12 @@ use ticketrail_client::overview::QueueRow;
 use super::sentence::{Sentence, many};
 use super::{Aside, Kind, Need, Subject, Weight};
 
-/// Its bytes are noted so often, and so many notes are kept: an hour.
+/// How often a stream's size is sampled. An hour of samples is kept.
 const NOTE_EVERY_MS: u64 = 300_000;
 const NOTES_MAX: usize = 12;
-/// It must have grown between each two of so many notes: one import is no trend.
+/// The stream must have grown throughout this many consecutive samples: one import is no trend.
 const NOTES_MIN: usize = 3;
-/// A disk that is full within so long needs somebody now: a weekend may lie between.
+/// A disk that will be full within this time needs attention now: a weekend may lie between.
 const HORIZON_S: f64 = 3.0 * 86_400.0;
 
 /// What must be remembered of a stream from look to look: times and bytes, since it last did not grow.

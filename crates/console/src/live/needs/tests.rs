@@ -37,7 +37,7 @@ impl Story {
         }
     }
 
-    /// So many seconds pass, and in each so many messages come and are done. Gives the sentences of the last look.
+    /// Lets `seconds` pass; in each, `came` messages arrive and `done` are finished. Returns the sentences of the last look.
     fn after(&mut self, seconds: u64, came: u64, done: u64) -> Vec<String> {
         for _ in 0..seconds {
             let row = &mut self.row;
