@@ -25,18 +25,18 @@ pub enum RestoreError {
          new cluster; the others join through it, with `join` and empty data folders"
     )]
     Entrance {
-        /// Which.
+        /// The name of the setting.
         setting: &'static str,
     },
-    /// Others could not come in.
+    /// Other nodes could not reach this node to join it.
     #[error("`{setting}` must be given, at an address that others reach, not `{found}`")]
     Unreachable {
-        /// Which.
+        /// The name of the setting.
         setting: &'static str,
-        /// What it is.
+        /// The value of the setting.
         found: String,
     },
-    /// The backup or the data folder.
+    /// The backup or the data folder could not be used.
     #[error(transparent)]
     Failed(#[from] ticketrail_raft::RestoreError),
 }
@@ -97,7 +97,7 @@ pub fn restore(
 
 const ROOT: u32 = 0;
 
-/// Root may restore what the node's own user will open, who has the folder from the package.
+/// Root may run the restore, but the node's own user, who got the folder from the package, must be able to open the files.
 fn give_to_its_owner(folder: &Path) -> io::Result<()> {
     let owner = fs::metadata(folder)?;
     let mut folders = vec![folder.to_owned()];

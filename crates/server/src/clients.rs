@@ -29,7 +29,7 @@ const PUBLISHER: &str = "/ticketrail.v1.PublisherService/";
 pub(crate) struct Clients {
     open: Mutex<BTreeMap<u64, Arc<Client>>>,
     came: AtomicU64,
-    /// Those that a policy would refuse, or does.
+    /// The plain clients that a TLS policy refuses, or would refuse.
     pub(crate) plain: PlainClients,
 }
 
@@ -38,7 +38,7 @@ pub(crate) struct Clients {
 pub(crate) struct Client {
     /// Its other end, as this machine sees it.
     pub(crate) address: SocketAddr,
-    /// Since when.
+    /// When the client connected.
     pub(crate) since: Instant,
     calls: AtomicU64,
     publishes: AtomicBool,
@@ -101,7 +101,7 @@ impl Clients {
         }
     }
 
-    /// Those that are open, the oldest first.
+    /// Returns the open connections, oldest first.
     pub(crate) fn open(&self) -> Vec<Arc<Client>> {
         self.lock().values().cloned().collect()
     }
@@ -123,7 +123,7 @@ impl Drop for OpenClient {
 }
 
 impl Client {
-    /// Its first bytes have come, and its handshake is done if it has one.
+    /// Records that the first bytes have arrived and the TLS handshake, if any, is done.
     pub(crate) fn opened(&self, protection: Protection) {
         // A connection is opened once.
         let _ = self.protection.set(protection);
@@ -149,7 +149,7 @@ impl Client {
         self.as_plain.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// It calls something.
+    /// Records a call.
     pub(crate) fn calls(&self, path: &str, headers: &HeaderMap) {
         self.calls.fetch_add(1, Ordering::Relaxed);
         if path.starts_with(PUBLISHER) && !self.publishes.load(Ordering::Relaxed) {
@@ -160,12 +160,12 @@ impl Client {
             let said = said.map(|value| String::from_utf8_lossy(value.as_bytes()));
             let program = said.unwrap_or_default();
             let program = program.chars().take(PROGRAM_CHARS_MAX).collect();
-            // Another call may have been quicker: it says the same.
+            // A concurrent call may have set the same value already.
             let _ = self.program.set(program);
         }
     }
 
-    /// It sends a batch of messages, to a namespace whose name is checked.
+    /// Records a batch of messages sent to a namespace whose name is already validated.
     pub(crate) fn sends(&self, namespace: &str, items: &[PublishItem]) {
         // A transaction publishes, too.
         self.publishes.store(true, Ordering::Relaxed);
@@ -193,7 +193,7 @@ impl Client {
         self.publishes.load(Ordering::Relaxed)
     }
 
-    /// What it says that it is; empty before its first call.
+    /// The client's user agent; empty before its first call.
     pub(crate) fn program(&self) -> &str {
         self.program.get().map_or("", String::as_str)
     }

@@ -1,4 +1,4 @@
-//! What the data folder of this node takes of its disk, as the file system says.
+//! The disk usage of this node's data folder, as the file system reports it.
 
 use std::fs;
 use std::io;
@@ -9,7 +9,7 @@ use std::time::{Duration, SystemTime};
 use ticketrail_storage::disk::is_of_the_file_system;
 use ticketrail_storage::{DiskSpace, disk_space};
 
-/// Folders within folders that are looked into.
+/// Maximum depth of nested folders that are scanned.
 const DEPTH_MAX: usize = 4;
 /// Size of a block in `Metadata::blocks`, whatever the file system's own is.
 const BLOCK_BYTES: u64 = 512;
@@ -44,7 +44,7 @@ impl DataFolder {
 pub(crate) struct Folder {
     pub(crate) name: String,
     pub(crate) used_bytes: u64,
-    /// Since something in it was last written.
+    /// Time since the last write in this folder.
     pub(crate) newest_age: Option<Duration>,
 }
 

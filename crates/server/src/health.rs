@@ -1,4 +1,4 @@
-//! What a node says of its own health, whoever asks and on whatever protocol. The broker decides it; a stop is known here.
+//! The health that a node reports on any protocol. The broker determines it; this module adds whether the node is stopping.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::limits;
 use crate::node::Node;
 
 impl Node {
-    /// How this node is.
+    /// The current health of this node.
     pub(crate) fn health(&self) -> Health {
         match self.stopping.is_refusing() {
             true => Health {
@@ -22,7 +22,7 @@ impl Node {
     }
 }
 
-/// Resolves when this node knew of no quorum for so long.
+/// Resolves when this node has known of no quorum for `time`.
 pub(crate) async fn quorum_lost_for(replica: &Replica, time: Duration) {
     let mut look = tokio::time::interval(limits::HEALTH_LOOK);
     let mut last = Instant::now();

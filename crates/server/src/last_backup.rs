@@ -1,5 +1,5 @@
-//! When this node last gave a whole backup away: a backup that nobody takes any more is noticed on the day on which it is needed, unless
-//! something watches.
+//! When this node last served a complete backup. Without monitoring, nobody notices that backups have stopped until one
+//! is needed.
 
 use std::fs::{self, File};
 use std::io;
@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Its time is that of the last backup, so that a restart does not forget it.
+/// The file whose timestamp is that of the last backup, so that the time survives a restart.
 const FILE: &str = "last-backup";
 
-/// See the module.
+/// The time at which this node last served a complete backup.
 #[derive(Debug)]
 pub(crate) struct LastBackup {
     file: PathBuf,
@@ -18,7 +18,7 @@ pub(crate) struct LastBackup {
 }
 
 impl LastBackup {
-    /// As the data folder tells.
+    /// Reads the time from the data folder.
     pub(crate) fn of(data_dir: &Path) -> Self {
         let file = data_dir.join(FILE);
         let at = fs::metadata(&file).and_then(|found| found.modified()).ok();
@@ -28,7 +28,7 @@ impl LastBackup {
         }
     }
 
-    /// A backup was sent to its end now.
+    /// Records that a backup has just been sent completely.
     pub(crate) fn note(&self) {
         let now = SystemTime::now();
         *self.at.lock().unwrap_or_else(PoisonError::into_inner) = Some(now);
@@ -41,7 +41,7 @@ impl LastBackup {
         File::create(&self.file)?.set_modified(now)
     }
 
-    /// Seconds since 1970; none where there was none.
+    /// The time of the last backup in seconds since 1970; `None` if there was none.
     pub(crate) fn seconds(&self) -> Option<f64> {
         let at = *self.at.lock().unwrap_or_else(PoisonError::into_inner);
         let since = at?.duration_since(UNIX_EPOCH).ok()?;

@@ -9,25 +9,25 @@ use ticketrail_core::limits as core;
 
 /// The largest body that the configuration may allow.
 pub(crate) const BODY_BYTES_HARD: usize = 16 << 20;
-/// The fewest messages of a batch that it may allow: clients put so many into a frame without asking.
+/// The lowest configurable limit on messages per batch: clients put this many into a frame without asking.
 pub(crate) const BATCH_MESSAGES_MIN: usize = 100;
-/// The most that it may allow.
+/// The highest configurable limit on messages per batch.
 pub(crate) const BATCH_MESSAGES_HARD: usize = core::PUBLISH_MESSAGES_MAX;
-/// The fewest bytes of a batch that it may allow: clients put so many into a frame without asking.
+/// The lowest configurable limit on bytes per batch: clients put this many into a frame without asking.
 pub(crate) const BATCH_BYTES_MIN: usize = 256 << 10;
-/// The most that it may allow.
+/// The highest configurable limit on bytes per batch.
 pub(crate) const BATCH_BYTES_HARD: usize = 16 << 20;
 
-/// Bytes of settled messages that share a file with live ones, where the configuration does not say.
+/// Default limit on the bytes of settled messages that share a file with live ones.
 pub(crate) const DEAD_BYTES_DEFAULT: u64 = 1 << 30;
-/// The least that the configuration may say: a segment of the log.
+/// The lowest configurable limit on dead bytes: one log segment.
 pub(crate) const DEAD_BYTES_LEAST: u64 = 64 << 20;
 
-/// The name that a consumer gives itself.
+/// Maximum length of the name that a consumer gives itself.
 pub(crate) const CONSUMER_NAME_BYTES_MAX: usize = 255;
 /// Consumers of one queue that `ListConsumers` lists at most, and by default for a queue that it names.
 pub(crate) const CONSUMERS_LISTED_MAX: u32 = 1_000;
-/// Its default for each of many queues.
+/// Consumers per queue that `ListConsumers` lists by default when it covers many queues.
 pub(crate) const CONSUMERS_LISTED_DEFAULT: u32 = 3;
 /// How long another node is given to report its consumers.
 pub(crate) const WORKER_REPORT_WAIT_MAX: Duration = Duration::from_millis(500);
@@ -38,44 +38,44 @@ pub(crate) const REQUEST_ID_BYTES_MAX: usize = 128;
 pub(crate) const RECEIVE_BATCH_WAIT_MAX: Duration = Duration::from_secs(20);
 /// Longest wait of a `Receive`.
 pub(crate) const RECEIVE_WAIT_MAX: Duration = Duration::from_secs(20);
-/// Credit of a `Consume` that does not say.
+/// Default credit of a `Consume`.
 pub(crate) const PREFETCH_DEFAULT: u32 = 100;
 /// Longest `max_batch_wait` of a `Consume`.
 pub(crate) const BATCH_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// Page of a list that does not say.
+/// Default page size of a list.
 pub(crate) const PAGE_DEFAULT: u32 = 100;
-/// Page of a `Peek` that does not say.
+/// Default page size of a `Peek`.
 pub(crate) const PEEK_PAGE_DEFAULT: u32 = 20;
 /// Largest page.
 pub(crate) const PAGE_MAX: u32 = 1_000;
-/// A page of users ends once it has so many bytes.
+/// The size at which a page of users ends.
 pub(crate) const USERS_PAGE_BYTES: usize = 1 << 20;
-/// Connections to the admin socket. More wait.
+/// Maximum connections to the admin socket. Further ones wait.
 pub(crate) const ADMIN_CONNECTIONS_MAX: usize = 32;
-/// When the file that says how open the cluster is could not be written, it is tried again after so long.
+/// The retry delay after a failed write of the file that records how open the cluster is.
 pub(crate) const OPENNESS_WRITE_AGAIN: Duration = Duration::from_secs(30);
-/// What is kept of a client's word on which program it is.
+/// Maximum characters kept of a client's user agent.
 pub(crate) const PROGRAM_CHARS_MAX: usize = 100;
-/// Tag and length of an item in an answer, at most.
+/// Maximum size of the tag and length of an item in an answer.
 pub(crate) const FIELD_BYTES: usize = 6;
-/// Holders of a queue's messages that are told, those with the most of them.
+/// Maximum holders of a queue's messages that are reported; those with the most messages are chosen.
 pub(crate) const HOLDERS_MAX: usize = 1_000;
-/// Queues, exchanges and bindings that are declared together, or shown as a declaration. What became of them is told in an answer that
-/// any client accepts.
+/// Maximum size of the queues, exchanges and bindings that are declared together, or shown as a declaration. The result
+/// then fits into an answer that any client accepts.
 pub(crate) const TOPOLOGY_BYTES_MAX: usize = 3 << 20;
 
 /// Messages that may be unconfirmed on one publish stream.
 pub(crate) const STREAM_CREDIT_MESSAGES: u32 = 1_024;
 /// Bytes that may be unconfirmed on one publish stream; one batch always may.
 pub(crate) const STREAM_CREDIT_BYTES: u64 = 8 << 20;
-/// A stream's message may wait so long for its share of the budget before its client is told to pause.
+/// How long a stream's message may wait for its share of the budget before its client is told to pause.
 pub(crate) const FLOW_PATIENCE: Duration = Duration::from_millis(100);
-/// A client that was told to pause is told again so often, for as long as it lasts.
+/// How often the pause notice to a client is repeated while the pause lasts.
 pub(crate) const FLOW_AGAIN: Duration = Duration::from_secs(1);
-/// A client that does not read what waits for it is cut off after so long; a consumer after its lease, if that is longer.
+/// How long a client may leave data unread before it is cut off. A consumer gets the length of its lease, if that is longer.
 pub(crate) const SLOW_READER_MAX: Duration = Duration::from_secs(60);
-/// What HTTP/2 is handed of an answer at a time: the window that clients open at first.
+/// Bytes of an answer passed to HTTP/2 at a time: the initial window of clients.
 pub(crate) const ANSWER_PIECE_BYTES: usize = 64 << 10;
 /// Frames that wait for a slow client, per stream, beside what HTTP/2 takes; nothing more is read
 /// from the broker until they are gone.
@@ -83,98 +83,98 @@ pub(crate) const FRAMES_WAITING_MAX: usize = 4;
 /// Settlement frames of one stream that wait for their commit; no further frame is read until one
 /// is answered.
 pub(crate) const SETTLEMENTS_WAITING_MAX: usize = 32;
-/// Confirms that are told together when they are there at once.
+/// Maximum confirms that are sent together when several are available.
 pub(crate) const CONFIRMS_TOGETHER_MAX: usize = 64;
 /// Exchanges that have a series for the messages that reached no queue.
 pub(crate) const LOSING_EXCHANGES_SHOWN_MAX: usize = 1_000;
 /// Messages that a `Peek` looks up at a time.
 pub(crate) const PEEK_AT_ONCE: usize = 16;
-/// After a client went away, its last settlements are still waited for so long.
+/// How long to wait for the last settlements of a client that has disconnected.
 pub(crate) const FAREWELL_MAX: Duration = Duration::from_secs(2);
 
 /// Deadline of a call whose client did not set one.
 pub(crate) const DEADLINE_DEFAULT: Duration = Duration::from_secs(30);
 /// Time taken off a client's deadline, so that our answer still reaches it.
 pub(crate) const DEADLINE_MARGIN: Duration = Duration::from_millis(5);
-/// A call that is not answered after so long is cut off, whatever it waits for: the backstop for a
-/// request that never arrives whole.
+/// The time after which an unanswered call is cut off, whatever it waits for: the backstop for a
+/// request that never arrives completely.
 pub(crate) const CALL_TIME_MAX: Duration = Duration::from_secs(60);
 /// The first frame of a stream must come within this.
 pub(crate) const OPEN_WAIT_MAX: Duration = Duration::from_secs(10);
-/// A connection must shake hands and say its HTTP/2 preface and settings within this.
+/// Timeout for a connection's handshake, HTTP/2 preface and settings.
 pub(crate) const HANDSHAKE_WAIT_MAX: Duration = Duration::from_secs(10);
-/// Idle connections are pinged so often.
+/// How often idle connections are pinged.
 pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
 /// A peer that does not answer a ping within this is cut off.
 pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
-/// A client has as long as the longest lease for that: a program of one thread answers none while it computes.
+/// A client's ping timeout equals the longest lease: a single-threaded program answers no ping while it computes.
 pub(crate) const CLIENT_PING_TIMEOUT: Duration =
     Duration::from_millis(ticketrail_core::limits::LEASE_MS_MAX);
-/// A connection whose other machine does not answer by TCP for so long is closed.
+/// How long the remote machine may be silent at the TCP level before its connection is closed.
 pub(crate) const MACHINE_SILENCE_MAX: Duration = Duration::from_secs(30);
-/// The members are looked at so often, beside each change of the leader.
+/// How often the members are checked, in addition to each change of leader.
 pub(crate) const MEMBERS_LOOK: Duration = Duration::from_millis(250);
 /// How long a node is given to say who it is.
 pub(crate) const HELLO_WAIT_MAX: Duration = Duration::from_secs(1);
-/// How long the log may take to take a node's id in.
+/// Timeout for registering a node's id in the log.
 pub(crate) const ADMIT_WAIT_MAX: Duration = Duration::from_secs(5);
-/// How long a node that comes in waits for a call that makes it a member.
+/// How long a joining node waits for a call that makes it a member.
 pub(crate) const JOIN_WAIT_MAX: Duration = Duration::from_secs(10);
-/// Pause before a node that comes in asks again.
+/// The retry delay of a node that is entering the cluster.
 pub(crate) const ENTER_AGAIN: Duration = Duration::from_millis(100);
-/// A node that still waits to come in says so this often.
+/// How often a node logs that it is still waiting to enter the cluster.
 pub(crate) const ENTER_TELL: Duration = Duration::from_secs(10);
-/// A node that has no business here is told of so often...
+/// How often a node that does not belong to this cluster is logged.
 pub(crate) const STRANGER_TELL: Duration = Duration::from_secs(60);
-/// ...and no more than so many of them.
+/// Maximum number of such foreign nodes that are logged.
 pub(crate) const STRANGERS_TOLD_MAX: usize = 16;
-/// How long the number of a node that comes in may take to be looked up at the address that it is known at: within [`HELLO_WAIT_MAX`].
+/// Timeout for asking who holds an entering node's id at the address known for that id: within [`HELLO_WAIT_MAX`].
 pub(crate) const HOLDER_WAIT_MAX: Duration = Duration::from_millis(500);
-/// How long a node that is to vote tries its way to the leader that asks: within [`HELLO_WAIT_MAX`].
+/// How long a future voter tries to connect back to the leader that asks: within [`HELLO_WAIT_MAX`].
 pub(crate) const WAY_BACK_WAIT_MAX: Duration = Duration::from_millis(500);
-/// A node that joins says so when it has not reached its leader for so long.
+/// How long a joining node may fail to reach its leader before it logs that.
 pub(crate) const JOIN_UNREACHED_TELL: Duration = Duration::from_secs(2);
-/// A first member whose own address does not lead to it takes part all the same after so long: some networks have no way back.
+/// How long a first member tries to reach itself at its own address before it takes part anyway: some networks have no route back.
 pub(crate) const OWN_ADDRESS_WAIT_MAX: Duration = Duration::from_secs(10);
 /// A node without a leader asks this often whether it still belongs to the cluster.
 pub(crate) const STANDING_LOOK: Duration = Duration::from_secs(1);
 /// The largest settings file. It may contain bundles of CAs.
 pub(crate) const SETTINGS_MIB_MAX: u64 = 16;
-/// After a restart of machines a majority waits so long for the other voters, unless `trust_disk` is set.
+/// How long a majority waits for the other voters after machines restart, unless `trust_disk` is set.
 pub(crate) const VOTERS_WAIT_MAX: Duration = Duration::from_secs(30);
-/// The file `past` is written so often while members acknowledge entries.
+/// How often the file `past` is written while members acknowledge entries.
 pub(crate) const PAST_WRITE_EVERY: Duration = Duration::from_millis(100);
-/// Without a sign of a leader for so long, a node asks whether it still belongs to the cluster.
+/// How long a node goes without a sign of a leader before it asks whether it still belongs to the cluster.
 pub(crate) const LEADER_SILENCE_MAX: Duration = Duration::from_secs(2);
-/// How often a watched cluster is looked at, where the client does not say.
+/// The default interval at which a watched cluster is checked.
 pub(crate) const WATCH_INTERVAL_DEFAULT: Duration = Duration::from_secs(1);
-/// The least that a client may say.
+/// The shortest watch interval that a client may request.
 pub(crate) const WATCH_INTERVAL_MIN: Duration = Duration::from_millis(100);
 /// Backups that one node makes at a time: each keeps what it refers to on the disk.
 pub(crate) const BACKUPS_MAX: usize = 1;
 /// Bytes of a backup that are sent in one frame; a body that is larger has one of its own.
 pub(crate) const BACKUP_PIECE_BYTES: usize = 1 << 20;
-/// A node's address.
+/// Maximum length of a node's address.
 pub(crate) const ADDRESS_BYTES_MAX: usize = 255;
-/// The reported health is looked at so often.
+/// How often the reported health is checked.
 pub(crate) const HEALTH_LOOK: Duration = Duration::from_millis(250);
 /// The longest election timeout that the configuration may set.
 pub(crate) const ELECTION_TIMEOUT_HARD: Duration = Duration::from_secs(10);
-/// A node that hears of no quorum for so long sends its clients elsewhere. An election is over sooner, unless its timeout is
+/// How long a node goes without a quorum before it sends its clients elsewhere. An election ends sooner, unless its timeout is
 /// above two seconds.
 pub(crate) const QUORUM_LOST_AFTER: Duration = Duration::from_secs(3);
-/// How long a stop waits for calls and streams to end, where the configuration does not say.
+/// How long a stop waits by default for calls and streams to end.
 pub(crate) const STOP_WAIT_DEFAULT: Duration = Duration::from_secs(10);
-/// The least that the configuration may say.
+/// The shortest configurable stop timeout.
 pub(crate) const STOP_WAIT_MIN: Duration = Duration::from_secs(1);
-/// The most that the configuration may say.
+/// The longest configurable stop timeout.
 pub(crate) const STOP_WAIT_HARD: Duration = Duration::from_secs(600);
-/// How long a leader that stops waits for another one to lead: an election of the others, should the
-/// one that was asked not take it.
+/// How long a stopping leader waits for a successor. It covers an election among the others, in case the
+/// chosen node does not take over.
 pub(crate) const HAND_OVER_MAX: Duration = Duration::from_millis(1_500);
 /// How long a consume stream of a node that stops tries to give back what it has not sent.
 pub(crate) const LEAVE_WAIT_MAX: Duration = Duration::from_secs(3);
-/// How long a stop goes on for clients while no majority is to be heard.
+/// How long a stopping node keeps serving clients while it has no quorum.
 pub(crate) const STOP_WITHOUT_QUORUM_MAX: Duration = Duration::from_secs(1);
 /// How long a stop waits until the log knows of the connections that ended.
 pub(crate) const FAREWELL_END_MAX: Duration = Duration::from_secs(1);
@@ -182,44 +182,44 @@ pub(crate) const FAREWELL_END_MAX: Duration = Duration::from_secs(1);
 pub(crate) const LAST_FRAMES_MAX: Duration = Duration::from_secs(10);
 /// How long a failed node waits for Raft to end.
 pub(crate) const ABORT_WAIT_MAX: Duration = Duration::from_millis(500);
-/// What a client waits before it tries again after this node stopped.
+/// How long a client waits before it retries after this node stopped.
 pub(crate) const RETRY_AFTER: Duration = Duration::from_millis(100);
 
-/// Queues with series of their own, where the configuration does not say.
+/// Default number of queues with their own series.
 pub(crate) const METRICS_QUEUES_DEFAULT: usize = 1_000;
-/// The most that the configuration may allow: some 300 bytes each while an answer is written.
+/// The highest configurable number of such queues: each takes about 300 bytes while an answer is written.
 pub(crate) const METRICS_QUEUES_HARD: usize = 20_000;
-/// Queues that were full and have a count of their own for that.
+/// Maximum full queues that have their own counter of refused messages.
 pub(crate) const FULL_QUEUES_MAX: usize = 1_000;
 /// Limits of quotas that have series.
 pub(crate) const QUOTAS_SHOWN_MAX: usize = 1_000;
 /// Namespaces whose deduplication ids have a series.
 pub(crate) const DEDUPLICATING_NAMESPACES_SHOWN_MAX: usize = 100;
-/// Clients that are told of in one answer...
+/// Maximum clients reported in one answer.
 pub(crate) const CLIENTS_TOLD_MAX: usize = 2_000;
-/// ...each with so many of its consumers.
+/// Maximum consumers reported per client.
 pub(crate) const CONSUMERS_TOLD_MAX: usize = 10;
-/// Queues and exchanges of which it is kept that a connection published to them...
+/// Maximum destinations (queues and exchanges) remembered per connection.
 pub(crate) const DESTINATIONS_KEPT_MAX: usize = 10;
-/// ...and so many of all connections are told of in one answer.
+/// Maximum destinations reported in one answer, over all connections.
 pub(crate) const DESTINATIONS_TOLD_MAX: usize = 4_000;
-/// Queues and exchanges that the log names of those that one topology deleted.
+/// Maximum deleted queues and exchanges that the log names when a topology is applied.
 pub(crate) const DELETED_NAMED_MAX: usize = 100;
-/// Queues that are looked at before the state is let go of.
+/// How many queues are read before the lock on the state is released.
 pub(crate) const QUEUES_PER_HOLD: usize = 500;
-/// Text of an answer that is sent at a time.
+/// Bytes of a metrics answer that are sent at a time.
 pub(crate) const SCRAPE_PIECE_BYTES: usize = 64 << 10;
-/// Such pieces that wait for who asked.
+/// Maximum pieces that wait for the scraper to read them.
 pub(crate) const SCRAPE_PIECES_MAX: usize = 2;
-/// An answer must begin within this, the one before it included.
+/// Timeout for a metrics answer to begin, including the wait for the previous one.
 pub(crate) const SCRAPE_WAIT_MAX: Duration = Duration::from_secs(10);
-/// A piece that nobody takes for so long is the last.
+/// How long a piece may stay unread before the answer is abandoned.
 pub(crate) const SCRAPE_READ_MAX: Duration = Duration::from_secs(10);
-/// Connections of the metrics listener.
+/// Maximum connections to the metrics listener.
 pub(crate) const SCRAPERS_MAX: usize = 64;
-/// One of them must say what it wants within this.
+/// Timeout for a scraper to send its request.
 pub(crate) const SCRAPER_WAIT_MAX: Duration = Duration::from_secs(60);
-/// A request's line and headers together.
+/// Maximum size of a scraper's request line and headers together.
 pub(crate) const SCRAPER_BUFFER_BYTES: usize = 16 << 10;
 
 /// HTTP/2 window of a client's stream: what it may send before anything of it is read. Only publish and
@@ -228,68 +228,67 @@ pub(crate) const STREAM_WINDOW_BYTES: u32 = 256 << 10;
 /// HTTP/2 window of a client's connection: above those of all its streams together, so that streams that
 /// wait for their share hold nothing else up, such as settles.
 pub(crate) const CONNECTION_WINDOW_BYTES: u32 = CONNECTION_STREAMS_MAX * STREAM_WINDOW_BYTES;
-/// The windows of all publish streams may take one of so many parts of the memory, and so may those of
+/// The windows of all publish streams may take the memory divided by this number, and so may those of
 /// all consume streams.
 pub(crate) const WINDOWS_PART: u64 = 8;
 /// HTTP/2 window of a stream between nodes.
 pub(crate) const PEER_STREAM_WINDOW_BYTES: u32 = 1 << 20;
 /// HTTP/2 window of a connection between nodes.
 pub(crate) const PEER_CONNECTION_WINDOW_BYTES: u32 = 4 << 20;
-/// Connections of clients, where the configuration does not say.
+/// Default limit on client connections.
 pub(crate) const CONNECTIONS_DEFAULT: usize = 16_384;
 /// Connections of other nodes: a few each.
 pub(crate) const PEER_CONNECTIONS_MAX: usize = 1_024;
-/// Connections too many that are told so at a time; others are just closed.
+/// Maximum excess connections that are sent a refusal at a time; others are just closed.
 pub(crate) const TURNED_AWAY_MAX: usize = 64;
 /// How long such a connection may take to read why.
 pub(crate) const TURN_AWAY_WAIT_MAX: Duration = Duration::from_millis(500);
-/// Memory at which publishes are refused, in percent of the machine's, where the configuration does
-/// not say.
+/// Default memory use at which publishes are refused, in percent of the machine's memory.
 pub(crate) const MEMORY_PERCENT_DEFAULT: u64 = 60;
-/// The least that the configuration may allow: what a node takes anyhow.
+/// The lowest configurable memory limit: what a node uses in any case.
 pub(crate) const MEMORY_BYTES_MIN: u64 = 256 << 20;
 /// The lowest fixed rate for backlogs, in bytes a second.
 pub(crate) const BACKLOG_RATE_MIN: u64 = 1 << 20;
-/// Memory and disk are measured so often.
+/// How often memory and disk are measured.
 pub(crate) const MEASURE_EVERY: Duration = Duration::from_millis(250);
-/// The files of the data folder are looked at so often.
+/// How often the files of the data folder are scanned.
 pub(crate) const DATA_FOLDER_LOOK_EVERY: Duration = Duration::from_secs(5);
-/// An export of spans may take so long.
+/// Timeout for an export of spans.
 #[cfg(feature = "otlp")]
 pub(crate) const SPANS_EXPORT_MAX: Duration = Duration::from_secs(5);
-/// The last spans have so long when the node stops.
+/// Timeout for the last export of spans when the node stops.
 #[cfg(feature = "otlp")]
 pub(crate) const SPANS_LAST_EXPORT_MAX: Duration = Duration::from_secs(1);
-/// Deliveries of a stream whose settlement is told to a collector; beyond, that of the oldest is not.
+/// Maximum deliveries per stream whose settlement is yet to be traced. Beyond that, the oldest one's is not traced.
 #[cfg(feature = "otlp")]
 pub(crate) const SPANS_UNSETTLED_MAX: usize = 10_000;
 /// Files that a node opens beside its connections.
 pub(crate) const FILES_BESIDE: u64 = 1_024;
-/// Of the files that the process may open, one in so many is kept from clients...
+/// The open-file limit divided by this number is the reserve that clients cannot use.
 pub(crate) const FILES_KEPT_PART: usize = 8;
-/// ...but at least so many...
+/// The minimum reserve of open files.
 pub(crate) const FILES_KEPT_MIN: usize = 16;
-/// ...and at most so many. Half of them are enough to open a checkpoint anew.
+/// The maximum reserve of open files. Half of it is enough to reopen a checkpoint.
 pub(crate) const FILES_KEPT_MAX: usize = 256;
-/// So many connections of peers are let in while there is any file.
+/// How many peer connections are accepted as long as any file descriptor is free.
 pub(crate) const PEERS_ALWAYS: u64 = 32;
-/// The same of the metrics listener.
+/// How many metrics connections are accepted as long as any file descriptor is free.
 pub(crate) const SCRAPERS_ALWAYS: u64 = 3;
-/// Connections that are told at a time that there are too few files.
+/// Maximum connections at a time that are sent a refusal for lack of open files.
 pub(crate) const TURNED_AWAY_FOR_FILES_MAX: usize = 2;
 /// Bytes of lines that wait for a standard error that blocks.
 pub(crate) const LINES_WAITING_BYTES_MAX: usize = 1 << 20;
-/// A standard error that refused a line is tried again so often.
+/// How often a failed write to standard error is retried.
 pub(crate) const LINES_AGAIN_AFTER: Duration = Duration::from_secs(1);
-/// A process that ends waits so long for its lines to be taken, and as long again for the last ones alone...
+/// How long an exiting process waits for its log lines to be written. It then waits as long again for only the last lines.
 pub(crate) const LINES_END_WAIT_MAX: Duration = Duration::from_secs(1);
-/// ...which are so many.
+/// How many last lines get that second wait.
 pub(crate) const LAST_LINES: usize = 2;
 /// Pause after a connection that could not be accepted.
 pub(crate) const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
-/// Streams of one client connection.
+/// Maximum streams on one client connection.
 pub(crate) const CONNECTION_STREAMS_MAX: u32 = 1_024;
-/// Names and values of a request's metadata together.
+/// Maximum total size of the names and values in a request's metadata.
 pub(crate) const METADATA_BYTES_MAX: u32 = 16 << 10;
 /// Space in a request beside its messages' bytes: field tags, lengths, names.
 pub(crate) const REQUEST_OVERHEAD_BYTES: usize = 1 << 20;
@@ -308,42 +307,42 @@ pub(crate) const PEER_WORK_MAX: usize = 64;
 pub(crate) const RECONNECT_MIN: Duration = Duration::from_millis(50);
 /// Longest such pause.
 pub(crate) const RECONNECT_MAX: Duration = Duration::from_secs(1);
-/// A peer that is away for longer is no restart.
+/// How long a peer may be away before that no longer looks like a restart.
 pub(crate) const AWAY_WARN: Duration = Duration::from_secs(10);
-/// A peer may close connections without an answer for so long before the log tells of it.
+/// How long a peer may close connections without an answer before that is logged.
 pub(crate) const PEER_UNANSWERED_MAX: Duration = Duration::from_secs(3);
-/// A silent peer is pinged so often, and cut off when it does not answer within this.
+/// The ping interval for a silent peer, and the timeout after which it is cut off.
 pub(crate) const PEER_KEEPALIVE: Duration = Duration::from_secs(5);
-/// A connection to a peer must stand within this.
+/// Timeout for connecting to a peer.
 pub(crate) const PEER_CONNECT_WAIT_MAX: Duration = Duration::from_secs(1);
-/// A leader whose connection ended is dialled so often before it is taken for alive.
+/// How many times a leader whose connection ended is dialled before it is assumed to be alive.
 pub(crate) const GONE_TRIES: u32 = 3;
 /// Pause between two such tries.
 pub(crate) const GONE_PAUSE: Duration = Duration::from_millis(10);
-/// How long the answer to one may take: the longest round trip that nodes can have.
+/// Timeout for one such try: the longest round trip that nodes can have.
 pub(crate) const GONE_WAIT_MAX: Duration = ticketrail_raft::HEARTBEAT_MAX;
 /// A leader must have taken forwarded commands within this.
 pub(crate) const FORWARD_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// The files of certificates are read so often.
+/// How often the certificate files are read.
 pub(crate) const CERTIFICATES_LOOK: Duration = Duration::from_secs(1);
-/// The log warns so long before a certificate expires.
+/// How long before a certificate expires the log starts to warn.
 pub(crate) const EXPIRY_WARN: Duration = Duration::from_secs(30 * 24 * 3_600);
-/// It does that so often.
+/// How often the expiry warning is repeated.
 pub(crate) const EXPIRY_TELL: Duration = Duration::from_secs(6 * 3_600);
-/// It tells of failed handshakes at most so often.
+/// Minimum interval between log lines about failed handshakes.
 pub(crate) const HANDSHAKE_FAILURE_TELL: Duration = Duration::from_secs(10);
-/// The state is looked at so often for a new TLS policy.
+/// How often the state is checked for a new TLS policy.
 pub(crate) const POLICY_LOOK: Duration = Duration::from_millis(250);
 /// How long the leader may take to confirm that a policy is the newest.
 pub(crate) const POLICY_READ_WAIT_MAX: Duration = Duration::from_secs(2);
-/// A peer that is reached without TLS is tried with it so often.
+/// How often TLS is retried with a peer that is reached without it.
 pub(crate) const TLS_TRY_AGAIN: Duration = Duration::from_secs(5);
 /// How long a node may take to try TLS with all others: more than [`PEER_CONNECT_WAIT_MAX`].
 pub(crate) const CHECK_TLS_WAIT_MAX: Duration = Duration::from_secs(3);
-/// Trusted CAs in one answer.
+/// Maximum trusted CAs reported in one answer.
 pub(crate) const CAS_TOLD_MAX: usize = 16;
-/// Programs that call without TLS, in one answer.
+/// Maximum programs calling without TLS that are reported in one answer.
 pub(crate) const PLAIN_CLIENTS_TOLD_MAX: usize = 1_000;
 
 /// The largest request that is decoded for batches of up to `batch_bytes`: above our own limits, so

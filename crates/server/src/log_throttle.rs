@@ -6,17 +6,17 @@ use tokio::time::Instant;
 
 use crate::limits;
 
-/// Says the same not more than now and then.
+/// Limits how often the same message is logged.
 #[derive(Debug, Default)]
 pub(crate) struct LogThrottle(Option<Instant>);
 
 impl LogThrottle {
-    /// Says it, unless it was said a moment ago. Returns whether it did.
+    /// Calls `tell`, unless the message was logged recently. Returns whether it did.
     pub(crate) fn again(&mut self, tell: impl FnOnce()) -> bool {
         self.again_after(limits::ENTER_TELL, tell)
     }
 
-    /// The same with a pause of the caller's.
+    /// Like `again`, with a pause that the caller chooses.
     pub(crate) fn again_after(&mut self, pause: Duration, tell: impl FnOnce()) -> bool {
         let now = Instant::now();
         let due = self
@@ -30,12 +30,12 @@ impl LogThrottle {
     }
 }
 
-/// The same of each of a few nodes: once a minute.
+/// A throttle for each of a few nodes: one message per node and minute.
 #[derive(Debug, Default)]
 pub(crate) struct LogThrottles(Mutex<BTreeMap<u64, LogThrottle>>);
 
 impl LogThrottles {
-    /// Says it of this node, unless that was said a moment ago.
+    /// Calls `tell`, unless a message about this node was logged recently.
     pub(crate) fn again(&self, node: u64, tell: impl FnOnce()) {
         let mut told = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if told.len() < limits::STRANGERS_TOLD_MAX || told.contains_key(&node) {

@@ -17,31 +17,31 @@ use crate::tls::Encryption;
 
 /// What all services of this process share.
 pub(crate) struct Node {
-    /// The service below.
+    /// The broker that executes the calls.
     pub(crate) broker: Broker,
-    /// The ways to the other nodes.
+    /// The connections to the other nodes.
     pub(crate) peers: Peers,
     /// The cluster.
     pub(crate) cluster_id: u128,
     /// This node.
     pub(crate) id: NodeId,
-    /// What is counted of their calls.
+    /// The counters of client calls.
     pub(crate) calls: Arc<Calls>,
     /// Bounds of what clients may send.
     pub(crate) limits: MessageLimits,
     /// Whether it has lost its quorum.
     pub(crate) quorum_loss: QuorumLoss,
-    /// How far a stop is.
+    /// The progress of a stop.
     pub(crate) stopping: Stopping,
     /// The tasks behind the streams of clients.
     pub(crate) streams: Streams,
     /// Backups that may be made at a time.
     pub(crate) backups: Arc<Semaphore>,
-    /// What tells a collector of its messages.
+    /// Exports spans of messages to a trace collector.
     pub(crate) spans: Spans,
-    /// What it takes of its disk, as last looked at; none before the first look.
+    /// The disk usage at the last scan; `None` before the first.
     pub(crate) data: Mutex<Option<DataFolder>>,
-    /// When it last gave a backup away.
+    /// When this node last served a backup.
     pub(crate) last_backup: LastBackup,
     /// Who is connected.
     pub(crate) clients: Arc<Clients>,

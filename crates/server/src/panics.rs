@@ -8,8 +8,8 @@ use ticketrail_storage::checkpoint::catches_this_panic;
 
 use crate::standard_error;
 
-/// From now on a panic in any task or thread ends this process with this code, as a crash would. Those of the checkpoint's store
-/// are errors instead, and are mended where they are met.
+/// From now on a panic in any task or thread ends this process with this code, as a crash would. Panics in the checkpoint's store
+/// become errors instead, and are handled where they occur.
 pub fn end_at_a_panic(exit_code: u8) {
     panic::set_hook(Box::new(move |panic| {
         let what = panic.to_string().replace('\n', " ");

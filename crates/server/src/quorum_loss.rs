@@ -16,14 +16,14 @@ use crate::node::Node;
 pub(crate) struct QuorumLoss(Arc<watch::Sender<bool>>);
 
 impl Default for QuorumLoss {
-    /// It is not.
+    /// The quorum is not lost at first.
     fn default() -> Self {
         Self(Arc::new(watch::Sender::new(false)))
     }
 }
 
 impl QuorumLoss {
-    /// It is, or not any more.
+    /// Sets whether the quorum is lost.
     pub(crate) fn set(&self, is_lost: bool) {
         let changed = |known: &mut bool| std::mem::replace(known, is_lost) != is_lost;
         match (self.0.send_if_modified(changed), is_lost) {
@@ -33,29 +33,29 @@ impl QuorumLoss {
         }
     }
 
-    /// It is.
+    /// Whether the quorum is lost.
     pub(crate) fn is(&self) -> bool {
         *self.0.borrow()
     }
 
-    /// It is, and a look now finds no quorum either.
+    /// Whether the quorum is marked as lost, and a fresh check finds none either.
     fn is_still(&self, has_quorum: impl FnOnce() -> bool) -> bool {
         if self.is() && has_quorum() {
-            // Found since the last look at it.
+            // The quorum has returned since the last check.
             self.set(false);
         }
         self.is()
     }
 
-    /// Resolves when it is.
+    /// Resolves when the quorum is lost.
     pub(crate) async fn begins(&self) {
         let mut lost = self.0.subscribe();
         // The sender lives as long as this.
         let _ = lost.wait_for(|lost| *lost).await;
     }
 
-    /// Resolves when it is from now on, and not where it was before. Who comes to a node that is without a quorum is served all the same, or
-    /// refused by [`Node::check_quorum`], which knows that nothing was done.
+    /// Resolves at the next loss of the quorum, ignoring a current one. A call that arrives at a node without a quorum is served
+    /// anyway, or refused by [`Node::check_quorum`], which knows that nothing was done.
     pub(crate) async fn begins_anew(&self) {
         let mut lost = self.0.subscribe();
         let _ = lost.wait_for(|lost| !*lost).await;
@@ -64,7 +64,7 @@ impl QuorumLoss {
 }
 
 impl Node {
-    /// Refuses at once what would only wait in vain; nothing was done.
+    /// Refuses a call at once if it would only wait in vain for a quorum; nothing was done.
     pub(crate) fn check_quorum(&self) -> Result<(), Problem> {
         if !self.quorum_loss.is_still(|| self.broker.health().serving) {
             return Ok(());
@@ -83,7 +83,7 @@ impl Node {
         Err(self.towards(problem.retry_after(limits::RETRY_AFTER)))
     }
 
-    /// What is told to a stream whose node lost its quorum.
+    /// The error for a stream whose node lost its quorum.
     pub(crate) fn lost_quorum(&self) -> Problem {
         let message = "this node is cut off from the majority; whether what is not answered was done is not known: \
              repeat it at another node with the same sequences or receipts";

@@ -13,7 +13,7 @@ use crate::config::{ConfigError, ServerConfig, TlsConfig, WrittenConfig};
 use crate::limits;
 use crate::tls::{self, Encryption};
 
-/// See the top of the file.
+/// Checks periodically whether this node could restart with its current settings file and certificates.
 pub(crate) struct RestartCheck {
     /// The settings file, and the flags that win over it.
     file: Option<(PathBuf, WrittenConfig)>,

@@ -18,7 +18,7 @@ static WAITING: Mutex<Waiting> = Mutex::new(Waiting {
 static CHANGED: Condvar = Condvar::new();
 static NOTICE: OnceLock<Notice> = OnceLock::new();
 
-/// Makes the line that says how many were lost.
+/// Formats the notice of how many lines were lost.
 type Notice = Box<dyn Fn(u64) -> String + Send + Sync>;
 
 /// Starts the thread that writes; once in a process.
@@ -35,12 +35,12 @@ pub fn start() -> io::Result<()> {
     thread.spawn(write_until_closed).map(drop)
 }
 
-/// Sets how a line says that so many before it were lost. The first call counts.
+/// Sets the function that formats the notice of how many lines were lost. Only the first call has an effect.
 pub fn tell_losses_by(notice: impl Fn(u64) -> String + Send + Sync + 'static) {
     NOTICE.get_or_init(|| Box::new(notice));
 }
 
-/// Takes a line, with its line end. Where too many wait, the oldest are lost.
+/// Queues a line, which includes its line end. If too many lines wait, the oldest are dropped.
 pub fn say(line: impl Into<Vec<u8>>) {
     lock().push(line.into());
     CHANGED.notify_all();
@@ -77,7 +77,7 @@ impl io::Write for Lines {
     }
 }
 
-/// Since the start of the process.
+/// The number of lines lost since the process started.
 pub(crate) fn lines_lost() -> u64 {
     lock().lost
 }
@@ -86,9 +86,9 @@ struct Waiting {
     lines: VecDeque<Vec<u8>>,
     bytes: usize,
     lost: u64,
-    /// The last line was said.
+    /// The last line has been queued.
     is_closed: bool,
-    /// It was written, too, or refused.
+    /// The last line has also been written, or its write failed.
     is_done: bool,
 }
 
@@ -184,7 +184,7 @@ impl Output {
     }
 }
 
-/// Whoever shares the pipe may have made it one that does not block.
+/// Another process that shares the pipe may have made it non-blocking.
 fn wait_until_writable() {
     let mut asked = libc::pollfd {
         fd: libc::STDERR_FILENO,

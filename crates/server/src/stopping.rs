@@ -25,14 +25,14 @@ impl Stopping {
         self.refuses.cancel();
     }
 
-    /// Streams bring what is under way to its end and send their clients elsewhere; connections take
-    /// nothing new.
+    /// Streams finish their work in flight and send their clients elsewhere; connections accept
+    /// no new calls.
     pub(crate) fn drain(&self) {
         self.refuse();
         self.drains.cancel();
     }
 
-    /// Streams end as they are.
+    /// Ends the streams without waiting for their work in flight.
     pub(crate) fn end(&self) {
         self.drain();
         self.ends.cancel();
@@ -64,7 +64,7 @@ impl Stopping {
 pub(crate) struct Streams(Arc<watch::Sender<usize>>);
 
 impl Default for Streams {
-    /// None.
+    /// No stream is open at first.
     fn default() -> Self {
         Self(Arc::new(watch::Sender::new(0)))
     }
@@ -89,7 +89,7 @@ impl Streams {
     }
 }
 
-/// One stream, however it ends.
+/// Counts one stream as open until it is dropped.
 struct Open(Streams);
 
 impl Drop for Open {
@@ -107,13 +107,13 @@ impl Node {
         }
     }
 
-    /// What is told to calls and streams that do not begin, or are over, because this node stops.
+    /// The error for calls and streams that are refused or ended because this node is stopping.
     pub(crate) fn shutting_down(&self) -> Problem {
         let message = "this node stops; go on at another node";
         self.stops(Reason::ShuttingDown, message)
     }
 
-    /// What is told to a stream that a stop cuts off before all that it took is answered.
+    /// The error for a stream that a stop cuts off before everything that it accepted is answered.
     pub(crate) fn cut_off(&self) -> Problem {
         let message = "this node stops; whether what is not answered was done is not known: repeat it \
              at another node with the same sequences or receipts";
@@ -124,7 +124,7 @@ impl Node {
         self.towards(Problem::new(reason, message).retry_after(limits::RETRY_AFTER))
     }
 
-    /// Adds where the other nodes are.
+    /// Adds the addresses of the other nodes to a problem.
     pub(crate) fn towards(&self, problem: Problem) -> Problem {
         match self.elsewhere() {
             nodes if nodes.is_empty() => problem,

@@ -1,6 +1,6 @@
 //! Tells a machine that is gone from a program that is busy. The kernel of a busy program answers by TCP, also when nobody reads there.
 //!
-//! Keep-alive ends an idle connection. It is off while something is on its way, so then the kernel is asked whether it calls in vain.
+//! Keep-alive ends an idle connection. It is off while data is in flight, so then the kernel is asked if its retries go unanswered.
 //! `TCP_USER_TIMEOUT` would do that, too, but also ends a connection whose other side answers that its window is full.
 
 use std::io;
@@ -13,19 +13,19 @@ use tokio::net::TcpStream;
 use tokio::task::coop::unconstrained;
 use tokio::time::{Instant, Sleep, sleep};
 
-/// So often in the time of silence that is borne a connection is probed, and looked at.
+/// How many times a connection is probed and checked within the allowed time of silence.
 const LOOKS: u32 = 6;
 
 /// Watches over one connection.
 pub(crate) struct TcpWatch {
     silence_max: Duration,
     next_look: Pin<Box<Sleep>>,
-    /// Whom that timer wakes. Every read asks for a check, and polling a timer costs far more than comparing this.
+    /// The waker registered with that timer. Every read asks for a check, and polling a timer costs far more than comparing wakers.
     woken: Waker,
 }
 
 impl TcpWatch {
-    /// The connection shall end when its other machine has not answered for so long.
+    /// Starts the watch: the connection ends when the remote machine has not answered for `silence_max`.
     pub(crate) fn start(stream: &TcpStream, silence_max: Duration) -> io::Result<Self> {
         // The kernel counts whole seconds.
         let part = |parts: u32| (silence_max / LOOKS * parts).max(Duration::from_secs(1));
@@ -42,7 +42,7 @@ impl TcpWatch {
         })
     }
 
-    /// An error where the other machine is gone. The task is woken for the next look.
+    /// Returns an error if the remote machine is gone. The task is woken for the next check.
     pub(crate) fn check(&mut self, stream: &TcpStream, cx: &mut Context<'_>) -> io::Result<()> {
         if self.woken.will_wake(cx.waker()) && !self.next_look.is_elapsed() {
             return Ok(());
@@ -63,7 +63,7 @@ impl TcpWatch {
     }
 }
 
-/// For how long the other machine has been silent, if it was called in vain more than once.
+/// How long the remote machine has been silent, if more than one attempt went unanswered.
 #[cfg(target_os = "linux")]
 fn unanswered_for(stream: &TcpStream) -> Option<Duration> {
     use std::os::fd::AsRawFd as _;

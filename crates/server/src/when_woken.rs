@@ -9,7 +9,7 @@ use std::task::{Context, Poll, Wake, Waker};
 
 use futures::task::AtomicWaker;
 
-/// See the top of the file.
+/// Wraps a future so that it is polled again only after its waker was called.
 pub(crate) struct WhenWoken<F> {
     future: Pin<Box<F>>,
     signal: Arc<Signal>,
@@ -38,7 +38,7 @@ impl<F: Future> Future for WhenWoken<F> {
     type Output = F::Output;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
-        // Before the look at the flag, so that no call in between is lost.
+        // Register before checking the flag, so that no wake-up in between is lost.
         self.signal.task.register(cx.waker());
         if !self.signal.is_woken.swap(false, Ordering::AcqRel) {
             return Poll::Pending;

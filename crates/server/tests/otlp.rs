@@ -61,7 +61,7 @@ impl TraceService for Collector {
 }
 
 impl Collector {
-    /// Its endpoint.
+    /// Starts the collector and returns its endpoint.
     async fn serve(&self) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
@@ -139,7 +139,7 @@ async fn publish_on_a_stream(cluster: &Cluster, place: usize) {
     }
 }
 
-/// Takes so many messages and acknowledges all in one frame.
+/// Consumes `count` messages and acknowledges them all in one frame.
 async fn consume(cluster: &Cluster, place: usize, count: u64) {
     let (frames, sent) = mpsc::channel(4);
     let push = async |frame| {

@@ -87,7 +87,7 @@ impl Configs {
             let config = ServerConfig::builder_with_provider(provider())
                 .with_safe_default_protocol_versions()
                 .expect(HAS_THE_VERSIONS);
-            // A browser that is asked would ask its user.
+            // A browser that is asked for a certificate would prompt its user.
             let asks = protocol == ClientProtocol::Grpc && checked.trust_of_clients().is_some();
             let config = match asks {
                 true => config.with_client_cert_verifier(Arc::new(AnyClient)),
@@ -119,7 +119,7 @@ fn for_nodes(nodes: &BetweenNodes) -> (Arc<ServerConfig>, ClientConfig) {
     (serving(accepting, &protocols), without_sessions(connecting))
 }
 
-/// Connections live long, and clients that come in crowds come from another node. So sessions are not worth their memory.
+/// Session resumption is not worth its memory: connections live long, and bursts of clients come from another node.
 fn serving(mut config: ServerConfig, protocols: &[&[u8]]) -> Arc<ServerConfig> {
     config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
     config.session_storage = Arc::new(NoServerSessionStorage {});
@@ -261,7 +261,7 @@ where
     let mut hello = LazyConfigAcceptor::new(Acceptor::default(), ReadAhead::new(stream)).await?;
     let turn = timeout(limits::TURN_WAIT_MAX, Arc::clone(turns).acquire_owned()).await;
     let turn = turn.map_err(|_| gone())?;
-    // Work for those who gave up would make the next ones give up, too.
+    // Handshakes for clients that have given up would make the next clients time out, too.
     if hello.io.has_ended() {
         return Err(gone());
     }

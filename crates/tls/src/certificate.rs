@@ -25,7 +25,7 @@ const NAME_CONSTRAINTS: &[u8] = &[0x55, 0x1d, 0x1e];
 pub struct Certificate {
     /// The common name of its subject, or else all parts of that.
     pub subject: String,
-    /// The same of the CA that issued it.
+    /// The common name of its issuer, or else all parts of the issuer's name.
     pub issuer: String,
     /// The DNS names and IP addresses for which it is valid.
     pub names: Vec<String>,
@@ -40,7 +40,7 @@ pub struct Certificate {
     /// Its common name, DNS names and URIs, with nothing left out or replaced.
     pub(crate) login_names: Vec<String>,
     pub(crate) is_version_3: bool,
-    /// Their ids, with dots.
+    /// The ids of its critical extensions, in dotted form.
     pub(crate) critical_extensions: Vec<String>,
     /// The tags of the forms of names that its name constraints permit or exclude.
     pub(crate) constrained_forms: Vec<u8>,
@@ -49,7 +49,7 @@ pub struct Certificate {
 }
 
 impl Certificate {
-    /// `None` if the bytes are no certificate.
+    /// Returns `None` if the bytes are not a certificate.
     pub(crate) fn parse(der: &CertificateDer<'_>) -> Option<Self> {
         let signed = der::values(der).next()?.inner().next()?;
         let mut fields = signed.inner().skip_while(|field| field.tag == VERSION);
@@ -118,7 +118,7 @@ impl Certificate {
     }
 }
 
-/// A time as sentences have it: `2028-12-26 19:30 UTC`.
+/// Formats a time for messages: `2028-12-26 19:30 UTC`.
 #[must_use]
 pub fn time_text(time: SystemTime) -> String {
     let text = Timestamp::from(time).to_string();
@@ -159,7 +159,7 @@ fn name_text(name: Value<'_>) -> String {
 
 fn alternative_name(name: Value<'_>) -> Option<String> {
     let address = match (name.tag, name.content.len()) {
-        // Nothing is left out of it, or it could become the name of a node.
+        // Escape characters instead of dropping them, or the result could become the name of a node.
         (DNS_NAME, _) => return Some(name.content.escape_ascii().to_string()),
         (IP_ADDRESS, 4) => IpAddr::from(<[u8; 4]>::try_from(name.content).ok()?),
         (IP_ADDRESS, _) => IpAddr::from(<[u8; 16]>::try_from(name.content).ok()?),

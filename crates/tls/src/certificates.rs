@@ -27,30 +27,30 @@ struct Shared {
 #[derive(Debug)]
 struct State {
     in_use: Arc<Configs>,
-    /// What those were read from.
+    /// The settings that the certificates in use were read from.
     settings: Settings,
-    /// What the last look found instead.
+    /// What the last reload found in the files, if that differs.
     found: Option<Result<Settings, Error>>,
     failure: Option<Error>,
-    /// A reload has returned the failure of what was found.
+    /// A reload has already reported the failure of `found`.
     has_told: bool,
 }
 
 /// What a node uses a certificate for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Use {
-    /// It shows it to clients.
+    /// The node presents it to clients.
     Clients,
-    /// It shows it to other nodes.
+    /// The node presents it to other nodes.
     Nodes,
-    /// It is that of the CA which issued the node's.
+    /// It belongs to the CA that issued the node's certificate.
     Ca,
 }
 
-/// What a look at the files has changed.
+/// The result of a reload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reload {
-    /// Nothing.
+    /// Nothing has changed.
     Unchanged,
     /// New connections use the new certificates.
     Replaced,
@@ -95,7 +95,7 @@ impl Certificates {
             }
             Arc::clone(&state.in_use)
         };
-        // What failed is checked at each look: a certificate that is not valid yet will be.
+        // Rejected files are checked again at each reload: a certificate that is not valid yet may have become valid.
         let checked = found.and_then(|settings| {
             let now = SystemTime::now();
             let checked = settings.check(now)?;
@@ -181,7 +181,7 @@ impl Certificates {
         Connector::of_node(self.clone())
     }
 
-    /// The same for the node's own calls, such as those of a join. It shows the certificate for nodes.
+    /// A connector for the node's own calls to client ports, such as those of a join. It presents the certificate for nodes.
     #[must_use]
     pub fn connector_as_node(&self) -> Connector {
         Connector::as_node(self.clone())

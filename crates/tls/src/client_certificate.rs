@@ -65,7 +65,7 @@ impl ClientIdentity {
 pub struct ShownCertificate {
     /// Its common name, DNS names and URIs, if a CA for clients has issued it. Else a sentence that says why it is not trusted.
     pub names: Result<Vec<String>, String>,
-    /// It is that of a node of this cluster.
+    /// Whether the certificate belongs to a node of this cluster.
     pub is_node: bool,
 }
 
@@ -123,7 +123,7 @@ impl Certificates {
 }
 
 impl ShownCertificate {
-    /// Without the sentence, which may contain the time.
+    /// The result of the check without its error text, which may contain the time.
     fn verdict(&self) -> (bool, bool) {
         (self.names.is_ok(), self.is_node)
     }

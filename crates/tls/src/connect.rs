@@ -35,7 +35,7 @@ pub struct Connector {
 enum Shown {
     Nothing,
     Client(Arc<Mutex<ClientIdentity>>),
-    /// That for other nodes, if the node has one.
+    /// The node's certificate for other nodes, if it has one.
     Node(Certificates),
 }
 

@@ -11,7 +11,7 @@ pub(crate) const SEQUENCE: u8 = 0x30;
 pub(crate) struct Value<'a> {
     pub(crate) tag: u8,
     pub(crate) content: &'a [u8],
-    /// With its tag and length.
+    /// The encoded value, including its tag and length.
     pub(crate) whole: &'a [u8],
 }
 

@@ -84,13 +84,13 @@ pub(crate) fn explain(
         CertificateError::UnknownIssuer
         | CertificateError::BadSignature
         | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => unknown(),
-        // rustls does not export the type of these.
+        // rustls does not export the type of these errors.
         CertificateError::Other(other) => match format!("{:?}", other.0).as_str() {
             "NameConstraintViolation" => against_constraints(&[&path[1..], &[root]].concat()),
             "PathLenConstraintViolated" => {
                 "has more intermediate CAs than the path length of one of them allows: let a higher CA issue it".to_owned()
             }
-            // Going round in a self-signed certificate.
+            // Path building looped on a self-signed certificate.
             "CaUsedAsEndEntity" | "MaximumSignatureChecksExceeded" => unknown(),
             other => format!("breaks a rule of X.509 ({other}): issue it again"),
         },
@@ -157,7 +157,7 @@ fn path<'a>(
     }
 }
 
-/// Of a trusted CA only the key counts, and that it may issue certificates.
+/// For a trusted CA, only its key and its permission to issue certificates are checked.
 fn flaw_of_ca(ca: &Certificate, is_trusted: bool, now: SystemTime) -> Option<String> {
     if !(ca.is_ca || is_trusted && ca.is_self_signed()) {
         return Some(

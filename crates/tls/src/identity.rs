@@ -13,7 +13,7 @@ use crate::trust::Trust;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Identity {
-    /// What sentences call the certificate's file or setting.
+    /// The name of the certificate's file or setting in error messages.
     pub(crate) origin: String,
     /// The certificate of the key, then the others in their order.
     pub(crate) chain: Vec<Certificate>,
@@ -56,7 +56,7 @@ impl Identity {
     }
 }
 
-/// The certificates with that of the key first, and both as rustls wants them.
+/// Returns the certificates, with the key's own first, and the chain and key in the form that rustls needs.
 pub(crate) fn certified(pair: &KeyPair) -> Result<(Vec<Certificate>, Arc<CertifiedKey>), Error> {
     let mut chain = pair.certificate.certificates()?;
     let loaded = key::load(&pair.key.key()?, &chain);

@@ -33,7 +33,7 @@ pub struct Issued {
 }
 
 impl Issued {
-    /// Both, as if they were read from settings.
+    /// Returns the certificate and key as if they were read from settings.
     #[must_use]
     pub fn pair(&self) -> KeyPair {
         KeyPair {

@@ -24,7 +24,7 @@ pub(crate) const NAMES_TOLD_MAX: usize = 8;
 pub(crate) const PATH_LENGTH_MAX: usize = 8;
 /// The most characters of a name that are kept. A stranger chooses them, and a log shows them.
 pub(crate) const NAME_CHARS_MAX: usize = 253;
-/// The same for the numbers of an object identifier.
+/// The most numbers of an object identifier that are kept, for the same reason.
 pub(crate) const ID_NUMBERS_MAX: usize = 20;
 
 /// How long the addresses of a host may take to be looked up.

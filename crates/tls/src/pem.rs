@@ -73,7 +73,7 @@ impl Pem {
         })
     }
 
-    /// Takes a text. Sentences call it `origin`.
+    /// Wraps PEM text. Error messages call it `origin`.
     pub fn text(origin: impl Into<String>, text: &str) -> Self {
         // `cat` of files that do not end with a line break, and a variable that has its line breaks as two characters.
         let text = text.replace("----------", "-----\n-----");
@@ -109,7 +109,7 @@ impl Pem {
         Ok(pem)
     }
 
-    /// What sentences call it.
+    /// The name of this text in error messages.
     #[must_use]
     pub fn origin(&self) -> &str {
         &self.origin

@@ -117,7 +117,7 @@ impl Checked {
         [&self.for_clients].into_iter().chain(for_nodes)
     }
 
-    /// Who issues the certificates of clients.
+    /// The CAs that issue the certificates of clients.
     pub(crate) fn trust_of_clients(&self) -> Option<&Trust> {
         self.client_trust.as_ref().or(self.trust.as_ref())
     }
@@ -214,7 +214,7 @@ impl Checked {
     }
 }
 
-/// The same for a certificate that only clients check, such as a public one.
+/// Checks the replacement of a certificate that only clients verify, such as a public one.
 fn check_without_ca(new: &Identity, before: &Identity) -> Result<(), Error> {
     let system = Trust::system();
     let why = match has_issued(&system, before) {
@@ -233,7 +233,7 @@ fn check_without_ca(new: &Identity, before: &Identity) -> Result<(), Error> {
     Err(refusal(new, &why))
 }
 
-/// Whatever the date: the certificate in use may have expired.
+/// Ignores dates, since the certificate in use may have expired.
 fn has_issued(trust: &Trust, identity: &Identity) -> bool {
     let valid = identity.path.iter().map(|one| one.not_before).max();
     valid.is_some_and(|when| check_issuer(trust, &identity.chain, when).is_ok())

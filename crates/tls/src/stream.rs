@@ -43,7 +43,7 @@ impl<S> Stream<S> {
         }
     }
 
-    /// The connection beneath.
+    /// The underlying connection.
     pub fn get_ref(&self) -> &S {
         match &self.0 {
             Inner::Plain(stream) => stream,
@@ -51,7 +51,7 @@ impl<S> Stream<S> {
         }
     }
 
-    /// The same, to change it.
+    /// Mutable access to the underlying connection.
     pub fn get_mut(&mut self) -> &mut S {
         match &mut self.0 {
             Inner::Plain(stream) => stream,
@@ -69,7 +69,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Stream<S> {
         match &mut self.0 {
             Inner::Plain(stream) => Pin::new(stream).poll_read(cx, buf),
             Inner::Tls(stream) => match ready!(Pin::new(stream).poll_read(cx, buf)) {
-                // An end without TLS's goodbye, as of a process that exits. Our protocols know their messages' lengths.
+                // An end without TLS's `close_notify`, as when a process exits. Our protocols know the lengths of their messages.
                 Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Poll::Ready(Ok(())),
                 read => Poll::Ready(read),
             },
@@ -123,7 +123,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Stream<S> {
     }
 }
 
-/// Reads much at once for rustls, which asks for little. It has a buffer only while bytes wait in it, so an idle connection has none.
+/// Reads ahead in large blocks, since rustls makes small reads. The buffer exists only while it has bytes: idle connections have none.
 #[derive(Debug)]
 pub(crate) struct ReadAhead<S> {
     inner: S,
@@ -146,7 +146,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> ReadAhead<S> {
         filled.is_ready() && self.buffer.is_empty()
     }
 
-    /// The buffer is empty after this only at the end.
+    /// Fills the buffer. It stays empty only at the end of the stream.
     fn poll_fill(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         if self.buffer.is_empty() {
             let mut buffer = Vec::with_capacity(limits::READ_BYTES);

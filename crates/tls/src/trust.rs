@@ -17,7 +17,7 @@ pub struct Trust(Arc<Anchors>);
 struct Anchors {
     roots: RootCertStore,
     certificates: Vec<Certificate>,
-    /// `None` for those of the system.
+    /// Where the CAs were read from; `None` for those of the system.
     origin: Option<String>,
     path: Option<PathBuf>,
 }

@@ -117,7 +117,7 @@ pub(crate) fn check_issuer(
     verify_server_cert_signed_by_trust_anchor(&leaf, roots, &others, now, algorithms().all)
 }
 
-/// Without trusted roots. After a failure rustls would go round in one until it gives up, and report only that.
+/// The intermediates without trusted roots. After a failure rustls would loop on a root until it gives up, and report only that.
 pub(crate) fn intermediates(trust: &Trust, chain: &[Certificate]) -> Vec<CertificateDer<'static>> {
     let is_root = |one: &Certificate| one.is_self_signed() && trust.certificates().contains(one);
     let others = chain[1..].iter().filter(|one| !is_root(one));

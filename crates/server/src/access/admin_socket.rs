@@ -1,5 +1,5 @@
-//! The socket in the data folder, on which every call is an administrator's. Who can read that folder has all messages anyway, so a lost
-//! password is no lost cluster.
+//! The socket in the data folder, on which every caller is an administrator. Anyone who can read that folder has all messages anyway.
+//! With the socket, a lost password does not mean a lost cluster.
 
 use std::fs::{self, File, Permissions};
 use std::io;
@@ -28,7 +28,7 @@ use crate::when_woken::WhenWoken;
 const FILE: &str = "admin.sock";
 const ROOT: u32 = 0;
 
-/// The socket of a node that runs. Its file goes with it.
+/// The admin socket of a running node. Dropping it removes its file.
 pub(crate) struct AdminSocket {
     listener: UnixListener,
     path: PathBuf,
@@ -51,7 +51,7 @@ impl AdminSocket {
         // Some tools copy a socket as an empty file.
         let is_left = |found: fs::Metadata| found.file_type().is_socket() || found.len() == 0;
         if fs::symlink_metadata(&path).is_ok_and(is_left) {
-            // If it stays, the new one cannot be made, which is told.
+            // If the file stays, creating the new socket fails, and that is reported.
             let _ = fs::remove_file(path);
         }
     }
@@ -75,7 +75,7 @@ impl AdminSocket {
         Ok(socket)
     }
 
-    /// Its connections, each with so many bytes of publishes under way.
+    /// Accepts connections, each with its own byte budget for publishes in flight.
     pub(crate) fn accept(
         self,
         connection_bytes_max: u32,

@@ -16,10 +16,10 @@ use super::Authorization;
 /// The metadata in which a node says its id when it calls a member's port for clients. It counts only with the certificate of a node.
 pub(crate) const AS_NODE: &str = "ticketrail-node";
 
-/// See the module.
+/// The cached login of one connection.
 pub(crate) struct Login {
     source: Arc<Source>,
-    /// It has shown the certificate of a node.
+    /// The client presented a node certificate.
     is_node: bool,
     last: ArcSwapOption<Last>,
 }
@@ -43,7 +43,7 @@ impl Login {
         &self.source
     }
 
-    /// The caller of the last call, if this one presents the same and that still holds.
+    /// Returns the caller of the last call, if this call has the same credentials and they are still valid.
     pub(crate) fn remembered(&self, headers: &HeaderMap) -> Option<Caller> {
         let last = self.last.load();
         let last = last.as_deref()?;
@@ -55,7 +55,7 @@ impl Login {
         (is_same && last.caller.is_up_to_date()).then(|| last.caller.clone())
     }
 
-    /// The node that calls for itself, if this is one.
+    /// Returns the id of the calling node, if the caller is a node acting for itself.
     pub(crate) fn node(&self, headers: &HeaderMap) -> Option<NodeId> {
         let said = headers.get(AS_NODE).filter(|_| self.is_node)?;
         said.to_str().ok()?.parse().ok().map(NodeId)

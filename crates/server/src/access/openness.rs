@@ -27,14 +27,14 @@ const WORDS: [(OpenTo, &str); 4] = [
 /// The file of one node. A cluster that was never closed in any way has none.
 pub(crate) struct OpennessFile {
     folder: PathBuf,
-    /// What it says, or what its absence means.
+    /// The value in the file, or the value that a missing file implies.
     kept: OpenTo,
     /// What this node takes for true until it has caught up.
     presumed: OpenTo,
 }
 
 impl OpennessFile {
-    /// `told` is the word of the member through which this node joins.
+    /// `told` is the openness reported by the member through which this node joins.
     pub(crate) fn open(folder: &Path, is_founded_closed: bool, told: OpenTo) -> Self {
         let kept = match fs::read_to_string(folder.join(FILE)) {
             Ok(text) => {

@@ -14,13 +14,13 @@ pub(crate) struct Destination {
     pub(crate) exchange: String,
     /// Empty where they go to an exchange.
     pub(crate) queue: String,
-    /// How many were sent there, whatever became of them.
+    /// How many messages were sent there, accepted or not.
     pub(crate) messages: u64,
     /// When the last one came.
     pub(crate) last: Instant,
 }
 
-/// Those of one connection, the latest first.
+/// The destinations of one connection, most recent first.
 #[derive(Debug, Default)]
 pub(super) struct Destinations(pub(super) Vec<Destination>);
 
@@ -38,7 +38,7 @@ impl Destinations {
         }
     }
 
-    /// A new one takes the place of the oldest where the list is full.
+    /// If the list is full, a new destination replaces the oldest.
     fn bring_to_front(
         &mut self,
         namespace: &str,
@@ -59,7 +59,7 @@ impl Destinations {
                     last: now,
                 });
             }
-            // Into the same memory: who publishes to many queues in turn comes here for each message.
+            // Reuses the allocation: a client that publishes to many queues in turn gets here for each message.
             let place = self.0.len() - 1;
             let oldest = &mut self.0[place];
             namespace.clone_into(&mut oldest.namespace);

@@ -12,7 +12,7 @@ use crate::limits;
 /// A host and a user agent.
 pub(super) type Program = (IpAddr, String);
 
-/// See the top of the file.
+/// The programs that have called this node without TLS.
 #[derive(Debug, Default)]
 pub(crate) struct PlainClients(Mutex<HashMap<Program, Seen>>);
 
@@ -33,7 +33,7 @@ pub(crate) struct PlainCall<'a> {
     pub(crate) is_refused: bool,
 }
 
-/// One of them.
+/// A program that has called without TLS.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct PlainClient {
     pub(crate) host: IpAddr,
@@ -50,7 +50,7 @@ impl PlainClients {
     /// A plain connection makes a call, perhaps its first.
     pub(super) fn calls(&self, program: Program, call: PlainCall<'_>, is_first: bool) {
         let mut all = self.lock();
-        // Those with a connection stay, and the bound of connections bounds them. Half of the others go at once, which keeps this cheap.
+        // Connected programs stay; the connection limit bounds them. Half of the others are evicted at once, which keeps this cheap.
         if is_first
             && all.len() >= 2 * limits::PLAIN_CLIENTS_TOLD_MAX
             && all.len().is_multiple_of(limits::PLAIN_CLIENTS_TOLD_MAX)
@@ -93,7 +93,7 @@ impl PlainClients {
         self.lock().values().map(|seen| seen.connections).sum()
     }
 
-    /// The most recent first.
+    /// Lists the programs, most recent first.
     pub(crate) fn list(&self) -> Vec<PlainClient> {
         let one = |((host, program), seen): (&Program, &Seen)| PlainClient {
             host: *host,

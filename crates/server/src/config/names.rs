@@ -1,4 +1,4 @@
-//! What settings are called, for whoever was given a name in another place than the file.
+//! Finds the setting for a name that was given outside the settings file.
 
 use super::WrittenConfig;
 

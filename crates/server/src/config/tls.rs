@@ -59,7 +59,7 @@ pub struct TlsConfig {
 
 impl WrittenTls {
     pub(super) fn or(self, other: Self) -> Self {
-        // A key belongs to its certificate: that of the file is not the key of a flag's.
+        // A key belongs to its certificate: a key from the file must not be paired with a certificate from a flag.
         let key = match self.certificate.is_some() {
             true => self.key,
             false => self.key.or(other.key),

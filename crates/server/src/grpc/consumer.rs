@@ -102,7 +102,7 @@ impl Consumer {
         let client = Connected::of(&request);
         let (request, deadline, broker) = self.0.taken_by(request)?;
         let asked = receive_request(&request, client)?;
-        // Those of a group name its stream, as a settlement does.
+        // The receipts of a group name its stream, as a settlement does.
         let receipts = broker.receipts(self.0.cluster_id, &request.namespace, &request.queue);
         self.0.check_serving()?;
         let _place = self.0.broker.admission().place(Bound::LongPolls)?;
@@ -163,7 +163,7 @@ impl Consumer {
         })
     }
 
-    /// Where receipts alone tell the queues, a namespace that is named must be theirs. Queues that are gone have none.
+    /// If only the receipts identify the queues, a given namespace must be that of those queues. Deleted queues have none.
     fn check_namespace(&self, namespace: &str, batch: &SettleBatch) -> Checked<()> {
         if namespace.is_empty() {
             return Ok(());
@@ -185,8 +185,8 @@ impl Consumer {
         })
     }
 
-    /// The receipts name the incarnation; the name must be there all the same. Only where it is not
-    /// known here, the cluster is asked.
+    /// The receipts identify the queue's incarnation, but the name must still exist. The cluster is asked only if this node
+    /// does not know the name.
     async fn check_queue(&self, namespace: &str, queue: &str, deadline: Instant) -> Checked<()> {
         let named = namespace_or_default(namespace);
         let broker = &self.0.broker;

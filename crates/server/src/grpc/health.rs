@@ -15,7 +15,7 @@ use crate::node::SharedNode;
 
 /// Says that the process lives, whatever the cluster does.
 const LIVENESS: &str = "liveness";
-/// Says whether clients should be sent here: the node is well.
+/// Reports whether clients should be sent here, that is, whether the node is healthy.
 const READINESS: &str = "readiness";
 /// The names that say whether requests are served: the whole server, and each service.
 const SERVING: &[&str] = &[
@@ -32,8 +32,8 @@ const SERVING: &[&str] = &[
     "ticketrail.v1.UserService",
 ];
 
-/// The service as tonic has it, but for its streams: they end when the node stops, since no connection
-/// is closed before.
+/// Tonic's health service, except that its streams end when the node stops: a connection is not closed
+/// until they have ended.
 struct EndingHealth {
     inner: TonicHealth,
     node: SharedNode,
@@ -48,7 +48,7 @@ impl HealthService for EndingHealth {
         if request.get_ref().service != READINESS {
             return self.inner.check(request).await;
         }
-        // As it is now, and as `/readyz` and `GetCluster` tell it: what was reported is a moment old.
+        // Use the current health, as `/readyz` and `GetCluster` do: the reporter's value is slightly stale.
         let status = match self.node.health().unwell {
             None => Answered::Serving,
             Some(_) => Answered::NotServing,

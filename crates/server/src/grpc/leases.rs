@@ -81,7 +81,7 @@ pub(super) async fn end(
     })
 }
 
-/// From whom messages are taken; `None` is everybody, which must be said.
+/// The holder whose leases are ended. `None` means all holders, which the client must request explicitly.
 fn chosen(wire: Option<end_leases_request::Holder>) -> Checked<Option<Holder>> {
     match wire {
         Some(end_leases_request::Holder::SessionId(id)) => {

@@ -1,8 +1,8 @@
 //! gRPC, as clients speak it: each service of the protos has its name here. A request passes `call`, `convert`
 //! reads it, the broker does what it asks for, and `convert` writes the answer.
 //!
-//! Another protocol would be a folder beside this one. Its connections come from `listen`, and what
-//! `ticketrail_broker` names for protocols is as much for it.
+//! Another protocol would be a folder beside this one. It would get its connections from `listen`, and use the same
+//! API that `ticketrail_broker` offers to protocols.
 
 mod call;
 mod cluster;

@@ -34,7 +34,7 @@ impl Consumer {
         };
         let tag = tag(&request, &name, &messages);
         let mut from = peek_from(&request, &tag)?;
-        // Before it takes a share of what answers may have.
+        // Check the permission before taking a share of the budget for answers.
         let on = On::queue(&request.namespace, &name);
         broker.caller().require(Right::Peek, on).await?;
         let lease_now = broker.replica().with_state(State::lease_now);
@@ -63,7 +63,7 @@ impl Consumer {
             }
             match next {
                 Some(next) if !is_empty => from = next,
-                // Where nothing fits for long, the client sees that it goes on.
+                // If nothing matches for a long stretch, the client still sees progress.
                 end => break end,
             }
         };
@@ -76,7 +76,7 @@ impl Consumer {
         Ok(AnswerShare::with(answer, Some(share)))
     }
 
-    /// Reads messages onto a page; answers the first one that does not fit.
+    /// Reads messages onto a page; returns the first one that does not fit.
     async fn read(
         &self,
         queue: QueueId,
@@ -158,7 +158,7 @@ fn peek_from(request: &v1::PeekRequest, tag: &str) -> Checked<Offset> {
 
 struct Page {
     messages: Vec<v1::PeekedMessage>,
-    /// What the answer has by now.
+    /// The size of the answer so far.
     bytes: usize,
     without_bodies: bool,
 }

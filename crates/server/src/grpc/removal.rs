@@ -21,7 +21,7 @@ pub(super) struct Removal {
     namespace: String,
     name: Option<String>,
     group: Option<String>,
-    /// It went to the cluster, and no sure answer has come.
+    /// The request went to the cluster, and no definite answer has arrived.
     is_unknown: bool,
 }
 
@@ -38,7 +38,7 @@ impl Removal {
         }
     }
 
-    /// Where, and the name of the queue or exchange, if it is about one.
+    /// Sets the namespace, and the name of the queue or exchange, if any.
     pub(super) fn of(mut self, namespace: &str, name: Option<&str>) -> Self {
         namespace_or_default(namespace).clone_into(&mut self.namespace);
         self.name = name.map(str::to_owned);
@@ -62,22 +62,22 @@ impl Removal {
         outcome
     }
 
-    /// It is done, and there were no messages to count.
+    /// Logs a completed removal that has no message count.
     pub(super) fn tell(&self) {
         self.write("", None, None);
     }
 
-    /// It is done, and so many messages are gone.
+    /// Logs a completed removal with the number of removed messages.
     pub(super) fn tell_messages(&self, messages: u64) {
         self.write("", Some(messages), None);
     }
 
-    /// This job does it. The leader tells the count when the job ends.
+    /// Logs the job that performs the removal. The leader logs the count when the job ends.
     pub(super) fn tell_job(&self, job: u64) {
         self.write("", None, Some(job));
     }
 
-    /// A group is moved. The line says from where, so that an operator can move it back.
+    /// Logs a seek with the group's old position, so that an operator can move it back.
     pub(super) fn tell_seek(&self, sought: &Sought) {
         let client = self.client.as_deref();
         tracing::info!(

@@ -35,7 +35,7 @@ use crate::node::SharedNode;
 use crate::run::RunError;
 use crate::tls::{Encryption, Party, Protection};
 
-/// All public services, with reflection where it is wished.
+/// All public services, with reflection if it is enabled.
 pub(crate) fn routes(
     node: &SharedNode,
     health: HealthServer<impl Health>,
@@ -91,7 +91,7 @@ fn client_server() -> Server {
         .http2_keepalive_timeout(Some(limits::CLIENT_PING_TIMEOUT))
 }
 
-/// The same for peers.
+/// A gRPC server for peers.
 pub(crate) fn peer_server() -> Server {
     server(
         limits::PEER_STREAM_WINDOW_BYTES,

@@ -25,11 +25,11 @@ pub(crate) struct Outbox<T> {
     /// Resolves when the client is gone. Made once: a stream waits for it at each frame.
     closed: WhenWoken<BoxFuture<'static, ()>>,
     waiting: VecDeque<T>,
-    /// Since when nothing moved on although something waits.
+    /// Since when frames have been waiting without progress.
     waiting_since: Option<Instant>,
-    /// How long that may last.
+    /// How long frames may wait without progress.
     patience: Duration,
-    /// Why it ended, for a client that reads again after it was cut off.
+    /// Why the stream ended, for a client that reads again after it was cut off.
     last_word: Arc<OnceLock<Status>>,
 }
 
@@ -55,7 +55,7 @@ impl<T: Send + 'static> Outbox<T> {
         )
     }
 
-    /// The client may be silent for so long, where that is longer than usual: the lease of a consumer.
+    /// Lets the client be silent for `time`, a consumer's lease, if that is longer than the default.
     pub(crate) fn bear_silence_for(&mut self, time: Duration) {
         self.patience = time.max(limits::SLOW_READER_MAX);
     }
@@ -70,12 +70,12 @@ impl<T: Send + 'static> Outbox<T> {
         self.waiting.back_mut()
     }
 
-    /// Nothing waits.
+    /// Whether no frame is waiting.
     pub(crate) fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }
 
-    /// As much waits as should.
+    /// Whether the maximum number of frames is waiting.
     pub(crate) fn is_full(&self) -> bool {
         self.waiting.len() >= limits::FRAMES_WAITING_MAX
     }
@@ -119,7 +119,7 @@ impl<T: Send + 'static> Outbox<T> {
         Ok(())
     }
 
-    /// The client says something: it is there, and busy with what it read.
+    /// Records activity of the client: it is alive, and busy with what it has read.
     pub(crate) fn heard(&mut self) {
         self.waiting_since = None;
     }
@@ -137,7 +137,7 @@ impl<T: Send + 'static> Outbox<T> {
         }
     }
 
-    /// Writes what waits, then ends the stream, with a problem or well.
+    /// Writes the waiting frames, then ends the stream with a problem or with OK.
     pub(crate) async fn end(mut self, end: Result<(), Problem>) {
         let all = async {
             while !self.waiting.is_empty() {
@@ -202,7 +202,7 @@ pub(crate) async fn next_frame<T>(frames: &mut Streaming<T>) -> Result<Option<T>
         .map_err(|status| frame_problem(&status))
 }
 
-/// A frame that is there already.
+/// Returns a frame that has already arrived, without waiting.
 pub(crate) fn frame_at_hand<T>(frames: &mut Streaming<T>) -> Option<Result<Option<T>, Problem>> {
     next_frame(frames).now_or_never()
 }

@@ -15,7 +15,7 @@ use super::convert::{self, Checked};
 use crate::limits;
 use crate::node::SharedNode;
 
-/// See the top of the file.
+/// The implementation of `ticketrail.v1.TransactionService`.
 pub(crate) struct Transactions(pub(crate) SharedNode);
 
 #[tonic::async_trait]
@@ -119,7 +119,7 @@ impl Transactions {
     }
 }
 
-/// One settlement, with paths from the item on.
+/// Converts one settlement. Field paths are relative to the item.
 fn settlement(
     broker: &OnBehalf,
     item: &v1::SettleItem,

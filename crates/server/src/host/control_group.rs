@@ -22,7 +22,7 @@ struct Tree<'a> {
 }
 
 impl<'a> Tree<'a> {
-    /// Of a line such as `35 29 0:30 / /sys/fs/cgroup/memory rw shared:9 - cgroup cgroup rw,memory`.
+    /// Parses a line such as `35 29 0:30 / /sys/fs/cgroup/memory rw shared:9 - cgroup cgroup rw,memory`.
     fn of_mount(line: &'a str) -> Option<Self> {
         let (place, system) = line.split_once(" - ")?;
         let mut place = place.split(' ').skip(3);
@@ -41,7 +41,7 @@ impl<'a> Tree<'a> {
         })
     }
 
-    /// The limits of the group of this process and of all around it.
+    /// The limits of this process's group and of its ancestors.
     fn limits(&self, root: &Path, groups: &str) -> Vec<u64> {
         // `4:memory:/docker/1f`, and for version 2 `0::/system.slice/ticketrail.service`.
         let group = groups.lines().find_map(|line| {
@@ -53,7 +53,7 @@ impl<'a> Tree<'a> {
             is_this.then_some(group)
         });
         let within = Path::new(group.unwrap_or("/"));
-        // What lies outside of what is shown cannot be read.
+        // Groups outside the mounted subtree cannot be read.
         let within = within.strip_prefix(self.shows).unwrap_or(Path::new(""));
         let top = root.join(self.mounted_at.trim_start_matches('/'));
         // Above `memory.high` (`MemoryHigh` of systemd) a process is not killed, but throttled until it seems to hang.

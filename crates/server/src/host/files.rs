@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::limits;
 
-/// What to do where there are too few.
+/// Advice for the operator when too few open files are allowed.
 pub(crate) const ADVICE: &str =
     "raise the limit of open files (`ulimit -n`, `LimitNOFILE`, `prlimit`)";
 
@@ -37,7 +37,7 @@ pub fn has_files_to_spare() -> bool {
     Caller::Client.may_stay(0)
 }
 
-/// Who comes to a listener.
+/// The kind of caller that a listener serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Caller {
     Client,
@@ -46,13 +46,13 @@ pub(crate) enum Caller {
 }
 
 impl Caller {
-    /// Whether there are files for the connection that was just accepted, beside so many of its kind.
+    /// Whether enough files are free to keep a newly accepted connection, given `others` connections of its kind.
     pub(crate) fn may_stay(self, others: u64) -> bool {
         let limit = limit();
         let left_free = match self {
             Self::Scraper if others < limits::SCRAPERS_ALWAYS => 0,
             Self::Peer if others < limits::PEERS_ALWAYS => 0,
-            // Less than clients are closed for.
+            // This is below the threshold at which clients are disconnected.
             Self::Peer => share(limit) / 4,
             Self::Client | Self::Scraper => share(limit),
         };
@@ -64,7 +64,7 @@ impl Caller {
 #[derive(Debug, Default)]
 pub(crate) struct Lent(Mutex<BTreeMap<RawFd, CancellationToken>>);
 
-/// One of them. It must be dropped before its descriptor is closed, whose number is then another's.
+/// The entry of one such connection. It must be dropped before its descriptor is closed, since the number may then be reused.
 pub(crate) struct Loan(Arc<Lent>, RawFd);
 
 impl Lent {
@@ -74,7 +74,7 @@ impl Lent {
         Loan(Arc::clone(self), file)
     }
 
-    /// Where half of the share is gone, since the log has grown or the limit was lowered, closes connections until it is whole.
+    /// If half of the reserve is gone, because the log grew or the limit was lowered, closes connections until it is restored.
     pub(crate) fn take_back(&self) {
         let limit = limit();
         let share = share(limit);

@@ -8,7 +8,7 @@ use std::io::{self, Seek};
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
-/// A megabyte-sized guess where the machine does not say: small, so that nothing is promised.
+/// The memory size assumed if the machine does not report it: small, to be on the safe side.
 const MEMORY_UNKNOWN: u64 = 1 << 30;
 
 /// Memory that this process may take: the machine's, or that of the control group that leaves it the least.
@@ -23,7 +23,7 @@ pub(crate) fn memory_bytes() -> u64 {
 
 /// Resident memory of this process.
 pub(crate) fn resident_bytes() -> io::Result<u64> {
-    // Kept open: a log that waits for open files is when memory grows.
+    // Kept open, because memory grows just when the log is waiting for a free file descriptor.
     static STATUS: Mutex<Option<File>> = Mutex::new(None);
     let mut status = STATUS.lock().unwrap_or_else(PoisonError::into_inner);
     let file = match &mut *status {

@@ -54,7 +54,7 @@ impl Guarded {
         let watch = watch
             .inspect_err(|error| tracing::debug!(%from, %error, "a connection ended at once"))
             .ok()?;
-        // On a socket for both, an IPv4 address is written as one of IPv6.
+        // A dual-stack socket reports an IPv4 address in IPv6 form.
         let from = SocketAddr::new(from.ip().to_canonical(), from.port());
         let (client, connected) = door
             .clients

@@ -32,20 +32,20 @@ pub(crate) use opening::Accepted;
 pub(crate) struct Connection {
     /// Its other end, as this machine sees it.
     pub(crate) from: SocketAddr,
-    /// Bytes of publishes.
+    /// The connection's byte budget for publishes.
     pub(crate) publish: PublishBudget,
-    /// What is known of the client, where it is one.
+    /// What is known about the client, if this is a client connection.
     pub(crate) client: Option<Arc<Client>>,
     /// Whether it has TLS.
     pub(crate) protection: Protection,
-    /// Whom it has logged in as.
+    /// The connection's login.
     pub(crate) login: Arc<Login>,
 }
 
-/// What a listener lets in.
+/// A listener's rules for accepting connections.
 #[derive(Clone, Debug)]
 pub(crate) struct Door {
-    /// Who comes.
+    /// The kind of caller that the listener serves.
     pub(crate) caller: Caller,
     /// Connections at a time; more are closed.
     pub(crate) connections_max: usize,
@@ -55,11 +55,11 @@ pub(crate) struct Door {
     pub(crate) greeting_wait: Duration,
     /// Bytes of publishes under way on one connection.
     pub(crate) connection_bytes_max: u32,
-    /// For clients: those too many are told so, and counted here.
+    /// For clients: excess connections are sent a refusal, and counted here.
     pub(crate) admission: Option<Arc<Admission>>,
-    /// For clients: who they are.
+    /// For clients: the list of open connections.
     pub(crate) clients: Option<Arc<Clients>>,
-    /// For clients: they give their files back when the node needs them.
+    /// For clients: the connections to close when the node needs their file descriptors.
     pub(crate) lent: Option<Arc<Lent>>,
     /// The node's TLS.
     pub(crate) encryption: Encryption,

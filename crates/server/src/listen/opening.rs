@@ -81,7 +81,7 @@ pub(super) fn open_all(
     stream::unfold(opening, next).boxed()
 }
 
-/// `None` if it went without a word, or is refused.
+/// Returns `None` if the connection ended without sending anything, or is refused.
 async fn open(
     mut guarded: Guarded,
     caller: Caller,
@@ -128,7 +128,7 @@ async fn open(
         if accepted.is_pipeline {
             return None;
         }
-        // Its calls are told why they are refused. But it never counts as having greeted, so it keeps no place of a node.
+        // Its calls are refused with a reason. But it never counts as having greeted, so it cannot keep a slot meant for a node.
         accepted.greeting.as_mut()?.bytes_left = usize::MAX;
     }
     Some(accepted)
@@ -211,7 +211,7 @@ impl Accepted {
         self.is_pipeline
     }
 
-    /// Whom it logs in as.
+    /// The connection's login.
     pub(crate) fn login(&self) -> Arc<Login> {
         Arc::clone(&self.connection.login)
     }

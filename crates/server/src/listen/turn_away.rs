@@ -1,4 +1,4 @@
-//! The goodbye to a connection that has no place.
+//! Refuses a connection for which there is no room.
 
 use std::io;
 use std::sync::Arc;
@@ -13,8 +13,8 @@ use super::Door;
 use crate::limits;
 use crate::tls::Party;
 
-/// Says goodbye to a connection that has no place, in words that its client can show, and gives it
-/// a moment to read them.
+/// Refuses a connection for which there is no room, with a reason that its client can show, and gives the client
+/// a moment to read it.
 pub(super) fn turn_away(stream: TcpStream, why: &str, door: &Door, at_once: &Arc<Semaphore>) {
     door.counts.refuse();
     let Some(admission) = &door.admission else {
@@ -31,19 +31,19 @@ pub(super) fn turn_away(stream: TcpStream, why: &str, door: &Door, at_once: &Arc
             let mut stream = opened(stream, certificates).await?;
             stream.write_all(&farewell).await?;
             stream.shutdown().await?;
-            // Closing while something is unread would take the words back.
+            // Closing with unread input would discard the refusal.
             let mut unread = [0; 1_024];
             while stream.read(&mut unread).await? > 0 {}
             io::Result::Ok(())
         };
-        // Whoever does not listen, or is gone, needs no words.
+        // A client that does not read, or is gone, needs no refusal.
         let _ = tokio::time::timeout(limits::TURN_AWAY_WAIT_MAX, said).await;
         drop(permit);
     });
 }
 
-/// A GOAWAY of ENHANCE_YOUR_CALM that says why. No settings come before it: to clients such as gRPC's C core a connection stands with these, and
-/// they would come back at once instead of trying another node.
+/// A GOAWAY of ENHANCE_YOUR_CALM with the reason. No SETTINGS precede it: clients such as gRPC's C core would then consider the
+/// connection established, and reconnect at once instead of trying another node.
 fn farewell(why: &str) -> Vec<u8> {
     const NO_STREAM_ENHANCE_YOUR_CALM: [u8; 8] = [0, 0, 0, 0, 0, 0, 0, 0xb];
     let length = u8::try_from(NO_STREAM_ENHANCE_YOUR_CALM.len() + why.len()).unwrap_or(u8::MAX);

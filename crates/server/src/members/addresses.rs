@@ -42,7 +42,7 @@ pub(super) async fn move_leader(
     set_own(broker, peers, address, deadline).await
 }
 
-/// The same, wherever they lead.
+/// Sets the leader's own addresses without checking where they lead.
 pub(crate) async fn set_own(
     broker: &Broker,
     peers: &Peers,
@@ -69,7 +69,7 @@ pub(crate) async fn leads_here(peers: &Peers, address: &str) -> Result<(), Strin
     }
 }
 
-/// Refuses a new address of another member while that runs twice.
+/// Refuses a new address for another member while two copies of that member are running.
 pub(super) async fn check_no_copy(
     broker: &Broker,
     peers: &Peers,

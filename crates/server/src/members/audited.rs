@@ -11,7 +11,7 @@ use tonic::Status;
 use super::{Wanted, change};
 use crate::node::Node;
 
-/// A joining node asks again and again, until it has caught up. Within so many entries of the audit log, that is noted once.
+/// A joining node repeats its request until it has caught up. This many entries of the audit log are searched, to record it once.
 const REPEATS_LOOKED_FOR: usize = 16;
 
 /// Makes a change for an administrator, or for a node that adds or promotes itself.
@@ -28,7 +28,7 @@ pub(crate) async fn change_for(
     }
     let act = act(broker, wanted);
     let mut is_due = !is_so(broker, wanted) && !is_repeated(broker, wanted, &act);
-    // Without a leader the change says so, and soon.
+    // Without a leader, the change itself soon reports that.
     let has_leader = broker.leadership().borrow().leader.is_some();
     if is_due && has_leader {
         is_due = !broker.try_to_note(act.clone(), deadline).await;

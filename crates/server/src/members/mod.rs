@@ -1,4 +1,4 @@
-//! Changes of the members: brought to the leader, wherever it is.
+//! Membership changes, forwarded to the current leader.
 
 pub(crate) mod addresses;
 mod audited;
@@ -55,10 +55,10 @@ pub(crate) async fn change(
             Err(status) if is_elsewhere(&status) => {}
             made => return made,
         }
-        // Nothing was done. Whoever leads is known soon.
+        // Nothing was done. The leader will be known soon.
         let until = deadline.min(Instant::now() + LOOK_AGAIN);
         let _ = timeout_at(until, leadership.changed()).await;
-        // A node that knows of no leader for so long says so: the client has others to ask.
+        // A node that has known no leader for too long reports that: the client can ask other nodes.
         let now = Instant::now();
         let hopeless = leader.is_none() && now >= leader_until;
         if now >= deadline || hopeless {

@@ -19,11 +19,11 @@ use super::transactions::TransactionCounts;
 
 /// Codes that gRPC has, 0 to 16.
 const CODES: usize = 17;
-/// Where calls of methods are counted that are not ours: health, reflection, and what does not exist.
+/// The label for calls of methods that are not ours: health, reflection, and unknown methods.
 const OTHER: &str = "other";
 const STATUS: &str = "grpc-status";
 
-/// What is counted.
+/// The counters of all client calls.
 #[derive(Debug)]
 pub(crate) struct Calls {
     /// By path, ascending; the last is [`OTHER`].
@@ -75,7 +75,7 @@ impl Default for Calls {
 }
 
 impl Calls {
-    /// A call of a path begins.
+    /// Records the start of a call to `path`.
     pub(crate) fn begin(self: &Arc<Self>, path: &str) -> Call {
         let ours = &self.methods[..self.methods.len() - 1];
         let found = ours.binary_search_by(|method| method.path.as_str().cmp(path));
@@ -88,7 +88,7 @@ impl Calls {
         }
     }
 
-    /// Something was refused; a call's own refusal is counted by its [`Call`].
+    /// Counts a refusal; a call's own refusal is counted by its [`Call`].
     pub(crate) fn refused(&self, reason: Reason) {
         // The order of the enum is that of ALL.
         if let Some(count) = self.refusals.get(reason as usize) {

@@ -11,19 +11,19 @@ pub(crate) struct Connections {
     refused: AtomicU64,
 }
 
-/// One that is open; counted until it is dropped.
+/// An open connection; counted until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Connection(Arc<Connections>);
 
 impl Connections {
-    /// One was accepted.
+    /// Counts an accepted connection.
     pub(crate) fn accept(self: &Arc<Self>) -> Connection {
         self.accepted.fetch_add(1, Ordering::Relaxed);
         self.open.fetch_add(1, Ordering::Relaxed);
         Connection(Arc::clone(self))
     }
 
-    /// One was closed at once.
+    /// Counts a connection that was closed at once.
     pub(crate) fn refuse(&self) {
         self.refused.fetch_add(1, Ordering::Relaxed);
     }

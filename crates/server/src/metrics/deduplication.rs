@@ -9,11 +9,11 @@ use super::names as n;
 use super::text::Text;
 use crate::limits;
 
-/// See the top of the file.
+/// The number of remembered deduplication ids, in total and by namespace.
 #[derive(Debug, Default)]
 pub(super) struct DeduplicationIds {
     all: u64,
-    /// Of the namespaces that have the most.
+    /// The counts of the namespaces that have the most ids.
     largest: Vec<(String, u64)>,
 }
 

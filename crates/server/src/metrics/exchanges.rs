@@ -10,7 +10,7 @@ use crate::limits;
 pub(super) struct Exchanges {
     pub(super) count: u64,
     pub(super) bindings: u64,
-    /// Those whose messages reached no queue, up to [`limits::LOSING_EXCHANGES_SHOWN_MAX`].
+    /// The exchanges with messages that reached no queue, up to [`limits::LOSING_EXCHANGES_SHOWN_MAX`].
     pub(super) losing: Vec<Losing>,
 }
 
@@ -22,7 +22,7 @@ pub(super) struct Losing {
     pub(super) unroutable: u64,
 }
 
-/// The last exchange that was counted, behind its namespace.
+/// The namespace and name of the last exchange that was counted.
 type Counted = (String, String);
 
 impl Exchanges {
@@ -38,7 +38,7 @@ impl Exchanges {
         }
     }
 
-    /// Counts the next exchanges, and tells the last of them unless these were all.
+    /// Counts the next exchanges. Returns the last of them, or `None` if no more follow.
     fn page(&mut self, state: &State, after: Option<&Counted>) -> Option<Counted> {
         let mut places_left = limits::QUEUES_PER_HOLD;
         let begun = after.map(|(namespace, _)| namespace.as_str());

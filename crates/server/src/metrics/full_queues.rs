@@ -13,12 +13,12 @@ use crate::limits;
 /// A namespace, and a queue in it; no queue for its quota.
 type Name = (String, Option<String>);
 
-/// What is counted, for the first queues and namespaces that were full; all others are summed up.
+/// Refusal counts for the first queues and namespaces that were full; all others are summed up.
 #[derive(Debug, Default)]
 pub(crate) struct FullQueues(Mutex<BTreeMap<Name, u64>>);
 
 impl FullQueues {
-    /// Counts those among the refused messages of a publish.
+    /// Counts the messages of a publish that were refused for a full queue or quota.
     pub(crate) fn count(&self, namespace: &str, refused: &[RefusedItem]) {
         for item in refused {
             match &item.rejection {
@@ -43,7 +43,7 @@ impl FullQueues {
         *counts.entry(name).or_default() += 1;
     }
 
-    /// How many there were of each.
+    /// The number of refused messages per queue or namespace.
     pub(super) fn each(&self) -> BTreeMap<Name, u64> {
         self.counts().clone()
     }

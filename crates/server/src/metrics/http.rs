@@ -29,7 +29,7 @@ use crate::tls::Encryption;
 
 type Body = UnsyncBoxBody<Bytes, Infallible>;
 
-/// What there is to tell, once the node has started.
+/// The source of the metrics; set once the node has started.
 pub(crate) type Started = Arc<OnceLock<Arc<Watched>>>;
 
 const INDEX: &str = "Ticketrail.\n\
@@ -38,8 +38,8 @@ const INDEX: &str = "Ticketrail.\n\
     /healthz  200 while the process works\n\
     /readyz   200 while this node serves clients\n";
 
-/// Serves until `stop`; connections that are open then are cut off. A node that still starts, which may take it hours where it fetches
-/// its state from another one, says that it lives.
+/// Serves until `stop`, then cuts off open connections. A node reports that it is alive even while it starts, which may take
+/// hours if it fetches its state from another node.
 pub(crate) async fn serve(
     listener: TcpListener,
     counts: Arc<Connections>,
@@ -132,7 +132,7 @@ fn refused(problem: &Problem) -> Response<Body> {
 async fn metrics(watched: Arc<Watched>) -> Response<Body> {
     let (pieces, mut written) = mpsc::channel(limits::SCRAPE_PIECES_MAX);
     tokio::spawn(async move { watched.scrape(pieces).await });
-    // The first piece comes when everything is gathered: one that waits too long is told so.
+    // The first piece comes when everything is gathered. A scraper that waits too long gets an error.
     let Ok(Some(first)) = timeout(limits::SCRAPE_WAIT_MAX, written.recv()).await else {
         return plain(
             StatusCode::SERVICE_UNAVAILABLE,
@@ -148,7 +148,7 @@ async fn metrics(watched: Arc<Watched>) -> Response<Body> {
     response
 }
 
-/// What is known of a node that reads its disk, or fetches its state.
+/// The response of a node that is still reading its disk or fetching its state.
 fn starting(path: &str) -> Response<Body> {
     match path {
         "/healthz" => plain(StatusCode::OK, "ok: it starts\n"),
@@ -167,7 +167,7 @@ async fn targets(watched: &Watched) -> Response<Body> {
     response
 }
 
-/// The process works, whatever the cluster does: starting it again would not help.
+/// Liveness: reports whether the process works, whatever the cluster does, since a restart would not help with that.
 fn healthz(watched: &Watched) -> Response<Body> {
     let failure = watched.node.broker.replica().failure().borrow().clone();
     match failure {
@@ -176,7 +176,7 @@ fn healthz(watched: &Watched) -> Response<Body> {
     }
 }
 
-/// Clients are served here.
+/// Readiness: reports whether this node serves clients.
 fn readyz(watched: &Watched) -> Response<Body> {
     match watched.node.health().unwell {
         None => plain(StatusCode::OK, "ready\n"),

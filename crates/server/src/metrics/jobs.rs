@@ -9,7 +9,7 @@ use super::text::Text;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Jobs {
     running: u64,
-    /// A queue that they send to is full.
+    /// Jobs that wait because a queue that they send to is full.
     waiting: u64,
     paused: u64,
 }

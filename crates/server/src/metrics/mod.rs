@@ -1,5 +1,5 @@
-//! What this node tells those who watch it, over plain HTTP: `/metrics` for Prometheus, `/healthz` and
-//! `/readyz` for whoever starts and stops processes.
+//! The node's HTTP endpoints for monitoring: `/metrics` for Prometheus, `/healthz` and
+//! `/readyz` for process supervisors.
 //!
 //! Numbers are counted where things happen (`ticketrail-storage`, `-raft`, `-broker`, and [`Calls`] and
 //! [`Connections`] here) and read when someone asks. Every name, label and help text is in [`names`].

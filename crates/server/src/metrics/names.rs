@@ -39,7 +39,7 @@ macro_rules! metrics {
             help: $help,
         };)*
 
-        /// All of them.
+        /// All metrics.
         #[cfg(test)]
         pub(crate) const ALL: &[Metric] = &[$($metric,)*];
     };
@@ -414,7 +414,7 @@ metrics! {
     TLS_HANDSHAKE_FAILURES = Counter "ticketrail_tls_handshake_failures_total" ["of"]
         "TLS handshakes with `clients`, or with `nodes`, that failed.";
 
-    // The process, in the words that all exporters use.
+    // The process, with the names that all exporters use.
     BUILD_INFO = Gauge "ticketrail_build_info" ["version", "cluster", "node"]
         "Always 1; the labels name the version, the cluster and the node.";
     PROCESS_CPU = Counter "process_cpu_seconds_total" []

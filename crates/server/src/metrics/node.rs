@@ -17,13 +17,13 @@ use crate::data_folder::DataFolder;
 const MS: f64 = 1e3;
 const NS: f64 = 1e9;
 
-/// What is looked at where nothing else waits for it.
+/// The measurements that need system calls, taken on a thread that may block.
 pub(super) struct Machine {
     pub(super) process: Process,
     pub(super) data: Option<DataFolder>,
 }
 
-/// Writes all of it.
+/// Writes all metrics of the node.
 pub(super) fn write(watched: &Watched, machine: &Machine, text: &mut Text) {
     let node = &watched.node;
     let replica = node.broker.replica();
@@ -61,7 +61,7 @@ fn health_of(health: &Health, text: &mut Text) {
 
 fn raft(status: &Status, text: &mut Text) {
     let is_leader = status.leader == Some(status.node_id);
-    // One that no majority answers may have been replaced, and can do nothing.
+    // A leader that no majority answers may have been replaced, and can do nothing.
     let leader = status.leader.filter(|_| has_quorum(status));
     let leads = leader == Some(status.node_id);
     text.one(&n::IS_LEADER, u8::from(leads));
@@ -111,7 +111,7 @@ fn peers(watched: &Watched, status: &Status, text: &mut Text) {
         let seconds = silence.as_secs_f64();
         text.sample(&n::PEER_ANSWER_AGE, &[&id.0.to_string()], seconds);
     }
-    // Followers hear their leader alone: what one says of another follower tells nothing.
+    // Followers hear only from their leader, so one follower's view of another is meaningless.
     let view = watched.node.broker.cluster();
     let hears = |id: NodeId| is_leader || status.leader == Some(id);
     let heard = view.nodes.iter().filter(|node| hears(node.node));
@@ -181,7 +181,7 @@ fn clients(watched: &Watched, text: &mut Text) {
     for (method, open, _) in calls.methods() {
         text.sample(&n::CALLS_IN_FLIGHT, &[method], open);
     }
-    // All of them from the start: a first refusal must be seen as a rise from 0.
+    // Write all reasons from the start: a first refusal must be seen as a rise from 0.
     text.begin(&n::REFUSALS);
     for (reason, count) in calls.refusals() {
         text.sample(&n::REFUSALS, &[reason.as_str()], count);

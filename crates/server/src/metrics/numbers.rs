@@ -7,18 +7,18 @@ use ticketrail_core::view::QueueView;
 use super::streams::{Kept, Lag};
 use super::workers;
 
-/// See the top of the file.
+/// The metric values of one work queue, stream or group, or the sum of many.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Numbers {
     pub(super) ready: u64,
     pub(super) in_flight: u64,
     pub(super) delayed: u64,
     pub(super) parked: u64,
-    /// Of these, those that wait for their dead-letter target.
+    /// The parked messages that wait for their dead-letter target.
     pub(super) waiting_dead_letters: u64,
     pub(super) bytes: u64,
     pub(super) consumers: u64,
-    /// On this node alone.
+    /// The workers on this node only.
     pub(super) workers: WorkerCounts,
     pub(super) failing: u64,
     pub(super) keys: u64,
@@ -31,9 +31,9 @@ pub(super) struct Numbers {
     /// Milliseconds of lease time.
     pub(super) oldest_lease_age: u64,
     pub(super) counters: Counters,
-    /// Only of streams.
+    /// Set only for streams.
     pub(super) kept: Kept,
-    /// Only of groups.
+    /// Set only for groups.
     pub(super) lag: Lag,
 }
 

@@ -15,7 +15,7 @@ pub(super) struct Process {
 impl Process {
     pub(super) fn read() -> Self {
         let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
-        // Behind the name, which may hold anything: field 3 is the first.
+        // Parse after the process name, which may contain anything. Field 3 is the first there.
         let fields: Vec<&str> = stat
             .rsplit_once(')')
             .map(|(_, fields)| fields.split_whitespace().collect())

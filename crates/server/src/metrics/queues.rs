@@ -19,7 +19,7 @@ use crate::limits;
 #[derive(Debug)]
 pub(super) struct Shown {
     namespace: String,
-    /// Of a group, the joined name.
+    /// The queue's name; for a group, the joined name.
     name: String,
     numbers: Numbers,
 }
@@ -67,7 +67,7 @@ pub(super) struct Queues {
     pub(super) groups: Series,
     /// The sum of all work queues.
     pub(super) all: Numbers,
-    /// The time of day at which it began, in milliseconds.
+    /// The wall time at which gathering began, in milliseconds.
     pub(super) now_ms: u64,
     pub(super) unroutable: u64,
     pub(super) producers: usize,
@@ -101,7 +101,7 @@ impl Queues {
         }
     }
 
-    /// The next queues; the last one's id unless these were all.
+    /// Gathers the next queues. Returns the last one's id, or `None` if no more follow.
     fn page(
         &mut self,
         state: &State,

@@ -9,7 +9,7 @@ use super::text::Text;
 
 const NS: f64 = 1e9;
 
-/// Writes all of it.
+/// Writes all metrics of the replica.
 pub(super) fn write(replica: &Replica, text: &mut Text) {
     log(&replica.figures(), text);
     disk_use(replica.disk_use(), text);

@@ -27,23 +27,23 @@ use crate::node::SharedNode;
 /// Stands for all queues without series of their own; no queue can have this name.
 pub(super) const OTHERS: &str = "tr.other";
 
-/// All that is watched of a node.
+/// The sources of a node's metrics.
 pub(crate) struct Watched {
     pub(crate) node: SharedNode,
     pub(crate) data_dir: PathBuf,
-    /// Queues that have series of their own, at most.
+    /// Maximum queues that have their own series.
     pub(crate) queues_max: usize,
     pub(crate) clients: Arc<Connections>,
     pub(crate) peers: Arc<Connections>,
     pub(crate) scrapers: Arc<Connections>,
     /// Held by the answer that is under way.
     pub(super) turn: AsyncMutex<()>,
-    /// Of work queues, streams and groups.
+    /// The summed counters of the work queues, streams and groups without their own series.
     others: Mutex<[Growing; 3]>,
     pub(super) targets: Targets,
 }
 
-/// Who asked is gone, or reads no more.
+/// The scraper has disconnected or stopped reading.
 struct Gone;
 
 impl Watched {
@@ -71,7 +71,7 @@ impl Watched {
     /// Gathers and writes everything; ends early when nobody reads any more. One at a time.
     pub(super) async fn scrape(&self, pieces: mpsc::Sender<Bytes>) {
         let _turn = self.turn.lock().await;
-        // An error means that who asked is gone: nobody to tell.
+        // An error means that the scraper is gone, so there is nobody to report it to.
         let _ = self.write(&pieces).await;
     }
 
@@ -136,7 +136,7 @@ impl Watched {
         }
     }
 
-    /// What takes system calls, on a thread that may wait.
+    /// Takes the measurements that need system calls, on a thread that may block.
     async fn machine(&self) -> Machine {
         let root = self.data_dir.clone();
         let look = move || Machine {
@@ -187,7 +187,7 @@ async fn send_if_full(text: &mut Text, pieces: &mpsc::Sender<Bytes>) -> Result<(
 
 async fn send(text: &mut Text, pieces: &mpsc::Sender<Bytes>) -> Result<(), Gone> {
     let piece = Bytes::from(text.take());
-    // Who reads no more holds up all others: it is the turn of one at a time.
+    // A scraper that stops reading blocks all others, since only one is served at a time.
     match timeout(limits::SCRAPE_READ_MAX, pieces.send(piece)).await {
         Ok(sent) => sent.map_err(|_| Gone),
         Err(_) => Err(Gone),

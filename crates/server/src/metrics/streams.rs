@@ -12,7 +12,7 @@ pub(super) struct Kept {
     groups: u64,
     /// Milliseconds since 1970.
     oldest: Option<u64>,
-    /// Where its limits of bytes and messages end its growth.
+    /// The size at which the stream's byte and message limits stop its growth.
     bytes_max: Option<u64>,
     age_max_ms: Option<u64>,
 }

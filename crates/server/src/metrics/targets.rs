@@ -9,7 +9,7 @@ use ticketrail_core::NodeId;
 
 use crate::node::Node;
 
-/// Where each node was last known to serve them: one that is down stays a target, or nobody would hear that it is down.
+/// The last known metrics address of each node. A node that is down stays a target, or nobody would notice that it is down.
 #[derive(Debug, Default)]
 pub(super) struct Targets(Mutex<BTreeMap<NodeId, Option<String>>>);
 
@@ -32,7 +32,7 @@ impl Targets {
         let addresses = members.iter().filter_map(|(id, member)| {
             let address = match known.get(id) {
                 Some(told) => told.clone(),
-                // It was down since this process began: most clusters have one port for it.
+                // The member has been down since this process started. Most clusters use the same metrics port on all nodes.
                 None => on_the_port_of(own?, &member.address.peer),
             };
             Some((*id, address?))

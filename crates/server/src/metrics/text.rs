@@ -52,7 +52,7 @@ impl Text {
         }
     }
 
-    /// A histogram without labels, with one unit of the metric for `scale` of what was counted.
+    /// Writes a histogram without labels; `scale` counted units make one unit of the metric.
     pub(crate) fn histogram(&mut self, metric: &Metric, counts: &HistogramCounts, scale: f64) {
         debug_assert_eq!(metric.kind, Kind::Histogram);
         self.begin(metric);
@@ -75,7 +75,7 @@ impl Text {
         self.0.len()
     }
 
-    /// What was made so far; goes on empty.
+    /// Returns the text so far, and leaves the buffer empty.
     pub(crate) fn take(&mut self) -> String {
         std::mem::take(&mut self.0)
     }

@@ -5,7 +5,7 @@ use ticketrail_proto::v1::{CertificateInUse, CertificateUse, NodeTls, TlsPolicy}
 use super::names as n;
 use super::text::Text;
 
-/// Writes all of them. The failed handshakes are those of clients, and those of nodes.
+/// Writes all TLS metrics. `handshake_failures` has the count for clients, then that for nodes.
 pub(super) fn write(tls: &NodeTls, handshake_failures: (u64, u64), text: &mut Text) {
     let dated = || tls.certificates.iter().filter_map(dates);
     text.begin(&n::CERTIFICATE_EXPIRES);
@@ -35,7 +35,7 @@ pub(super) fn write(tls: &NodeTls, handshake_failures: (u64, u64), text: &mut Te
     }
 }
 
-/// Its label, its begin and its end, in seconds since 1970.
+/// A certificate's label, and the start and end of its validity in seconds since 1970.
 fn dates(certificate: &CertificateInUse) -> Option<(&'static str, i64, i64)> {
     let used_for = match certificate.used_for() {
         CertificateUse::Clients => "clients",

@@ -8,7 +8,7 @@ use ticketrail_proto::error::Problem;
 use super::names;
 use super::text::Text;
 
-/// See the top of the file.
+/// The number of transactions that this node answered, by result.
 #[derive(Debug, Default)]
 pub(crate) struct TransactionCounts {
     committed: AtomicU64,
@@ -18,7 +18,7 @@ pub(crate) struct TransactionCounts {
 }
 
 impl TransactionCounts {
-    /// Counts the broker's answer to one.
+    /// Counts the broker's answer to a transaction.
     pub(crate) fn count(&self, answer: Result<&Transacted, &Problem>) {
         let count = match answer {
             Ok(transacted) if transacted.is_refused() => &self.refused,

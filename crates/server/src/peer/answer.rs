@@ -1,4 +1,4 @@
-//! The answering half of what is asked besides Raft.
+//! Answers the requests of peers that are not part of Raft.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use crate::limits;
 use crate::members::{self, Wanted};
 
 impl PeerEndpoint {
-    /// Says who this node is; is welcomed, where it waits for that.
+    /// Reports who this node is, and accepts a welcome if it is waiting for one.
     pub(super) async fn greet(&self, request: &HelloRequest) -> Result<HelloResponse, Problem> {
         if self.peers.me().has_my_number(request.header.as_ref()) {
             return Ok(self.disk_alone());
@@ -70,7 +70,7 @@ impl PeerEndpoint {
         })
     }
 
-    /// For a node with this node's number: it is this one, or there are two.
+    /// The answer to a caller with this node's own id: it is either this node or a duplicate.
     fn disk_alone(&self) -> HelloResponse {
         let me = self.peers.me();
         HelloResponse {
@@ -80,7 +80,7 @@ impl PeerEndpoint {
         }
     }
 
-    /// Learns where the members are, while the log here tells of none.
+    /// Learns the members' addresses while the local log has none.
     fn learn(&self, members: &[MemberAddress]) {
         let knows_some = !self.broker.replica().status().members.is_empty();
         if knows_some || members.is_empty() {
@@ -94,7 +94,7 @@ impl PeerEndpoint {
         }
     }
 
-    /// Has the log take the sender's id for its disk.
+    /// Registers the sender's id for its disk in the log.
     pub(super) async fn take_in(&self, request: AdmitRequest) -> Result<AdmitResponse, Problem> {
         let process = self.check(request.header.as_ref(), 0)?;
         let sender = process.node;

@@ -29,7 +29,7 @@ pub(crate) struct Greeting {
     pub(crate) process: PeerProcess,
     /// Its disk.
     pub(crate) disk: DiskId,
-    /// How much it holds.
+    /// How much of the cluster's history it holds.
     pub(crate) stage: Stage,
     /// What it knows of this node.
     pub(crate) standing: Standing,
@@ -129,7 +129,7 @@ impl Peers {
             .collect()
     }
 
-    /// Asks a member to have the log take this node's id for its disk.
+    /// Asks a member to register this node's id for its disk in the log.
     pub(crate) async fn admit(&self, target: NodeId) -> Result<(), Status> {
         let mut client = self
             .client(target)
@@ -161,7 +161,7 @@ impl Peers {
         let answer = timeout(wait, client.change_members(request)).await;
         let answer = answer.map_err(|_| unknown().into_status())?;
         let answer = answer.map_err(|status| match status.code() {
-            // Not the leader's own words: the way broke, before or after it was done.
+            // This status is not from the leader: the connection broke, before or after the change was made.
             Code::Unavailable | Code::Unknown | Code::Cancelled if status.details().is_empty() => {
                 unknown().into_status()
             }
@@ -202,12 +202,12 @@ fn to_peer(wanted: &Wanted) -> Change {
     }
 }
 
-/// A disk id on its way.
+/// Encodes a disk id.
 pub(super) fn disk_bytes(disk: DiskId) -> Bytes {
     Bytes::copy_from_slice(&disk.0.to_be_bytes())
 }
 
-/// A disk id that came; none where it is not 16 bytes.
+/// Decodes a disk id; `None` if it is not 16 bytes.
 pub(super) fn disk_from(bytes: &Bytes) -> Option<DiskId> {
     let bytes: [u8; 16] = bytes[..].try_into().ok()?;
     Some(DiskId(u128::from_be_bytes(bytes)))

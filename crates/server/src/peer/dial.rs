@@ -37,7 +37,7 @@ struct Fallback {
 /// A connection to another node.
 pub(super) struct Dialled {
     stream: Stream<TcpStream>,
-    /// Of a fallback. This side ends it, too: whoever is at the other end need not be a node.
+    /// Ends a plain fallback connection. This side must end it too, since the other end need not be a node.
     end: Option<WhenWoken<WaitForCancellationFutureOwned>>,
 }
 
@@ -202,7 +202,7 @@ fn refused(error: &HandshakeError) -> io::Error {
     io::Error::other(format!("TLS is required, but {error}{advice}"))
 }
 
-/// With `http`, whatever the connection has: tonic would want to shake the hands of `https` itself.
+/// Always uses the scheme `http`: with `https`, tonic would try to do the TLS handshake itself.
 fn endpoint(address: &str) -> Result<Endpoint, String> {
     Endpoint::from_shared(format!("http://{address}"))
         .map_err(|error| format!("`{address}` is no address: {error}"))

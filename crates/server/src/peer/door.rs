@@ -1,4 +1,4 @@
-//! Who comes to the listener for peers: pipelines are served here, all others speak gRPC.
+//! Sorts the connections of the peer listener: pipelines are served here, all others speak gRPC.
 
 use std::io;
 
@@ -35,7 +35,7 @@ struct Door {
 }
 
 impl Door {
-    /// The next connection that is no pipeline.
+    /// Returns the next connection that is not a pipeline.
     async fn next(&mut self) -> Option<io::Result<Accepted>> {
         loop {
             tokio::select! {

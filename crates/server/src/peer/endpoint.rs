@@ -28,7 +28,7 @@ pub(crate) struct PeerEndpoint {
 }
 
 impl PeerEndpoint {
-    /// For messages to this node.
+    /// Creates the endpoint for messages to this node.
     pub(crate) fn new(peers: Peers, broker: Broker) -> Self {
         Self { peers, broker }
     }
@@ -47,7 +47,7 @@ impl PeerEndpoint {
         checked
     }
 
-    /// Tells of a node that has no business here, but not each time: one that is set up wrongly comes back many times a second.
+    /// Logs a node that does not belong here, with throttling: a misconfigured node retries many times a second.
     fn stranger(&self, problem: &Problem, header: Option<&Header>) {
         let sender = header.map_or(0, |header| header.sender_node_id);
         self.peers.strangers().again(sender, || {
@@ -169,7 +169,7 @@ impl PeerEndpoint {
     fn take_forward(&self, request: ForwardRequest) -> Result<ForwardResponse, Problem> {
         let sender = self.check(request.header.as_ref(), 0)?.node;
         self.peers.join_barrier().check()?;
-        // A node that was removed has no say, also where it does not know yet.
+        // Commands from a removed node are refused, even if it does not know of its removal yet.
         let taken = if self.peers.knows(sender) {
             self.broker.accept_forward(Forward {
                 term: request.term,
@@ -200,7 +200,7 @@ impl PeerEndpoint {
     }
 }
 
-/// What a peer is told that the replica refuses.
+/// Converts a refusal by the replica into the problem that the peer gets.
 fn refused(refusal: &PeerRefusal) -> Problem {
     match refusal {
         PeerRefusal::WrongTarget { .. } | PeerRefusal::UnknownSender { .. } => {

@@ -29,7 +29,7 @@ impl Me {
         }
     }
 
-    /// Whether this is the number of a node that asks whether an address leads to itself.
+    /// Whether the sender has this node's id, as when a node checks that an address leads to itself.
     pub(crate) fn has_my_number(&self, header: Option<&Header>) -> bool {
         header.is_some_and(|header| {
             header.cluster_id[..] == self.cluster_id.to_be_bytes()
@@ -38,7 +38,7 @@ impl Me {
         })
     }
 
-    /// Whether a message is for this node, of this cluster; who sent it.
+    /// Checks that a message is for this node and cluster, and returns its sender.
     pub(crate) fn check(&self, header: Option<&Header>) -> Result<PeerProcess, Problem> {
         let Some(header) = header else {
             return Err(Problem::wrong_cluster("it has no header"));

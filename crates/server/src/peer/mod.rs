@@ -1,4 +1,4 @@
-//! Node to node.
+//! Communication between nodes.
 //!
 //! [`Peers`] is this node's half that asks: it is the replica's [`ticketrail_raft::Transport`] and
 //! the broker's [`ticketrail_broker::Link`]. [`PeerEndpoint`] is the half that answers. What is

@@ -5,9 +5,9 @@ use tokio::time::Instant;
 
 use crate::limits;
 
-/// Keeps a peer that cannot be reached from being asked again at once, with a growing pause, which
-/// ends the moment that the peer is heard of. The log tells when it is away, warns when that lasts, and tells when it answers again: that
-/// it speaks to this node tells nothing of its address.
+/// A growing backoff for an unreachable peer, which ends as soon as the peer is heard from. It logs when the peer is away,
+/// warns when that lasts, and logs when the peer answers again. Only an answer counts for that: a request from the peer
+/// does not prove that its address is right.
 pub(crate) struct Pause {
     peer: String,
     state: Mutex<State>,
@@ -18,14 +18,14 @@ struct State {
     until: Option<Instant>,
     last: Duration,
     why: String,
-    /// Since when.
+    /// Since when the peer has been unreachable.
     away_since: Option<Instant>,
-    /// The log warns of it.
+    /// A warning about the absence has been logged.
     is_warned_of: bool,
 }
 
 impl Pause {
-    /// For the peer at this address.
+    /// Creates the backoff for the peer at this address.
     pub(crate) fn new(peer: &str) -> Self {
         Self {
             peer: peer.to_owned(),
@@ -40,7 +40,7 @@ impl Pause {
         (now < until).then(|| state.why.clone())
     }
 
-    /// It could not be reached at `now`.
+    /// Records that the peer could not be reached at `now`.
     pub(crate) fn failed(&self, why: &str, now: Instant) {
         let mut state = self.state();
         let next = (state.last * 2).clamp(limits::RECONNECT_MIN, limits::RECONNECT_MAX);
@@ -49,7 +49,7 @@ impl Pause {
         state.why = why.to_owned();
         let peer = &self.peer;
         match state.away_since {
-            // A restart looks so, too.
+            // Not a warning yet: a restart looks the same.
             None => tracing::info!(peer, why, "a peer is away"),
             Some(since) if !state.is_warned_of && now - since >= limits::AWAY_WARN => {
                 state.is_warned_of = true;
@@ -64,7 +64,7 @@ impl Pause {
         state.away_since.get_or_insert(now);
     }
 
-    /// It was heard of, or takes connections: it may be asked at once.
+    /// Ends the backoff, because the peer was heard from or accepts connections.
     pub(crate) fn over(&self) {
         let mut state = self.state();
         if state.until.take().is_some() {
@@ -72,7 +72,7 @@ impl Pause {
         }
     }
 
-    /// It answered.
+    /// Records that the peer answered.
     pub(crate) fn answered(&self) {
         let mut state = self.state();
         if state.away_since.take().is_some() {

@@ -34,7 +34,7 @@ use crate::tls::Encryption;
 /// Reads this node's wall clock: UTC, milliseconds since 1970.
 pub(crate) type WallClock = Arc<dyn Fn() -> u64 + Send + Sync>;
 
-/// The ways to all other nodes. Cheap to clone.
+/// The connections to all other nodes. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Peers(Arc<Shared>);
 
@@ -43,17 +43,17 @@ struct Shared {
     disk: DiskId,
     join_barrier: JoinBarrier,
     wall_clock: WallClock,
-    /// Is told of every peer that was heard of.
+    /// The broker to notify whenever a peer is heard from.
     broker: RwLock<Option<Broker>>,
     links: RwLock<BTreeMap<NodeId, Arc<PeerLink>>>,
-    /// Nodes that have no business here, by the number that they say.
+    /// Log throttles for nodes that do not belong here, by the id that they claim.
     strangers: LogThrottles,
     /// Where this node serves its metrics, for those who ask.
     metrics_address: Option<String>,
     encryption: Encryption,
 }
 
-/// The way to one peer.
+/// The connections to one peer.
 struct PeerLink {
     dialer: Arc<Dialer>,
     client: PeerServiceClient<Channel>,
@@ -73,7 +73,7 @@ struct Seen {
 }
 
 impl Peers {
-    /// Knows nobody yet. `metrics_address`: where others find this node's metrics.
+    /// Starts without any known peer. `metrics_address` is where others find this node's metrics.
     pub(crate) fn new(
         me: Me,
         disk: DiskId,
@@ -100,7 +100,7 @@ impl Peers {
         &self.0.encryption
     }
 
-    /// What opens the connections to each other member.
+    /// The dialer of each other member.
     pub(super) fn dialers(&self) -> Vec<(NodeId, Arc<Dialer>)> {
         let links = self.0.links.read().unwrap_or_else(PoisonError::into_inner);
         links
@@ -109,13 +109,13 @@ impl Peers {
             .collect()
     }
 
-    /// To ask whoever answers at an address.
+    /// A gRPC client for whichever node answers at `address`.
     pub(super) fn client_at(&self, address: &str) -> Result<PeerServiceClient<Channel>, String> {
         let dialer = Dialer::new(address, self.0.encryption.clone());
         Ok(PeerServiceClient::new(dialer.channel(&dialer.endpoint()?)))
     }
 
-    /// Nodes that have no business here, as far as the log tells of them.
+    /// The log throttles for nodes that do not belong here.
     pub(super) fn strangers(&self) -> &LogThrottles {
         &self.0.strangers
     }
@@ -125,7 +125,7 @@ impl Peers {
         self.0.metrics_address.as_deref()
     }
 
-    /// Tells this broker from now on of peers that were heard of.
+    /// From now on, notifies this broker whenever a peer is heard from.
     pub(crate) fn serve(&self, broker: &Broker) {
         *self
             .0
@@ -175,7 +175,7 @@ impl Peers {
         links.keys().copied().collect()
     }
 
-    /// To ask a peer something.
+    /// A gRPC client for a peer.
     pub(super) fn client(&self, node: NodeId) -> Option<PeerServiceClient<Channel>> {
         Some(self.link(node)?.client.clone())
     }
@@ -195,7 +195,7 @@ impl Peers {
     /// inside a tokio runtime.
     ///
     /// # Errors
-    /// The first address that is none; the others are learnt all the same.
+    /// The first invalid address. The other addresses are still applied.
     pub(crate) fn set_addresses(&self, addresses: &BTreeMap<NodeId, String>) -> Result<(), String> {
         let mut links = self.0.links.write().unwrap_or_else(PoisonError::into_inner);
         links.retain(|node, link| addresses.get(node) == Some(&link.dialer.address));
@@ -211,8 +211,7 @@ impl Peers {
         result
     }
 
-    /// A peer's process was heard of, and perhaps (not 0) its wall clock: it may be asked again at
-    /// once.
+    /// Records contact with a peer's process, and its wall clock unless that is 0. Ends the peer's backoff.
     pub(crate) fn heard(&self, peer: PeerProcess, wall_ms: u64) {
         let Some(link) = self.link(peer.node) else {
             return;
@@ -224,14 +223,14 @@ impl Peers {
         }
     }
 
-    /// A peer said what is short there, or on any node that it leads; and on which the first of it.
+    /// Records the pressure that a peer reported for itself or any node that it leads. `short` is the node with the first shortage.
     pub(crate) fn heard_pressure(&self, node: NodeId, pressure: u32, short: Option<NodeId>) {
         if let Some(broker) = &*self.broker() {
             broker.admission().heard(node, pressure, short);
         }
     }
 
-    /// What is short on this node.
+    /// The pressure on this node.
     pub(crate) fn own_pressure(&self) -> u32 {
         let broker = self.broker();
         broker
@@ -239,7 +238,7 @@ impl Peers {
             .map_or(0, |broker| broker.admission().own_pressure())
     }
 
-    /// What is short on this node, or on one that it leads; and the node that is short of the first of it, 0 for none.
+    /// The pressure on this node or any that it leads, and the node with the first shortage (0 for none).
     fn pressure_of_all(&self) -> (u32, u64) {
         let broker = self.broker();
         let told = broker
@@ -265,8 +264,8 @@ impl Peers {
         seen.map(|seen| seen.boot)
     }
 
-    /// Nobody listens at a peer's address: its host says so at once, so its process is gone. A peer
-    /// that cannot be asked is not known to be gone.
+    /// Whether the peer's host refuses connections to its address, which means that its process is gone. An unreachable
+    /// peer is not known to be gone.
     pub(crate) async fn is_gone(&self, node: NodeId) -> bool {
         let Some(link) = self.link(node) else {
             return false;
@@ -287,7 +286,7 @@ impl Peers {
         false
     }
 
-    /// The way to a member that the log has told of only now.
+    /// Creates the link to a member that has only just appeared in the log.
     fn new_link(&self, node: NodeId) -> Option<Arc<PeerLink>> {
         let members = self.broker().as_ref()?.replica().status().members;
         members.get(&node)?;
@@ -353,7 +352,7 @@ impl PeerLink {
         })
     }
 
-    /// Notes what a peer said; its wall clock now, carried on from when it last told it.
+    /// Records what a peer reported. Returns its current wall clock, extrapolated from its last report.
     fn note(&self, boot: BootId, wall_ms: u64) -> u64 {
         let now = Instant::now();
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);

@@ -25,7 +25,7 @@ pub(crate) enum PipelineError {
     Broken(String),
 }
 
-/// See the module.
+/// An ordered, pipelined connection to one peer, with requests `Q` and answers `A`.
 pub(crate) struct PeerPipeline<Q, A> {
     calls: mpsc::Sender<Call<Q, A>>,
     budget: Arc<Semaphore>,
@@ -36,7 +36,7 @@ struct Call<Q, A> {
     waiting: Waiting<A>,
 }
 
-/// Who waits for an answer, and the share of the budget that the request takes until then.
+/// A caller that waits for an answer, and the budget share that its request holds until then.
 struct Waiting<A> {
     answer: oneshot::Sender<Result<A, PipelineError>>,
     _share: OwnedSemaphorePermit,
@@ -44,7 +44,7 @@ struct Waiting<A> {
 
 impl<A> Waiting<A> {
     fn answer(self, answer: Result<A, PipelineError>) {
-        // An error means that nobody waits any more: its time was over.
+        // An error means that the caller has timed out.
         let _ = self.answer.send(answer);
     }
 }
@@ -106,7 +106,7 @@ struct Carrier<Q, A> {
     kind: Kind,
     calls: mpsc::Receiver<Call<Q, A>>,
     pause: Arc<Pause>,
-    /// Since when whoever listens there takes connections and closes them without an answer.
+    /// Since when the other side has been accepting connections and closing them without an answer.
     unanswered_since: Option<Instant>,
 }
 
@@ -138,7 +138,7 @@ impl<Q: Message + 'static, A: Message + Default + 'static> Carrier<Q, A> {
         }
     }
 
-    /// A peer that is about to enter the cluster behaves so for a moment.
+    /// Records a connection that closed without an answer. That is briefly normal for a peer that is about to enter the cluster.
     fn unanswered(&mut self) {
         let now = Instant::now();
         let since = *self.unanswered_since.get_or_insert(now);
@@ -158,7 +158,7 @@ impl<Q: Message + 'static, A: Message + Default + 'static> Carrier<Q, A> {
         }
     }
 
-    /// Carries requests until the connection ends. Whether any was answered.
+    /// Sends requests until the connection ends. Returns whether any was answered.
     async fn carry(&mut self, first: Call<Q, A>, stream: Dialled) -> bool {
         let (mut answers, mut requests) = wire::messages::<_, A, Q>(stream);
         let mut next = Some(first);
@@ -192,7 +192,7 @@ impl<Q: Message + 'static, A: Message + Default + 'static> Carrier<Q, A> {
                     Some(Err(error)) => break error.to_string(),
                 },
                 call = self.calls.recv(), if takes_more => match call {
-                    // What nobody waits for any more is not worth the way.
+                    // Skip a request whose caller no longer waits.
                     Some(call) if call.waiting.answer.is_closed() => {}
                     Some(call) => next = Some(call),
                     None => return answered,
@@ -246,7 +246,7 @@ mod tests {
         }
     }
 
-    /// Answers so many requests of the next connection, each in its turn, then closes it.
+    /// Answers `count` requests of the next connection in order, then closes it.
     async fn answer(listener: &TcpListener, count: usize) -> Vec<ForwardRequest> {
         let (mut stream, _) = listener.accept().await.unwrap();
         assert_eq!(Kind::accept(&mut stream).await.unwrap(), Kind::Forwards);

@@ -1,4 +1,4 @@
-//! Trying the ways between nodes: to a peer, back from it, and to whoever is at an address.
+//! Connectivity checks: to a peer, back from it, and to whichever process is at an address.
 
 use ticketrail_broker::{Forward, Link, Urgency};
 use ticketrail_core::{BootId, DiskId, NodeId};
@@ -18,7 +18,7 @@ const LATE: &str = "no answer in time";
 /// The process that answers at an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Occupant {
-    /// This run of it.
+    /// This run of the process.
     pub(crate) boot: BootId,
     /// Its disk, which a copy of its folder has, too.
     pub(crate) disk: DiskId,
@@ -51,7 +51,7 @@ impl Peers {
         Some(answer.why_no_way_back).filter(|why| !why.is_empty())
     }
 
-    /// The answering half of that; empty where the way is open.
+    /// The answering half of `why_no_way_from`: why this node cannot reach `sender`; empty if it can.
     pub(super) async fn why_no_way_to(&self, sender: NodeId) -> String {
         match timeout(limits::WAY_BACK_WAIT_MAX, self.try_ways_to(sender)).await {
             Ok(tried) => tried.err().unwrap_or_default(),
@@ -67,7 +67,7 @@ impl Peers {
         }
     }
 
-    /// Who answers at an address as this node of this cluster; it may be the one that asks.
+    /// Returns the process that answers at `address` as `node` of this cluster. It may be this process.
     pub(crate) async fn occupant(&self, node: NodeId, address: &str) -> Result<Occupant, String> {
         let client = self.client_at(address)?;
         let answer = self.knock(client, node, false).await?;

@@ -1,4 +1,4 @@
-//! Which ways between the nodes have TLS, and whether all could have it. Both halves of `CheckTls`.
+//! Which connections between nodes have TLS, and whether all could have it. Both halves of `CheckTls`.
 
 use futures::future::join_all;
 use ticketrail_core::NodeId;

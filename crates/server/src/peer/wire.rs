@@ -20,7 +20,7 @@ use crate::limits;
 
 /// What an opening begins with; HTTP/2's preface begins with a `P`.
 pub(crate) const FIRST_BYTE: u8 = b'T';
-/// An opening without the pipeline.
+/// The bytes of an opening before the pipeline's kind.
 const MAGIC: [u8; 7] = *b"TRLANE1";
 
 /// What a pipeline is for.
@@ -54,7 +54,7 @@ impl Kind {
     }
 }
 
-/// Opens a pipeline to a peer. An error: nobody serves it.
+/// Opens a pipeline to a peer. An error means that nobody serves it.
 pub(super) async fn open(dialer: &Dialer, kind: Kind) -> io::Result<Dialled> {
     let mut stream = dialer.dial(NodeProtocol::Pipeline).await?;
     watch_over(stream.socket())?;
@@ -75,15 +75,15 @@ pub(super) fn watch_over(stream: &TcpStream) -> io::Result<()> {
         .with_time(limits::PEER_KEEPALIVE)
         .with_interval(limits::PEER_KEEPALIVE);
     socket.set_tcp_keepalive(&keepalive)?;
-    // Also while something is on its way, where keep-alive alone would wait for the kernel's retries.
+    // Also covers data in flight, where keep-alive alone would wait for the kernel's retries.
     #[cfg(target_os = "linux")]
     socket.set_tcp_user_timeout(Some(2 * limits::PEER_KEEPALIVE))?;
     Ok(())
 }
 
-/// The messages that come.
+/// The incoming messages of a pipeline.
 pub(super) type Incoming<S, M> = FramedRead<ReadHalf<S>, Messages<M>>;
-/// The messages that go.
+/// The outgoing messages of a pipeline.
 pub(super) type Outgoing<S, M> = FramedWrite<WriteHalf<S>, Messages<M>>;
 
 /// Both directions of a pipeline whose opening was sent or read.
@@ -107,7 +107,7 @@ pub(super) fn shrink<S, M>(sent: &mut Outgoing<S, M>) {
     }
 }
 
-/// Messages, each behind its length: 4 bytes, little-endian.
+/// The codec for length-prefixed messages. The length has 4 bytes, little-endian.
 pub(super) struct Messages<M> {
     lengths: LengthDelimitedCodec,
     message: PhantomData<fn() -> M>,

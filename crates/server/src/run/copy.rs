@@ -1,5 +1,5 @@
-//! A copy of a node's folder that is started beside that node. It is found before it has said a word to the cluster, which would take it for
-//! the node itself.
+//! Detects a copy of a node's folder that is started while that node runs. This happens before the copy contacts the cluster,
+//! which would mistake it for the node itself.
 
 use tokio::net::TcpListener;
 

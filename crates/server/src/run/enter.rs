@@ -1,4 +1,4 @@
-//! How a node comes to have a part in a cluster.
+//! How a node enters a cluster.
 //!
 //! A node whose disk holds something goes on. One with an empty disk may be new, or may have lost its
 //! disk and with it what it voted for and acknowledged; it must not vote or acknowledge again under
@@ -35,14 +35,14 @@ pub(super) enum Way {
     Founding(BTreeMap<NodeId, PeerAddress>),
     /// By asking the members.
     Joining(Joining),
-    /// By an operator's word.
+    /// By waiting for an operator to add it.
     Waiting {
         /// Where it is reached.
         address: PeerAddress,
     },
 }
 
-/// Brings this node in and opens the join barrier. When it cannot be, the replica fails with the reason.
+/// Enters the cluster and opens the join barrier. If that is impossible, fails the replica with the reason.
 pub(super) async fn enter(replica: Replica, peers: Peers, way: Way) {
     match way {
         Way::Founding(_) | Way::Waiting { .. } if replica.is_initialized() => {}
@@ -74,8 +74,8 @@ async fn found_or_follow(replica: &Replica, peers: &Peers, members: BTreeMap<Nod
             }
         }
         let mut waits_for = Vec::new();
-        // Two that found a cluster under one number would be granted each other's votes. And just after the founding, the log gives a
-        // number to whichever disk asks first.
+        // Two nodes that found a cluster under one id would be granted each other's votes. And just after the founding, the log gives an
+        // id to whichever disk asks first.
         let may_enter = match is_reached {
             Ok(true) => true,
             Ok(false) => return replica.fail(&twice(me, &own)),
@@ -85,7 +85,7 @@ async fn found_or_follow(replica: &Replica, peers: &Peers, members: BTreeMap<Nod
             }
         };
         let mut founding = 1;
-        // A member anywhere means that the cluster is there, and that it decides.
+        // If any node is already a member, the cluster exists and decides on admission.
         let mut is_there = false;
         for (node, greeting) in greetings {
             match greeting {
@@ -145,7 +145,7 @@ pub(super) fn is_gone(standing: Standing) -> bool {
     matches!(standing, Standing::OtherDisk | Standing::Retired)
 }
 
-/// What an operator is told of a number that this disk cannot have. Whoever has it rightly must not be removed for that.
+/// The error text for a node id that this disk cannot have. It must not lead the operator to remove the id's rightful holder.
 pub(super) fn used(me: NodeId, by: NodeId, greeting: &Greeting) -> String {
     match (greeting.standing, &greeting.known_at) {
         (Standing::Retired, _) => format!(
@@ -165,7 +165,7 @@ pub(super) fn used(me: NodeId, by: NodeId, greeting: &Greeting) -> String {
     }
 }
 
-/// A first member whose own address leads to another one.
+/// The error text for a first member whose own address leads to another process.
 fn twice(me: NodeId, address: &str) -> String {
     format!(
         "another node answers at `{address}`, where `bootstrap` has node {me}: give this one its own `node_id`, or correct its address \

@@ -31,7 +31,7 @@ const TO_VOTE: &str = "becoming-a-voter";
 pub(super) struct Joining {
     /// Where members serve clients.
     pub(super) endpoints: Vec<String>,
-    /// It is to vote.
+    /// Whether the node is to become a voter.
     pub(super) votes: bool,
     /// Where this node is reached.
     pub(super) address: PeerAddress,
@@ -108,7 +108,7 @@ fn not_without_tls(endpoint: &str, encryption: &Encryption) -> String {
     )
 }
 
-/// The identity of the cluster that has this node among its members, if one of those who serve clients there says so at once.
+/// The id of the cluster that has this node as a member, if a node at one of these client addresses reports that at once.
 pub(super) async fn cluster_of(
     endpoints: impl Iterator<Item = &str>,
     node: NodeId,
@@ -122,7 +122,7 @@ pub(super) async fn cluster_of(
         let is_member = seen.nodes.iter().any(|member| member.node_id == node.0);
         let id: [u8; 16] = seen.cluster_id[..].try_into().ok()?;
         if is_member {
-            // If it cannot, the members refuse it and say why.
+            // If this node cannot follow the policy, the members refuse it and say why.
             encryption.inherit(seen.tls.as_ref());
         }
         is_member.then_some(u128::from_be_bytes(id))
@@ -189,7 +189,7 @@ pub(super) async fn join(replica: &Replica, peers: &Peers, joining: Joining) {
     }
 }
 
-/// Whether this node comes to reach its leader within a while. Says once that it does not.
+/// Whether this node reaches its leader within a short time. Logs a failure only once.
 async fn reaches_leader(replica: &Replica, peers: &Peers, is_told: &mut bool) -> bool {
     let began = Instant::now();
     while began.elapsed() < limits::ENTER_TELL {
@@ -217,7 +217,7 @@ async fn reaches_leader(replica: &Replica, peers: &Peers, is_told: &mut bool) ->
     false
 }
 
-/// Makes an empty file that is there after a power cut, too.
+/// Creates an empty file that survives a power cut.
 async fn note(folder: &Path, file: &Path) -> io::Result<()> {
     tokio::fs::File::create(file).await?.sync_all().await?;
     tokio::fs::File::open(folder).await?.sync_all().await
@@ -234,7 +234,7 @@ async fn until_done<F: Future<Output = Result<(), Status>>>(
     let (me, encryption) = (peers.me().node, peers.encryption());
     let mut told = LogThrottle::default();
     loop {
-        // Also those that this node has got to know: the others may be gone by now.
+        // Also ask the members that this node has learned of: the configured ones may be gone by now.
         let members = replica.status().members;
         let known = members.iter().filter(|(node, _)| **node != me);
         let known = known.map(|(_, member)| &member.address.client);
@@ -275,7 +275,7 @@ async fn until_done<F: Future<Output = Result<(), Status>>>(
     }
 }
 
-/// With this node's certificate, that is its login.
+/// Adds this node's id to a request. Together with the node's certificate, that authenticates it.
 fn as_node<T>(node: NodeId, request: T) -> Request<T> {
     let mut request = Request::new(request);
     request.metadata_mut().insert(AS_NODE, node.0.into());

@@ -1,7 +1,7 @@
 //! The members as this node last knew them, in a file of its data folder. A node whose state is lost or
 //! wrong takes another's, and cannot read in its own where the others are.
 //!
-//! It is advice: where the file is missing or old, the members of the configuration are asked alone.
+//! The file is only a hint: if it is missing or old, only the members in the configuration are asked.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -16,7 +16,7 @@ use crate::config;
 const FILE: &str = "members";
 const UNFINISHED: &str = "members-unfinished";
 
-/// What was written last; nothing where there is nothing, or it cannot be read.
+/// Reads the stored members; empty if the file is missing or unreadable.
 pub(super) fn read(data_dir: &Path) -> BTreeMap<NodeId, PeerAddress> {
     let text = match fs::read_to_string(data_dir.join(FILE)) {
         Ok(text) => text,
@@ -32,7 +32,7 @@ pub(super) fn read(data_dir: &Path) -> BTreeMap<NodeId, PeerAddress> {
     })
 }
 
-/// Keeps them.
+/// Stores the members in the file.
 pub(super) fn write(data_dir: &Path, members: &BTreeMap<NodeId, PeerAddress>) -> io::Result<()> {
     let text: Vec<String> = members.iter().map(config::member_text).collect();
     let unfinished = data_dir.join(UNFINISHED);

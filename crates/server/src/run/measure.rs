@@ -1,5 +1,4 @@
-//! Measures memory and disk: for the broker, which decides what they are enough for, and for those who
-//! watch.
+//! Measures memory and disk: for the broker, which decides what they are enough for, and for monitoring.
 
 use std::path::{Path, PathBuf};
 use std::sync::PoisonError;
@@ -13,11 +12,11 @@ use crate::host;
 use crate::limits;
 use crate::node::SharedNode;
 
-/// What was found.
+/// The result of one measurement.
 struct Measured {
     resident_bytes: u64,
     space: DiskSpace,
-    /// Where it was wanted: it takes a system call for each file.
+    /// Scanned only on request, since that takes a system call for each file.
     data: Option<DataFolder>,
 }
 
@@ -25,7 +24,7 @@ struct Measured {
 pub(super) async fn measure(node: SharedNode, data_dir: PathBuf, stop: CancellationToken) {
     let mut look = tokio::time::interval(limits::MEASURE_EVERY);
     look.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    // Said once for each time that it begins.
+    // A failure to measure is logged once each time it begins.
     let mut unknown = false;
     let mut looked_at: Option<Instant> = None;
     loop {

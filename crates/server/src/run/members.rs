@@ -17,7 +17,7 @@ use crate::tls::Encryption;
 
 /// The cluster that the folder belongs to, or that shall be made in it. What was wrong in the settings of a node that has not taken part
 /// in anything yet is forgotten: its folder becomes that of the node that they name now.
-/// `open_to` gets the word of the member through which this node joins.
+/// `open_to` is set to the openness reported by the member through which this node joins.
 pub(super) async fn cluster_id(
     config: &ServerConfig,
     encryption: &Encryption,
@@ -53,7 +53,7 @@ pub(super) async fn cluster_id(
     }
 }
 
-/// The cluster that the settings name. `before`: which they named when the node was started before.
+/// The cluster that the settings name. `before` is the one that they named at the previous start.
 async fn wanted(
     config: &ServerConfig,
     encryption: &Encryption,
@@ -86,7 +86,7 @@ async fn wanted(
     }
 }
 
-/// Tells where the members are reached.
+/// Passes the members' addresses to the peer transport.
 pub(super) fn set_addresses(
     peers: &Peers,
     members: &BTreeMap<NodeId, PeerAddress>,
@@ -98,7 +98,7 @@ pub(super) fn set_addresses(
     peers.set_addresses(&addresses).map_err(RunError::Start)
 }
 
-/// Keeps the ways to the others as the log says that they are, and writes them down, until the node stops.
+/// Keeps the peers' addresses in step with the log, and stores them, until the node stops.
 pub(super) async fn follow_members(
     replica: Replica,
     peers: Peers,

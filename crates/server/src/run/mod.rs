@@ -37,9 +37,9 @@ pub enum RunError {
     /// An address cannot be listened on.
     #[error("cannot listen on {address}: {source}")]
     Listen {
-        /// Which.
+        /// The address.
         address: String,
-        /// Why.
+        /// The cause.
         source: std::io::Error,
     },
     /// The data folder is empty and nothing says which cluster to make.
@@ -48,25 +48,25 @@ pub enum RunError {
          endpoints of members to come into one, or `cluster_id` to wait until this node is added"
     )]
     NotBootstrapped {
-        /// Which.
+        /// The path of the data folder.
         folder: String,
     },
     /// The data folder is another cluster's.
     #[error("`{folder}` belongs to cluster {found:032x}, `cluster_id` says {given:032x}")]
     OtherCluster {
-        /// Which.
+        /// The path of the data folder.
         folder: String,
-        /// Whose it is.
+        /// The id of the cluster that the folder belongs to.
         found: u128,
-        /// What the configuration says.
+        /// The cluster id in the configuration.
         given: u128,
     },
     /// The cluster that is to be joined is another one.
     #[error("the members to join are of cluster {found:032x}, `cluster_id` says {given:032x}")]
     JoinsOther {
-        /// Which they are of.
+        /// The cluster id that the members report.
         found: u128,
-        /// What the configuration says.
+        /// The cluster id in the configuration.
         given: u128,
     },
     /// What is on the disk cannot be used.
@@ -81,7 +81,7 @@ pub enum RunError {
         files::ADVICE
     )]
     TooFewFiles {
-        /// How many it may open.
+        /// The limit on open files.
         limit: i32,
         /// What could not be done.
         failed: String,
@@ -91,7 +91,7 @@ pub enum RunError {
     Failed(String),
 }
 
-/// The sockets of a node, bound before anything else, so that a taken port is told at once.
+/// The sockets of a node, bound before anything else, so that a port in use is reported at once.
 #[derive(Debug)]
 pub struct Listeners {
     /// For clients.
@@ -154,12 +154,12 @@ pub struct Machine {
     pub disk_of: DiskOf,
     /// Reads the wall clock: UTC, milliseconds since 1970.
     pub wall_clock: WallClockSource,
-    /// This entry of the log is applied otherwise than on other nodes: memory that flips a bit.
+    /// The log entry that this node applies differently from the others, to simulate a bit flip in memory.
     pub planted_divergence: Option<u64>,
 }
 
 impl Default for Machine {
-    /// The real one.
+    /// The real machine.
     fn default() -> Self {
         Self {
             disk_of: Arc::new(|folder| Ok(Arc::new(OsDisk::new(folder)?))),
@@ -202,7 +202,7 @@ fn start(
     Box::pin(Running::start(config, listeners, machine))
 }
 
-/// Whichever part of the start met the limit of open files, the way out is the same.
+/// Whichever part of the start hit the limit on open files, the remedy is the same.
 fn with_its_cause(error: RunError) -> RunError {
     match is_out_of_files(&error) {
         true => RunError::TooFewFiles {

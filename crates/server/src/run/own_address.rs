@@ -1,7 +1,7 @@
 //! A node that leads after its start, as the only voter always does, has nobody to tell where it is now: it writes that into the log
 //! itself.
 //!
-//! Settings and `ticketrail cluster add` both give addresses, and the later word counts. So a file in the data folder keeps what the
+//! Both the settings and `ticketrail cluster add` set addresses, and the later one wins. So a file in the data folder keeps what the
 //! settings said at the last start.
 
 use std::path::PathBuf;
@@ -26,7 +26,7 @@ const FILE: &str = "addresses";
 pub(super) struct OwnAddress {
     address: PeerAddress,
     listens: PeerAddress,
-    /// Somebody gave the address. Else it is only where the node listens, and the cluster may know a better name for that.
+    /// The address was set explicitly. Otherwise it is just the listen address, and the cluster may know a better name for that.
     is_given: bool,
     file: PathBuf,
 }
@@ -122,7 +122,7 @@ impl OwnAddress {
     }
 }
 
-/// Nobody else would notice it before the cluster is to grow.
+/// Warns if the node's recorded address does not lead to it. Nobody else would notice that before the cluster is to grow.
 async fn warn_if_lost(status: &Status, peers: &Peers) {
     if let Some(known) = known_as_leader(status).filter(|_| is_alone(status))
         && let Err(why) = leads_here(peers, &known.peer).await

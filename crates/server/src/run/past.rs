@@ -48,7 +48,7 @@ pub(super) fn read(config: &ServerConfig, cluster_id: u128) -> Past {
     past.acknowledged = record.acknowledged;
     past.absences = record.absences;
     if past.doubt.is_some() {
-        // The keeper tries again, and tells.
+        // The keeper retries, and reports a failure.
         let _ = seal::remove(folder);
     }
     past
@@ -92,7 +92,7 @@ impl PastKeeper {
 
 impl Drop for PastKeeper {
     fn drop(&mut self) {
-        // Errors: it has ended already.
+        // An error means that the writer has already ended.
         let _ = self.stop.send(());
         let _ = self.thread.take().map(JoinHandle::join);
     }
@@ -157,7 +157,7 @@ impl Writer {
     }
 }
 
-/// A checksum that is seeded with the cluster, the length, the record. What is left of a longer one may follow.
+/// Encodes a checksum seeded with the cluster id, the length, and the record. In the file, the rest of a longer record may follow.
 fn encode(record: &PastRecord, cluster_id: u128) -> Vec<u8> {
     let bytes = record.encode_length_delimited_to_vec();
     [

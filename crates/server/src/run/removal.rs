@@ -36,7 +36,7 @@ pub(super) async fn watch(
         let leads = status.leader == Some(status.node_id);
         let silence = status.leader_contact_ms_ago.map(Duration::from_millis);
         let is_led = silence.is_some_and(|silence| silence < limits::LEADER_SILENCE_MAX);
-        // Before it has a part in the cluster, `enter` looks after it.
+        // Until the node has entered the cluster, `enter` handles this.
         if leads || is_led || !peers.join_barrier().is_open() {
             continue;
         }
@@ -58,7 +58,7 @@ pub(super) async fn watch(
             continue;
         };
         if known == *own {
-            // Where it is reached there, the others have no leader, which tells of itself.
+            // If this node is reachable there, the others have no leader, which is reported anyway.
             if let Err(why) = peers.is_reached_at(&own.peer).await {
                 told.again(|| {
                     tracing::warn!(
@@ -70,7 +70,7 @@ pub(super) async fn watch(
             }
             continue;
         }
-        // The cluster was told another one since (`ticketrail cluster add`): `bootstrap` is for the first start.
+        // The cluster has since been given another address (`ticketrail cluster add`): `bootstrap` is for the first start.
         if peers.is_reached_at(&known.peer).await == Ok(true) {
             continue;
         }
@@ -94,7 +94,7 @@ pub(super) async fn watch(
     }
 }
 
-/// Has the leader, whoever it is, look for this node where it is.
+/// Asks the current leader to update this node's address.
 async fn tell_address(peers: &Peers, members: &[NodeId], own: &PeerAddress) -> Result<(), String> {
     let wanted = Wanted::Add {
         node: peers.me().node,

@@ -64,12 +64,12 @@ impl Running {
         let (stop_peers, mut peer_tasks) = (CancellationToken::new(), JoinSet::new());
         let (scrapers, started) = (Arc::<Connections>::default(), Started::default());
         let encryption = Encryption::new(config.tls.clone());
-        // From the first moment: a node that waits to join may wait for a right certificate.
+        // Reload from the very start: a node that waits to join may be waiting for a valid certificate.
         let reload = tls::reload_certificates(encryption.clone());
         peer_tasks.spawn(until(stop_peers.clone(), reload));
         let restart_check = RestartCheck::new(&config, &encryption);
         peer_tasks.spawn(until(stop_peers.clone(), Arc::clone(&restart_check).run()));
-        // Like the others bound before anything else; and served, since what comes now may take long.
+        // Bound first, like the other listeners, and served at once, since the next steps may take long.
         if let Some(address) = &config.metrics.listen {
             let listener = super::bind(address).await?;
             let counts = Arc::clone(&scrapers);
@@ -138,7 +138,7 @@ impl Running {
         if let Some(known) = members.get(&me.node) {
             copy::refuse_beside_original(&peers, &known.peer, &listeners.peers).await?;
         }
-        // An operator's word comes first.
+        // The configured addresses take precedence.
         members.extend(first_members.clone());
         set_addresses(&peers, &members)?;
         let replica_config = ReplicaConfig {
@@ -223,7 +223,7 @@ impl Running {
             scrapers,
         );
         let watched = Arc::new(watched);
-        // Whoever has a part in the cluster has it from the first message on.
+        // A node that is already a member takes part from the first message on.
         if running.node.broker.replica().is_initialized() {
             running.peers.join_barrier().open();
         }
@@ -243,7 +243,7 @@ impl Running {
         Ok(running)
     }
 
-    /// Comes to have a part in the cluster, and sees whether it keeps it.
+    /// Enters the cluster, and watches whether this node stays a member.
     fn enter(&mut self, way: Way) {
         let replica = self.node.broker.replica().clone();
         let (peers, stop) = (self.peers.clone(), self.stop_peers.clone());
@@ -430,7 +430,7 @@ impl Running {
         {
             tracing::warn!("raft did not end in time");
         }
-        // What does not get out by then is not waited for.
+        // Spans that are not exported by then are dropped.
         let _ = timeout(limits::ABORT_WAIT_MAX, self.node.spans.stop()).await;
         self.peers.close();
         Err(RunError::Failed(reason))
@@ -469,7 +469,7 @@ fn metrics_address(config: &ServerConfig) -> Option<String> {
     Some(format!("{host}:{port}"))
 }
 
-/// A node serves without it, too: some file systems have no sockets.
+/// Opens the admin socket. A node also serves without it, since some file systems have no sockets.
 fn admin_socket(config: &ServerConfig) -> Option<AdminSocket> {
     AdminSocket::remove_stale(&config.data_dir);
     let bound = (config.users.admin_socket).then(|| AdminSocket::bind(&config.data_dir))?;
@@ -483,7 +483,7 @@ async fn until(stop: CancellationToken, task: impl Future<Output = ()>) {
     stop.run_until_cancelled(task).await;
 }
 
-/// Runs a server to its end, which is only told.
+/// Runs a server until it ends. A failure is only logged.
 async fn ended(
     what: &'static str,
     serve: impl Future<Output = Result<(), tonic::transport::Error>>,

@@ -33,7 +33,7 @@ pub(super) fn doubt(
     }
 }
 
-/// Seals a folder, and answers its fingerprint from now on. A seal that is there was found whole, and stays: the disk may be full.
+/// Seals a folder and returns its fingerprint from now on. An existing seal was found intact and is kept: the disk may be full.
 pub(super) fn make(folder: &Path, record: &Path) -> io::Result<Fingerprint> {
     if !folder.join(SEAL).exists() {
         File::create(folder.join(SEAL))?;
@@ -41,7 +41,7 @@ pub(super) fn make(folder: &Path, record: &Path) -> io::Result<Fingerprint> {
     fingerprint(folder, record)
 }
 
-/// No fingerprint fits any more. It takes no space on the disk.
+/// Removes the seal, so that no fingerprint matches any more. This needs no disk space.
 pub(super) fn remove(folder: &Path) -> io::Result<()> {
     match fs::remove_file(folder.join(SEAL)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

@@ -10,7 +10,7 @@ use crate::host::files::Lent;
 use crate::limits;
 use crate::node::SharedNode;
 
-/// Until `stop`.
+/// Watches what the log needs until `stop` is cancelled.
 pub(super) async fn watch_wants(node: SharedNode, lent: Arc<Lent>, stop: CancellationToken) {
     let mut told = LogWants::default();
     loop {

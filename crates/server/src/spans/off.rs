@@ -1,4 +1,4 @@
-//! Without the feature: nothing.
+//! No-op stand-ins for builds without the feature `otlp`.
 
 use std::ops::RangeInclusive;
 

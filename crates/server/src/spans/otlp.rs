@@ -1,5 +1,5 @@
 //! With the feature: spans go to a collector over OTLP, in batches, from a thread of the exporter's own.
-//! What does not fit its queue is dropped; nothing of a message's way ever waits for it.
+//! Spans that do not fit the exporter's queue are dropped; message handling never waits for the exporter.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -42,12 +42,12 @@ pub(crate) struct Publishing {
 #[derive(Debug)]
 struct Message {
     place: usize,
-    /// The exchange, or on the default one the queue.
+    /// The exchange, or the queue if the default exchange is used.
     destination: String,
     parent: SpanContext,
 }
 
-/// What a stream has delivered of sampled messages and not settled, by delivery id.
+/// The sampled messages that a stream has delivered and not settled, by delivery id.
 #[derive(Debug, Default)]
 pub(crate) struct Delivered {
     tracer: Option<SdkTracer>,
@@ -76,7 +76,7 @@ impl Spans {
     /// To be called inside of tokio.
     ///
     /// # Errors
-    /// In words: the endpoint is none.
+    /// A description of why the endpoint is invalid.
     pub(crate) fn start(endpoint: Option<&str>, node: NodeId) -> Result<Self, String> {
         let Some(endpoint) = endpoint else {
             return Ok(Self(None));
@@ -101,7 +101,7 @@ impl Spans {
         Ok(Self(Some(Exporter { provider, tracer })))
     }
 
-    /// Sends what is left.
+    /// Exports the remaining spans.
     pub(crate) async fn stop(&self) {
         let Some(Exporter { provider, .. }) = &self.0 else {
             return;
@@ -145,7 +145,7 @@ impl Spans {
         }
     }
 
-    /// These go out now.
+    /// Records spans for deliveries that are being sent.
     pub(crate) fn deliver(&self, queue: &str, deliveries: &[v1::Delivery]) -> Delivered {
         let Some(Exporter { tracer, .. }) = &self.0 else {
             return Delivered::default();
@@ -180,7 +180,7 @@ impl Spans {
 }
 
 impl Publishing {
-    /// Keeps the first `count` messages of the batch and gives the others.
+    /// Keeps the first `count` messages of the batch and returns the others.
     pub(crate) fn split_off(&mut self, count: usize) -> Self {
         let at = self.messages.partition_point(|one| one.place < count);
         let mut messages = self.messages.split_off(at);
@@ -192,14 +192,14 @@ impl Publishing {
         }
     }
 
-    /// The broker has it from now on.
+    /// Records that the batch was passed to the broker.
     pub(crate) fn handed_over(&mut self) {
         if !self.messages.is_empty() {
             self.handed_over = SystemTime::now();
         }
     }
 
-    /// Its outcome is known.
+    /// Records the spans of the batch with its outcome.
     pub(crate) fn done(self, result: Result<&Published, &Problem>) {
         let Some(tracer) = self.tracer.filter(|_| !self.messages.is_empty()) else {
             return;
@@ -250,7 +250,7 @@ fn refused(place: usize, result: Result<&Published, &Problem>) -> Option<String>
 }
 
 impl Delivered {
-    /// Waits for the settlements of these, too.
+    /// Adds deliveries whose settlements are awaited.
     pub(crate) fn add(&mut self, mut more: Self) {
         self.spans.append(&mut more.spans);
         self.tracer = more.tracer.or(self.tracer.take());
@@ -259,14 +259,14 @@ impl Delivered {
         }
     }
 
-    /// Their leases are lost.
+    /// Forgets deliveries whose leases were lost.
     pub(crate) fn forget(&mut self, ids: &[u64]) {
         for id in ids {
             self.spans.remove(id);
         }
     }
 
-    /// These are to be settled; a `kind` that only extends leases is waited for again.
+    /// Adds these deliveries to `into`. If `kind` only extends leases, their settlement is still awaited.
     pub(crate) fn settle(&mut self, ids: RangeInclusive<u64>, kind: i32, into: &mut Settling) {
         if self.spans.is_empty() || ids.is_empty() {
             return;
@@ -286,7 +286,7 @@ impl Delivered {
 }
 
 impl Settling {
-    /// Their outcome is known.
+    /// Records the spans of the settlements with their outcome.
     pub(crate) fn done(self, result: Result<(), &Problem>) {
         let Some(tracer) = self.tracer else { return };
         for (parent, kind) in self.spans {
@@ -321,7 +321,7 @@ fn under(parent: SpanContext) -> Context {
     Context::new().with_remote_span_context(parent)
 }
 
-/// The span that a `traceparent` names, if it is one and sampled.
+/// The span that a `traceparent` names, if the header is valid and sampled.
 fn sampled(traceparent: &str) -> Option<SpanContext> {
     if !is_traceparent(traceparent) {
         return None;

@@ -1,4 +1,4 @@
-//! The node's TLS: whom it accepts without it, and the tasks that keep certificates and policy current. `ticketrail-tls` shakes the hands.
+//! The node's TLS: who may connect without it, and the tasks that keep certificates and policy current. Handshakes: `ticketrail-tls`.
 //!
 //! A connection that the policy could refuse is *exposed*. It gets a token when it begins, which is cancelled when the policy becomes stricter.
 //! `listen::opening` accepts connections, and `peer::dial` opens them.
@@ -55,19 +55,19 @@ struct Shared {
     config: TlsConfig,
     between_nodes: bool,
     state: Mutex<State>,
-    /// By [`Party`].
+    /// Failed handshakes, indexed by [`Party`].
     handshake_failures: [AtomicU64; 2],
 }
 
 #[derive(Debug)]
 struct State {
     policy: TlsPolicy,
-    /// That is from the member through which this node came in.
+    /// The policy came from the member through which this node joined.
     is_inherited: bool,
-    /// By [`Party`], like the next.
+    /// The tokens that end exposed connections. Indexed by [`Party`], like the next field.
     exposed: [CancellationToken; 2],
     told: [LogThrottle; 2],
-    /// What the log has lately said of the certificates of clients.
+    /// The recently logged reasons for not trusting client certificates.
     causes_told: BTreeSet<String>,
     causes_forgotten: LogThrottle,
 }
@@ -80,7 +80,7 @@ impl Party {
         }
     }
 
-    /// What its plain calls are answered.
+    /// The error for this party's plain calls.
     pub(crate) fn tls_required(self) -> Problem {
         let message = match self {
             Self::Client => {
@@ -97,7 +97,7 @@ impl Party {
 }
 
 impl Encryption {
-    /// With the policy of the settings.
+    /// Starts with the policy from the settings.
     pub(crate) fn new(config: Option<TlsConfig>) -> Self {
         let encryption = Self(config.map(|config| {
             Arc::new(Shared {

@@ -27,7 +27,7 @@ pub(crate) struct PolicyFile {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Kept {
     pub(super) policy: TlsPolicy,
-    /// It is from the log or a member, and not from `tls.require`.
+    /// The policy came from the log or a member, and not from `tls.require`.
     pub(super) is_of_cluster: bool,
 }
 

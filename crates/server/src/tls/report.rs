@@ -1,4 +1,4 @@
-//! What a node tells of its TLS, to `GetCluster` and to the metrics.
+//! What a node reports about its TLS, in `GetCluster` and in the metrics.
 
 use ticketrail_core::TlsPolicy;
 use ticketrail_proto::v1;

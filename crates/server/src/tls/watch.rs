@@ -12,7 +12,7 @@ use super::{Encryption, PolicyFile, word};
 use crate::limits;
 use crate::log_throttle::LogThrottle;
 
-/// Uses new certificates when their files change, and warns of their end. It compares contents, because Kubernetes and certbot swap links.
+/// Reloads certificates when their files change, and warns of expiry. It compares contents, since Kubernetes and certbot swap links.
 pub(crate) async fn reload_certificates(encryption: Encryption) {
     let Some(config) = encryption.config() else {
         return;
@@ -136,7 +136,7 @@ pub(crate) async fn follow_policy(encryption: Encryption, broker: Broker, file: 
             };
         }
         if written != Some(kept) {
-            // Before it shows: whoever sees a policy in force may restart the node.
+            // Store the policy before it becomes visible: an operator who sees it in force may restart the node.
             let file = file.clone();
             match spawn_blocking(move || file.write(kept)).await {
                 Ok(Err(error)) => drop(told.again_after(limits::STRANGER_TELL, || {

@@ -1,12 +1,12 @@
-//! How a text is written as bytes, told by its beginning.
+//! Detects the encoding of a text from its first bytes.
 
-/// The most that is looked at where the first line does not end.
+/// Maximum bytes that are examined if the first line does not end.
 const HEAD_BYTES_MAX: usize = 64 * 1024;
 
 /// Characters below are those of Latin, Greek, Cyrillic, Hebrew, Arabic and their neighbours.
 const SMALL_CODES: u32 = 0x900;
 
-/// The marks that editors put before a text; a longer one stands before its own beginning.
+/// The byte order marks. A longer mark is listed before any that is its prefix.
 const MARKS: [(&[u8], Encoding); 5] = [
     (b"\xEF\xBB\xBF", Encoding::Bytes),
     (b"\xFF\xFE\0\0", Encoding::Utf32),
@@ -20,30 +20,30 @@ const MARKS: [(&[u8], Encoding); 5] = [
 pub enum Encoding {
     /// UTF-8, or another one in which ASCII is ASCII: it passes as it is.
     Bytes,
-    /// As PowerShell's `>` writes it.
+    /// UTF-16, as PowerShell's `>` writes it.
     Utf16(Order),
-    /// Nobody means it; it is named, and refused.
+    /// UTF-32, which nobody uses on purpose. It is detected only to be refused by name.
     Utf32,
 }
 
 /// Which byte of a number comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
-    /// The lowest.
+    /// The least significant byte.
     Little,
-    /// The highest.
+    /// The most significant byte.
     Big,
 }
 
 impl Encoding {
-    /// The encoding of a text that begins with a mark, and the length of that.
+    /// The encoding of a text that begins with a byte order mark, and the length of the mark.
     #[must_use]
     pub fn marked(head: &[u8]) -> Option<(Self, usize)> {
         let found = MARKS.iter().find(|(mark, _)| head.starts_with(mark));
         found.map(|(mark, encoding)| (*encoding, mark.len()))
     }
 
-    /// Whether more bytes could make a mark of these.
+    /// Whether these bytes could become a byte order mark when more follow.
     #[must_use]
     pub fn may_become_a_mark(head: &[u8]) -> bool {
         MARKS
@@ -78,7 +78,7 @@ impl Encoding {
         }
     }
 
-    /// Moves what is whole from `raw` to the end of `text`, as UTF-8; what cannot be read on an error, behind all before it.
+    /// Moves the complete characters from `raw` to the end of `text`, as UTF-8. On an error, the text before the bad input is still added.
     ///
     /// # Errors
     /// The cause, for people.

@@ -97,7 +97,7 @@ async fn shake_hands(
     connected.and(accepted)
 }
 
-/// What the node that connects says, and what the one that accepts.
+/// Returns the handshake results of the connecting node and of the accepting node.
 async fn meet(one: &Certificates, other: &Certificates) -> [Result<(), String>; 2] {
     let (here, there) = duplex(1 << 16);
     let (connected, accepted) = tokio::join!(
@@ -290,7 +290,7 @@ async fn much_passes_through_a_narrow_connection_unchanged() {
     assert!(received == sent);
 }
 
-/// Looks twice, as a node does.
+/// Reloads twice, as a node does.
 fn reload(node: &Certificates, settings: &Settings) -> Result<(), String> {
     assert_eq!(
         node.reload(Ok(settings.clone())),

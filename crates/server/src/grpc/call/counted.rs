@@ -29,8 +29,8 @@ use crate::limits;
 /// Compression flag and length.
 const HEADER_BYTES: usize = 5;
 
-/// The shares of a request's messages, in their order. A request extension; what nobody takes is
-/// given back with the call.
+/// The shares of a request's messages, in order. A request extension; shares that nobody takes are
+/// released when the call ends.
 #[derive(Clone, Debug)]
 pub(crate) struct MessageShares(Arc<Ledger>);
 
@@ -75,7 +75,7 @@ impl MessageShares {
     }
 }
 
-/// Makes the messages of a call count, where it is one of ours; the shares are for the call's extensions
+/// Counts the messages of a call to one of our services against the budgets. The returned shares are for the call's extensions
 /// and its answer.
 pub(crate) fn count(
     kind: Option<CallKind>,
@@ -109,11 +109,11 @@ struct Counted {
     shares: MessageShares,
     /// Bytes of the current message that are still to come.
     left: usize,
-    /// When they must have come; set while they are waited for.
+    /// The deadline for those bytes; set while waiting for them.
     whole_by: Option<Pin<Box<Sleep>>>,
     /// The bytes of a header that are here already and were not handed on.
     header: Vec<u8>,
-    /// Came and was not handed on.
+    /// Bytes that were received but not yet passed on.
     chunk: Bytes,
     /// The share that a message waits for.
     taking: Option<BoxFuture<'static, MessageShare>>,
@@ -121,14 +121,14 @@ struct Counted {
 
 /// What a look at the chunk found.
 enum Found {
-    /// So many of its bytes may go on.
+    /// This many bytes of the chunk may be passed on.
     Go(usize),
     /// A header that is not whole, or whose message must wait, begins the chunk.
     Header,
 }
 
 impl Counted {
-    /// How far the chunk may go on: over messages whose shares could be taken at once.
+    /// Finds how much of the chunk may be passed on: the messages whose shares are available at once.
     fn look(&mut self) -> Result<Found, Status> {
         let mut at = 0;
         while at < self.chunk.len() {
@@ -185,7 +185,7 @@ impl Counted {
         Ok(None)
     }
 
-    /// Nothing came: a message that has begun must be whole in time, as its share is held.
+    /// Called when no data is ready. A partly received message must be completed in time, because it holds its share.
     fn poll_patience<T>(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<T, Status>>> {
         if self.left == 0 {
             return Poll::Pending;
@@ -329,7 +329,7 @@ mod tests {
         Some(frame.map(|frame| frame.into_data().unwrap()))
     }
 
-    /// All that comes at once.
+    /// Reads all bytes that are available without waiting.
     fn at_once(body: &mut Body) -> Vec<u8> {
         let mut came = Vec::new();
         while let Some(Some(Ok(data))) = next(body).now_or_never() {
@@ -384,7 +384,7 @@ mod tests {
         let chunks = || vec![Bytes::from(message(60))];
         let (mut stream, _stream) = body(CallKind::PublishStream, &admission, chunks());
         assert!(at_once(&mut stream).is_empty(), "it waits");
-        // Calls do not wait behind it: a part is theirs.
+        // Unary calls do not wait behind the stream: part of the budget is reserved for them.
         let (mut call, call_shares) = body(CallKind::Publish, &admission, chunks());
         assert_eq!(at_once(&mut call).len(), 65);
         let (mut refused, _refused) = body(CallKind::Publish, &admission, chunks());
@@ -459,7 +459,7 @@ mod tests {
             1_000,
         );
         assert_eq!(at_once(&mut body).len(), 75);
-        // What waits is given what there is, until there is enough.
+        // A waiting message collects the free budget until it has enough.
         assert_eq!((admission.publish.used(), connection.used()), (70, 78));
         drop((body, shares));
         assert_eq!((admission.publish.used(), connection.used()), (0, 0));

@@ -1,4 +1,4 @@
-//! Finds the user of a call, and turns away who lacks what the table `need` asks for.
+//! Authenticates a call, and refuses callers who lack the permission that the table in `need` requires.
 
 use ticketrail_broker::{Caller, On};
 use ticketrail_core::Right;
@@ -28,7 +28,7 @@ impl Node {
         (passes && self.broker.knows_users()).then_some(caller)
     }
 
-    /// The long way, which may wait for a password's hash or for the leader.
+    /// The slow path, which may wait for a password hash or for the leader.
     pub(super) async fn let_in(
         &self,
         need: Need,

@@ -45,7 +45,7 @@ pub(super) fn kind_of(path: &str) -> Option<CallKind> {
         | "ClusterService/GetCluster"
         | "ClusterService/WatchCluster"
         | "ClusterService/Backup" => CallKind::Read,
-        // What changes something; and what does not exist, until that is found.
+        // Calls that change something, and unknown methods, which are refused later.
         _ => CallKind::Topology,
     };
     Some(kind)

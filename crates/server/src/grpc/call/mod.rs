@@ -68,7 +68,7 @@ impl Deadline {
     }
 }
 
-/// Where the client of a call connects from; nowhere on the admin socket.
+/// The client's address; `None` on the admin socket.
 pub(crate) fn client_of<T>(request: &tonic::Request<T>) -> Option<SocketAddr> {
     let connection = request.extensions().get::<Connection>();
     let from = connection.map(|connection| connection.from);
@@ -86,7 +86,7 @@ pub(crate) fn caller<T>(request: &tonic::Request<T>) -> Option<Arc<Client>> {
     request.extensions().get::<Connection>()?.client.clone()
 }
 
-/// What the messages of an answer take of the memory. A response extension, held until the client has taken the answer.
+/// The memory share of an answer's messages. A response extension, held until the client has read the answer.
 #[derive(Clone, Debug)]
 pub(crate) struct AnswerShare(Arc<Share>);
 
@@ -211,7 +211,7 @@ where
             return self.serve(call, request, Some(caller), times);
         }
         let connection = connection.clone();
-        // This one was found ready, so it goes with the call.
+        // This instance was polled ready, so it must serve the call.
         let spare = self.clone();
         let mut ready = std::mem::replace(self, spare);
         Box::pin(async move {
@@ -274,10 +274,10 @@ where
             .extensions_mut()
             .insert(Admitted { deadline, caller });
         let answer = self.inner.call(request);
-        // Calls that wait when it is lost are told, so that their clients ask another node.
+        // Waiting calls fail when the quorum is lost, so that their clients try another node.
         let quorum_loss = node.quorum_loss.clone();
         Box::pin(async move {
-            // What a call took is given back when it is answered; streams keep their own.
+            // A call's shares are released when it is answered; streams keep their own.
             let _shares = shares;
             let answer = tokio::select! {
                 biased;
@@ -295,7 +295,7 @@ where
                 Some(AnswerShare(share)) if share.amount() > limits::ANSWER_PIECE_BYTES => {
                     in_pieces(body, share)
                 }
-                // HTTP/2 takes a small one whole.
+                // A small answer is passed to HTTP/2 in one piece.
                 _ => body,
             };
             let body = call.watch(&parts.headers, body);
@@ -322,8 +322,8 @@ impl Node {
         Ok((request.into_inner(), deadline, broker))
     }
 
-    /// Refuses a request that must not be forwarded, where this node does not lead; and any where
-    /// nobody does as far as this node can know.
+    /// Refuses a request that must not be forwarded if this node is not the leader, and any request if
+    /// there is no leader as far as this node knows.
     pub(crate) fn check_forward(&self, metadata: &MetadataMap) -> Result<(), Problem> {
         self.check_quorum()?;
         let no_forward = metadata.get(NO_FORWARD);
@@ -338,7 +338,7 @@ impl Node {
     }
 }
 
-/// What a call is told that was not answered in time.
+/// The error for a call that was not answered in time.
 pub(crate) fn deadline_passed() -> Problem {
     Problem::new(
         Reason::DeadlinePassed,
@@ -353,7 +353,7 @@ fn encoding(headers: &HeaderMap) -> Option<String> {
     (encoding != "identity").then(|| encoding.to_owned())
 }
 
-/// What is compressed is refused: budgets count bytes as they come, before anything is decoded.
+/// Compressed requests are refused: budgets count bytes as they arrive, before decoding.
 fn not_encoded(encoding: &str) -> Status {
     let message = format!(
         "requests that are compressed with `{encoding}` are not supported; turn the compression of the channel or call off, and compress \
@@ -402,7 +402,7 @@ fn with_details(response: Response<Body>) -> Response<Body> {
     problem_of(code, text).into_status().into_http()
 }
 
-/// Our words for a status that tonic made.
+/// Converts a status created by tonic into a problem.
 fn problem_of(code: Code, text: &str) -> Problem {
     match code {
         Code::OutOfRange => too_large(),
@@ -431,7 +431,7 @@ fn too_large() -> Problem {
     Problem::invalid_field("request", "smaller; see the limits of messages and batches")
 }
 
-/// Our words for what ended the frames of a client's stream.
+/// Converts the status that ended a client's stream into a problem.
 pub(crate) fn frame_problem(status: &Status) -> Problem {
     match status.code() {
         Code::OutOfRange => too_large(),

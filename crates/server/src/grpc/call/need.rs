@@ -5,13 +5,13 @@ use ticketrail_core::Right;
 /// Who gets past the call layer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Need {
-    /// Everybody, and nobody is logged in: the health checks.
+    /// Any caller, without authentication: the health checks.
     Nothing,
-    /// Everybody whose login is not wrong.
+    /// Any caller, unless it presents invalid credentials.
     NoRight,
     /// Any login, or `anonymous` with any right.
     Status,
-    /// The same. The broker then checks the rights that the request needs.
+    /// Like `Status`. The broker then checks the rights that the request needs.
     Rights,
     /// An administrator, or a node for itself.
     AdminOrNode,
@@ -24,7 +24,7 @@ pub(super) enum Need {
 impl Need {
     const ADMIN: Self = Self::Cluster(Right::Admin);
 
-    /// A call without a line is for administrators.
+    /// A call that is not in the table is for administrators only.
     pub(super) fn of(path: &str) -> Self {
         match path.strip_prefix("/ticketrail.v1.") {
             Some(call) => line(call).unwrap_or(Self::ADMIN),

@@ -28,7 +28,7 @@ struct Unread {
     _share: Arc<Share>,
 }
 
-/// None once it was given up.
+/// The unread part of an answer; `None` once it was discarded.
 type Left = Mutex<Option<Unread>>;
 
 /// The body that HTTP/2 sees.
@@ -50,14 +50,14 @@ pub(super) fn in_pieces(body: Body, share: Arc<Share>) -> Body {
     Body::new(Pieces { left, watch })
 }
 
-/// Gives up what a client does not read: its connection would keep it for as long as that lives.
+/// Discards an answer that the client does not read; otherwise it would stay in memory as long as the connection.
 async fn watch(left: Weak<Left>) {
     while let Some(stuck_at) = left.upgrade().and_then(|left| stuck_at(&left)) {
         sleep_until(stuck_at).await;
     }
 }
 
-/// When an answer is to be given up; none where it is.
+/// Returns when the answer is to be discarded; `None` if it already is.
 fn stuck_at(left: &Left) -> Option<Instant> {
     let mut left = lock(left);
     let stuck_at = left.as_ref()?.taken_at + limits::SLOW_READER_MAX;

@@ -1,4 +1,4 @@
-//! `ClusterService.ListClients`: who is connected to this node, and what of.
+//! `ClusterService.ListClients`: the clients connected to this node, and what they consume and publish to.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;

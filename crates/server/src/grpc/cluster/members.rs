@@ -86,7 +86,7 @@ impl Cluster {
                 tokio::select! {
                     _ = look.tick() => {}
                     () = cluster.0.stopping.drains() => {
-                        // Whoever is gone needs not be told.
+                        // A client that has disconnected needs no error.
                         let _ = seen.send(Err(cluster.0.shutting_down().into())).await;
                         return;
                     }

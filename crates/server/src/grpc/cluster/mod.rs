@@ -1,4 +1,4 @@
-//! `ClusterService`: its members, how they are, and copies of what they store.
+//! `ClusterService`: the members, their status, and backups.
 
 mod backup;
 mod clients;
@@ -155,8 +155,8 @@ impl Cluster {
     /// The cluster as this node sees it.
     pub(super) fn seen(&self) -> v1::GetClusterResponse {
         let mut view = self.0.broker.cluster();
-        // A leader that no majority answers may have been replaced, and who does not hear of its
-        // leader does not know either.
+        // A leader that no majority answers may have been replaced, and a follower that does not hear from its
+        // leader cannot know who leads either.
         if !has_quorum(&view.status) {
             view.status.leader = None;
         }
@@ -234,7 +234,7 @@ impl Cluster {
         let seen = view.nodes.iter().find(|node| node.node == id);
         let silent_ms = seen.and_then(|node| node.silent_ms);
         let leads = view.status.leader == Some(self.0.id);
-        // A leader has heard of a member when that has answered: one may speak to it and be looked for elsewhere.
+        // On the leader only answers count as contact: a member may reach the leader while the leader has a wrong address for it.
         let contact = match (is_me, leads) {
             (true, _) => Some(0),
             (false, true) => member.answered_ms_ago,

@@ -1,4 +1,4 @@
-//! One `Consume` stream: deliveries out, settlements in, and the words that steer it.
+//! One `Consume` stream: deliveries out, settlements and control frames in.
 //!
 //! Deliveries are taken from the broker only when nothing waits to be written, so a slow client
 //! holds what its credit allows in the replicated state and next to nothing in this process.
@@ -43,7 +43,7 @@ use crate::when_woken::WhenWoken;
 type Frames = Streaming<v1::ConsumeRequest>;
 type Out = Outbox<v1::ConsumeResponse>;
 
-/// Serves one stream, of a client that connects from there, to its end.
+/// Serves one stream until it ends.
 pub(super) async fn serve(
     node: SharedNode,
     broker: OnBehalf,
@@ -61,7 +61,7 @@ pub(super) async fn serve(
         Ok(opened) => opened,
         Err(problem) => return outbox.end(Err(problem)).await,
     };
-    // That of the first frame, which is answered.
+    // Releases the share of the first frame, which has been answered.
     drop(shares.next());
     session.shares = Some(shares);
     let lease = opened
@@ -91,7 +91,7 @@ struct QueueName {
     group: String,
 }
 
-/// What the client wants to have unsettled at most.
+/// The client's limit on unsettled deliveries.
 #[derive(Clone, Copy, Debug)]
 struct Credit {
     messages: u32,
@@ -110,13 +110,13 @@ struct Session {
     settlements: Settlements,
     /// Messages of the settlements that are on their way to the log.
     settling: u64,
-    /// It let leases end, and has not settled anything since.
+    /// The consumer let leases expire, and has not settled anything since.
     has_lapsed: bool,
     /// It was sent a message with a key, so each acknowledgement may let another message go.
     has_keys: bool,
-    /// What a collector was told of and hears of again when it is settled.
+    /// The deliveries reported to the trace collector, whose settlements will be reported too.
     delivered: Delivered,
-    /// On their way to the log, answered in this order.
+    /// Commands on their way to the log, answered in this order.
     commands: FuturesOrdered<BoxFuture<'static, Checked<Done>>>,
     /// A `credit` or `drain` is on its way to the log, and the frames behind it stay unread. It may wait for its turn or be proposed again,
     /// so a settlement could overtake it, and what that frees would be granted by the old credit.
@@ -127,7 +127,7 @@ struct Session {
     /// With `settles_in_order`: says that the last settlement is committed.
     last_committed: Option<oneshot::Receiver<()>>,
     phase: Phase,
-    /// What the frames of the client take of the budgets.
+    /// The budget shares of the client's frames.
     shares: Option<MessageShares>,
 }
 
@@ -166,14 +166,14 @@ impl Session {
     async fn run(&mut self, frames: &mut Frames, outbox: &mut Out) -> Result<(), End> {
         let mut open = true;
         let (alone, stopping) = (self.node.quorum_loss.clone(), self.node.stopping.clone());
-        // Made once: each takes a lock to begin and one to end.
+        // Created once, because each wait takes a lock when it starts and when it ends.
         let mut ends = WhenWoken::new(stopping.ends());
         let mut drains = WhenWoken::new(stopping.drains());
         let mut is_alone = WhenWoken::new(alone.begins());
         let mut revoked = WhenWoken::new(self.consumer.revoked());
         loop {
             outbox.hand_over();
-            // Who acknowledges by taking may close its side and go on reading.
+            // An auto-ack client may close its side and keep reading.
             let done = !open && (!self.auto_ack || self.phase.is_drained());
             if done && self.commands.is_empty() && outbox.is_empty() {
                 return Ok(());
@@ -221,7 +221,7 @@ impl Session {
         }
     }
 
-    /// Asks for no more, so that what is not given out by then can go back.
+    /// Stops further grants, so that the messages not delivered by then can be released.
     fn leave_node(&mut self) {
         self.phase = Phase::Leaving;
         let handle = self.handle.clone();
@@ -234,7 +234,7 @@ impl Session {
         }));
     }
 
-    /// No grant follows: what the client has not seen goes back, uncounted, before it hears of the stop.
+    /// After the last grant, releases the messages that the client has not seen, uncounted, before notifying it of the stop.
     fn release_unstarted(&mut self) {
         let unstarted = self.consumer.take_unstarted();
         let handle = self.handle.clone();
@@ -275,7 +275,7 @@ impl Session {
         outbox.push(frame(consume_response::Frame::Drained(drained)));
     }
 
-    /// What the broker says.
+    /// Handles an event from the broker.
     fn tell(&mut self, event: ConsumerEvent, outbox: &mut Out) -> Result<(), End> {
         match event {
             ConsumerEvent::Deliveries(deliveries) => self.deliver(deliveries, outbox)?,
@@ -370,7 +370,7 @@ impl Session {
         }
     }
 
-    /// A frame of the client; settlements that are there already go together.
+    /// Handles a frame from the client. Settlements that have already arrived are batched.
     fn take(
         &mut self,
         first: v1::ConsumeRequest,
@@ -419,7 +419,7 @@ impl Session {
         self.shares.as_ref().and_then(MessageShares::next)
     }
 
-    /// A frame that is no settlement.
+    /// Handles a frame other than a settlement.
     fn steer(&mut self, frame: Option<consume_request::Frame>) -> Checked<()> {
         let handle = self.handle.clone();
         let deadline = Instant::now() + limits::DEADLINE_DEFAULT;
@@ -466,7 +466,7 @@ impl Session {
         Ok(())
     }
 
-    /// What a command did.
+    /// Handles the result of a command.
     fn did(&mut self, done: Done, outbox: &mut Out) {
         if matches!(done, Done::Credit | Done::Stopped { .. }) {
             self.is_steering = false;
@@ -484,7 +484,7 @@ impl Session {
             Done::Credit => {}
             Done::Stopped { released: None } => self.phase = Phase::Draining { stopped: true },
             Done::Stopped { released } => self.drained(released, outbox),
-            // The client may have asked to stop meanwhile, which says more.
+            // The client may have asked to stop meanwhile, which takes precedence.
             Done::Leaving { .. } | Done::Left if self.phase != Phase::Leaving => {}
             Done::Leaving { is_ours: true } => self.release_unstarted(),
             Done::Leaving { is_ours: false } | Done::Left => self.go_away(outbox),

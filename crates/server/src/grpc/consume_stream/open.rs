@@ -32,7 +32,7 @@ pub(super) async fn open(
         return Err(Problem::invalid_field("open.group", must));
     }
     if open.exclusive && !open.session_id.is_empty() {
-        // A session that has ended is told so, not that its queue is gone with it.
+        // For an ended session, report that it has ended, not that its queue is missing.
         let own = queue_of_session(&broker, &open).await?;
         if open.queue.is_empty() {
             open.queue = own;
@@ -46,7 +46,7 @@ pub(super) async fn open(
     let (asked_session, asked_lease) = (request.session, request.lease);
     let deadline = Instant::now() + limits::DEADLINE_DEFAULT;
     if let Some(session) = asked_session {
-        // Asked first, because attaching would make it, and hand it messages.
+        // Look the session up first, because attaching would create it and grant it messages.
         let found = broker.own_session(&open.namespace, &request.queue, session, deadline);
         let found = found.await?;
         // The state grants by the value of the first stream.
@@ -55,7 +55,7 @@ pub(super) async fn open(
     let settles_in_order = request.key_prefetch > 1;
     let consumer = broker.consume(request, deadline).await?;
     if asked_session.is_some() && !consumer.resumed {
-        // It ended in between and was made just now: it holds nothing that anyone has seen.
+        // The session ended in between and was just recreated, so it holds nothing that a client has seen.
         consumer.handle.close(deadline).await?;
         return Err(Problem::from(&Rejection::SessionNotFound));
     }
@@ -117,7 +117,7 @@ fn consume_request(open: &v1::ConsumeOpen, client: Connected) -> Checked<Consume
     };
     let name_bytes = open.consumer_name.len();
     check::at_most(name_bytes, limits::CONSUMER_NAME_BYTES_MAX, "consumer_name")?;
-    // Frames never wait to be filled here, which is within every wait that may be asked for.
+    // Frames are never delayed to fill them, which satisfies any maximum wait that a client asks for.
     convert::duration(
         open.max_batch_wait.as_ref(),
         limits::BATCH_WAIT_MAX,
@@ -158,7 +158,7 @@ fn priority(asked: i32) -> Checked<i32> {
     Ok(asked)
 }
 
-/// The most bytes of what a consumer holds; `None` is any.
+/// The maximum bytes that a consumer may hold; `None` is unlimited.
 pub(super) fn prefetch_bytes(asked: Option<u64>, field: &str) -> Checked<Option<u64>> {
     match asked {
         Some(0) => Err(Problem::invalid_field(field, "1 or more, or absent")),
@@ -166,7 +166,7 @@ pub(super) fn prefetch_bytes(asked: Option<u64>, field: &str) -> Checked<Option<
     }
 }
 
-/// A credit inside its bounds.
+/// Validates a requested credit.
 pub(super) fn prefetch(asked: u32, field: &str) -> Checked<u32> {
     if !(1..=core::PREFETCH_MAX).contains(&asked) {
         let must = format!("1..{}, it is {asked}", core::PREFETCH_MAX);

@@ -6,15 +6,15 @@ use ticketrail_broker::delivery_ids::Batch;
 /// Where a stream is in its life.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// Messages come.
+    /// Messages are being delivered.
     Delivering,
     /// Asked to stop; what was granted before is still to be delivered.
     Draining { stopped: bool },
     /// Asked to stop and to give everything back.
     Releasing,
-    /// Nothing comes any more.
+    /// No more messages are delivered.
     Drained { released: bool },
-    /// This node stops: no grant shall follow, and what was not given out goes back.
+    /// This node is stopping: grants are stopped, and undelivered messages are released.
     Leaving,
     /// The client was sent elsewhere; what it holds may still be settled here.
     Left,
@@ -37,11 +37,11 @@ pub(super) enum Done {
         batch: Batch,
         /// How many messages it named.
         messages: u64,
-        /// `None`: all that it named is forgotten, so there was nothing to ask.
+        /// `None` if all deliveries that it named were already forgotten, so nothing was proposed.
         settled: Option<Settled>,
     },
     Credit,
-    /// No grant follows; so many leases were released.
+    /// Grants have stopped. Has the number of released leases.
     Stopped {
         released: Option<u32>,
     },
@@ -49,6 +49,6 @@ pub(super) enum Done {
     Leaving {
         is_ours: bool,
     },
-    /// What was not given out is back in the queue, or will come back by its grace.
+    /// Undelivered messages are back in the queue, or will return after the grace period.
     Left,
 }

@@ -8,7 +8,7 @@ use super::{Out, Session};
 use crate::grpc::stream::End;
 use crate::limits;
 
-/// Whether a consumer ended for a right or a login.
+/// Whether a consumer ended because it lost a permission or its login.
 pub(super) fn is_revocation(problem: &Problem) -> bool {
     matches!(problem.reason(), Reason::NotAllowed | Reason::NotLoggedIn)
 }
@@ -29,7 +29,7 @@ impl Session {
 
     /// What is on its way to the log must get there before the session ends, or an acknowledged message would come again.
     async fn finish(&mut self, outbox: &mut Out) {
-        // An answer tells that all before it are through, so none may follow a failure.
+        // An answer implies that all earlier commands succeeded, so none may follow a failure.
         while let Some(Ok(done)) = self.commands.next().await {
             self.did(done, outbox);
         }

@@ -17,8 +17,8 @@ use crate::limits;
 use crate::spans::Settling;
 
 impl Session {
-    /// Hands gathered settlements to the broker, with what their frames take of the budgets and what is
-    /// told of them to a collector.
+    /// Passes the collected settlements to the broker, with the budget shares of their frames and their
+    /// data for the trace collector.
     pub(super) fn settle(
         &mut self,
         mut gathered: Gathered,
@@ -78,11 +78,10 @@ impl Session {
         }
     }
 
-    /// Acknowledgements hold no delivery up while the consumer has credit to spare: then whatever is ready was
-    /// handed out before they came. Who waits for the answer does so a few milliseconds longer. Where an
-    /// acknowledgement lets another message go, it must not wait: the next one of a key waits for it, a message that was
-    /// delivered before may have been granted alone, who let leases end gets one message at a time, and where bytes bound the credit,
-    /// the next message may wait for these.
+    /// Acks delay no delivery while the consumer has spare credit, since all ready messages were delivered before they arrived.
+    /// A client that waits for the answer then waits a few milliseconds longer. An ack is urgent if it may unblock another message:
+    /// the next message of a key waits for it, a redelivered message may have been granted alone, a consumer that let leases expire
+    /// gets one message at a time, and under a byte limit the next message may be waiting for the freed bytes.
     fn urgency(&mut self, ranges: &[SettleRange], redelivered: bool) -> Urgency {
         let next_waits = std::mem::take(&mut self.has_lapsed) || redelivered || self.has_keys;
         let out = self.settlements.held.unsettled() + self.settling;

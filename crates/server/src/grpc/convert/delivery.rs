@@ -80,7 +80,7 @@ pub(crate) fn timestamp(time: WallTime) -> prost_types::Timestamp {
 
 /// The death history of a message that was published with this exchange and key, and had these until it left its first queue.
 pub(crate) fn deaths(deaths: &[Death], exchange: &str, routing_key: &str) -> Vec<v1::DeathRecord> {
-    // The last death is in the last line, so the first one may be in any. Of a full history it is lost.
+    // The last death is in the last record, so the first death may be in any. A full history has lost it.
     let first = deaths.iter().min_by_key(|death| death.first_time);
     let first = first.filter(|_| deaths.len() < DEATHS_MAX);
     // So it is from version 2 of the state machine on; in older histories it may be in any.

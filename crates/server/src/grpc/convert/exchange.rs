@@ -217,7 +217,7 @@ pub(crate) fn headers(wire: Vec<v1::Header>) -> Checked<Headers> {
     check_headers(&wire)?;
     let header = |header: v1::Header| {
         let value = header.value.as_ref().and_then(header_value_bytes);
-        // One that equals nothing is there all the same.
+        // A header whose value can match nothing still counts as present.
         (header.key, value.unwrap_or_default())
     };
     Ok(wire.into_iter().map(header).collect())

@@ -12,7 +12,7 @@ pub(crate) type WireLabels = BTreeMap<String, String>;
 
 /// Labels that a client sets, in this field.
 pub(crate) fn labels(wire: &WireLabels, field: &str) -> Checked<Labels> {
-    // One more than there may be shows that they are too many.
+    // One label over the maximum is enough to detect that there are too many.
     let enough = wire.iter().take(LABELS_MAX + 1);
     let labels: Labels = enough.map(|(key, text)| (&**key, &**text)).collect();
     match labels.wrong() {
@@ -38,7 +38,7 @@ pub(crate) fn removed_labels(remove: &[String], set: &WireLabels) -> Checked<()>
     Ok(())
 }
 
-/// The labels whose keys begin so, as a client sees them.
+/// The labels whose keys start with `prefix`, as a client sees them.
 pub(crate) fn labels_to_proto(labels: &Labels, prefix: &str) -> WireLabels {
     let wanted = labels.iter().filter(|(key, _)| key.starts_with(prefix));
     wanted

@@ -48,5 +48,5 @@ pub(crate) use topology::{setting_changes, topology, topology_change, topology_t
 
 use ticketrail_proto::error::Problem;
 
-/// What every conversion gives.
+/// The result of a conversion.
 pub(crate) type Checked<T> = Result<T, Problem>;

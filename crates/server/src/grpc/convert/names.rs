@@ -71,12 +71,12 @@ pub(crate) fn page_tag(namespace: &str, queue: &str, asked: &str) -> String {
     format!("{queue:08x}{:08x}", queue_tag(asked, ""))
 }
 
-/// What stands for a filter there.
+/// The text that represents a filter in a page tag.
 pub(crate) fn filter_tag(filter: &MessageFilter) -> String {
     format!("{:016x}", xxh3_64(&filter.encode()))
 }
 
-/// What a token that is not one of ours is told.
+/// The error for an invalid page token.
 pub(crate) fn bad_token() -> Problem {
     let must = "the `next_page_token` of the page before, or empty for the first page";
     Problem::invalid_field("page_token", must)

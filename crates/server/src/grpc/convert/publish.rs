@@ -9,7 +9,7 @@ use ticketrail_proto::v1;
 use super::{Checked, commit_position, id_to_proto, producer_id, timestamp};
 use crate::limits;
 
-/// The messages of a request, each ready to be stored or wrong in itself. They are made as they are taken.
+/// Lazily converts the messages of a request. Each is either ready to be stored or invalid.
 pub(crate) fn messages(
     items: Vec<v1::PublishItem>,
     limits: &MessageLimits,
@@ -64,7 +64,7 @@ fn producer(wire: &v1::ProducerSequence) -> Checked<(Producer, u64)> {
     ))
 }
 
-/// By what a batch is known when it comes again.
+/// The identity by which a retried batch is recognised.
 pub(crate) fn known_by<'a>(
     sequence: Option<&v1::ProducerSequence>,
     request_id: &'a str,
@@ -204,7 +204,7 @@ pub(crate) fn confirm(
         .sort_by_key(|exception| exception.sequence);
 }
 
-/// Adds `count` messages that are refused for the same to a confirm.
+/// Adds `count` messages that were refused for the same reason to a confirm.
 pub(crate) fn refuse(
     first_sequence: u64,
     count: u64,

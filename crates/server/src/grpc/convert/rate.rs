@@ -7,12 +7,12 @@ use super::Checked;
 /// Thousandths of a message a second, as the state counts them.
 const PARTS: f64 = 1e3;
 
-/// A speed in messages a second; `None` is any.
+/// A rate in messages per second; `None` is unlimited.
 pub(crate) fn rate(asked: Option<f64>, field: &str) -> Checked<Option<Rate>> {
     let Some(asked) = asked else { return Ok(None) };
     let parts = (asked * PARTS).round();
     let is_whole = (asked * PARTS - parts).abs() < 1e-6;
-    // No number at all is in no range.
+    // NaN is in no range, so it is refused too.
     if !(1.0..=RATE_MAX as f64).contains(&parts) || !is_whole {
         let must = format!(
             "0.001..{} in steps of a thousandth, or absent; it is {asked}",

@@ -13,7 +13,7 @@ use ticketrail_proto::v1;
 
 use super::{Checked, commit_position, millis};
 
-/// So much is told again of what is no receipt.
+/// Maximum bytes of an invalid receipt that are echoed to the client.
 const WRONG_RECEIPT_BYTES_MAX: usize = 128;
 
 /// How a lease ends or goes on. `prefix` is the path of the item (`items[3].`, `settlement.ranges[0].`).
@@ -84,7 +84,7 @@ pub(crate) fn extension(kind: SettleKind) -> Option<Duration> {
     }
 }
 
-/// The ranges of a settlement frame. They are read as they are taken, and held to what `understood` says.
+/// Lazily converts the ranges of a settlement frame, and checks the kind of each with `understood`.
 pub(crate) fn ranges(
     settlement: &v1::ConsumeSettlement,
     understood: impl Fn(SettleKind) -> Checked<()>,
@@ -111,7 +111,7 @@ pub(crate) fn ranges(
     })
 }
 
-/// The items of a settlement frame, likewise.
+/// Lazily converts the items of a settlement frame, as `ranges` does for its ranges.
 pub(crate) fn items(
     settlement: &v1::ConsumeSettlement,
     read_receipt: impl Fn(&[u8]) -> Checked<Receipt>,
@@ -138,7 +138,7 @@ pub(crate) fn items(
             Err(problem) => {
                 let problem: Problem = problem;
                 let path = format!("settlement.items[{place}]");
-                // One that is no receipt may be anything, of any length.
+                // An invalid receipt may have any content and length.
                 let begin =
                     Bytes::copy_from_slice(&receipt[..receipt.len().min(WRONG_RECEIPT_BYTES_MAX)]);
                 Err((Named::Receipt(begin), problem.inside(&path)))
@@ -147,7 +147,7 @@ pub(crate) fn items(
     })
 }
 
-/// The last delivery of a range that was written with it, or with its first alone.
+/// The last delivery id of a range; its first id if only that was given.
 pub(crate) fn last_of(range: &v1::SettleRange) -> u64 {
     match range.last_delivery_id {
         0 => range.first_delivery_id,

@@ -18,7 +18,7 @@ pub(crate) fn millis(
     span.map(millis).transpose()
 }
 
-/// The same as a [`Duration`], up to `max`.
+/// Like `millis`, but returns a [`Duration`] of at most `max`.
 pub(crate) fn duration(
     span: Option<&prost_types::Duration>,
     max: Duration,
@@ -28,7 +28,7 @@ pub(crate) fn duration(
     Ok(millis(span, 0..=max, field)?.map(Duration::from_millis))
 }
 
-/// A span of ours; those are far from the bounds of the wire.
+/// Converts one of our durations, which are far below the limits of the protobuf type.
 pub(crate) fn duration_to_proto(span: Duration) -> prost_types::Duration {
     prost_types::Duration {
         seconds: i64::try_from(span.as_secs()).unwrap_or(i64::MAX),

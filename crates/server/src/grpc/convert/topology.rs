@@ -14,7 +14,7 @@ use super::{
 };
 use crate::limits;
 
-/// What a client declares. Paths begin with `topology`; all that is wrong is told.
+/// Converts a declared topology, and reports all errors in it. Field paths begin with `topology`.
 pub(crate) fn topology(wire: Option<v1::Topology>) -> Checked<DeclaredTopology> {
     let wire = wire.ok_or_else(|| Problem::invalid_field("topology", "given"))?;
     let (max, bytes) = (limits::TOPOLOGY_BYTES_MAX, wire.encoded_len());
@@ -115,7 +115,7 @@ fn group_to_proto(group: &DeclaredGroup) -> v1::DeclaredGroup {
 /// All that a namespace has, as [`topology`] takes it.
 pub(crate) fn topology_to_proto(declared: &DeclaredTopology) -> Checked<v1::Topology> {
     let max = limits::TOPOLOGY_BYTES_MAX;
-    // Before they are copied: they may be many times what an answer holds.
+    // Check the size before copying the labels: they may be many times larger than an answer can be.
     let bytes: usize = declared.labels.values().map(Labels::bytes).sum();
     if bytes > max {
         let what = format!("{bytes} bytes of labels, at most {max}");

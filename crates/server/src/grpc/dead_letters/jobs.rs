@@ -1,4 +1,4 @@
-//! Work on many dead letters: begun, looked at and steered. It is done by whoever leads.
+//! Starts, inspects and controls jobs on dead letters. The leader runs the jobs.
 
 use prost::Message as _;
 use ticketrail_broker::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES};
@@ -14,7 +14,7 @@ use crate::grpc::convert::{self, Checked};
 use crate::limits;
 use crate::node::Node;
 
-/// A page token is this, and the last job of the page before.
+/// The prefix of a page token. The last job of the previous page follows it.
 const BEFORE: &str = "before:";
 
 /// What a job is to do, and where.
@@ -146,7 +146,7 @@ pub(super) async fn list(
     Ok(page(jobs, size))
 }
 
-/// As many jobs as are asked for and any client accepts.
+/// A page of up to `size` jobs, small enough for any client to accept.
 fn page(jobs: impl Iterator<Item = v1::Job>, size: usize) -> v1::ListJobsResponse {
     let mut page = v1::ListJobsResponse::default();
     let mut bytes_left = ANSWER_BYTES_MAX - ANSWER_SPARE_BYTES;

@@ -1,4 +1,4 @@
-//! Dead letters counted, and one replaced by another message.
+//! Counts dead letters, and replaces one with another message.
 
 use ticketrail_broker::{DeadLetterGroup, MessageFilter, NewMessage, Replacing, check};
 use ticketrail_core::{MessageId, Offset, QueueId};
@@ -108,7 +108,7 @@ pub(super) async fn replace(
         ));
     }
     let message = message.ok_or_else(|| Problem::invalid_field("message", "given"))?;
-    // One that reached no queue would be lost, with the letter.
+    // A replacement that reached no queue would be lost, along with the dead letter.
     let is_mandatory = true;
     let body_bytes_max = node.limits.body_bytes_max;
     let message = NewMessage::new(

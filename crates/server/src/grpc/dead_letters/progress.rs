@@ -1,6 +1,6 @@
 use ticketrail_core::{JobRow, JobState, JobTask, State};
 
-/// How much of its work a job has looked at, 0..1; an undo at least so much.
+/// The fraction of its work that a job has examined, 0..1. For an undo it is a lower bound.
 pub(super) fn progress(job: &JobRow, state: &State) -> f64 {
     if job.state == JobState::Done {
         return 1.0;

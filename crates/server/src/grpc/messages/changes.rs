@@ -1,4 +1,4 @@
-//! Single messages deleted, moved and replaced.
+//! Deletes, moves and replaces single messages.
 
 use ticketrail_broker::{NewMessage, check};
 use ticketrail_core::command::MessageRef;

@@ -17,7 +17,7 @@ use crate::grpc::peek::peeked_to_proto;
 use crate::limits;
 use crate::node::Node;
 
-/// Matches of a page, where the client does not say.
+/// The default number of matches per page.
 const PAGE_DEFAULT: u32 = 50;
 /// What an answer needs beside its matches. Most of it is for a page token that lists queues.
 const SPARE_BYTES: usize = 8 << 10;

@@ -30,12 +30,12 @@ pub(super) struct Flow {
     /// Resolves when one of these two has changed. Kept between frames, as each wait takes locks to begin and to end.
     changed: Change,
     source: BudgetSource,
-    /// When the client is told again, while it is told to pause.
+    /// When the pause notice is repeated; set while the client is paused.
     again_at: Option<Instant>,
 }
 
 impl Flow {
-    /// Of a stream whose messages are counted so.
+    /// Creates the flow control of a stream whose messages are counted in `shares`.
     pub(super) fn new(admission: &Arc<Admission>, shares: &MessageShares) -> Self {
         let (blocked, waiting) = (admission.blocked(), shares.waiting());
         Self {
@@ -53,7 +53,7 @@ impl Flow {
         self.blocked.borrow().is_some()
     }
 
-    /// The next word to the client, when one is due. Cancel safe.
+    /// Returns the next flow frame for the client, when one is due. Cancel safe.
     pub(super) async fn next(&mut self) -> v1::PublishFlow {
         loop {
             let now = Instant::now();
@@ -83,7 +83,7 @@ impl Flow {
         }
     }
 
-    /// How long the client shall pause, if it shall.
+    /// How long the client should pause, if at all.
     fn pause(&self, now: Instant) -> Option<Duration> {
         if let Some(blocked) = *self.blocked.borrow() {
             return Some(blocked.retry_after());
@@ -92,7 +92,7 @@ impl Flow {
         (told_at <= now).then(|| self.source.retry_after())
     }
 
-    /// What is short.
+    /// Describes which resource is exhausted.
     fn why(&self) -> String {
         let blocked = *self.blocked.borrow();
         blocked.map_or_else(
@@ -122,7 +122,7 @@ fn next_change(
         tokio::select! {
             Ok(()) = blocked.changed() => {}
             Ok(()) = waiting.changed() => {}
-            // The node stops, which the stream is told otherwise.
+            // The node is stopping; the stream is notified of that elsewhere.
             else => std::future::pending().await,
         }
     }))

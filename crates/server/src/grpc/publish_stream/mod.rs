@@ -54,7 +54,7 @@ pub(super) async fn serve(
                 next_sequence,
             } = stream;
             outbox.push(frame(publish_stream_response::Frame::Opened(opened)));
-            // That of the first frame, which is answered.
+            // Releases the share of the first frame, which has been answered.
             drop(shares.next());
             let session = Session {
                 flow: Flow::new(node.broker.admission(), &shares),
@@ -146,7 +146,7 @@ fn producer(open: &v1::PublishOpen) -> Checked<Option<Producer>> {
     }))
 }
 
-/// Where the producer stands; 0 without one. Says at once whether it is known, not fenced, and the caller's own.
+/// The producer's last sequence; 0 without a producer. Also checks that it is known, not fenced, and the caller's own.
 async fn last_sequence(
     broker: &OnBehalf,
     namespace: &str,
@@ -185,7 +185,7 @@ async fn last_sequence(
 struct NextSequence {
     next: u64,
     may_repeat: bool,
-    /// Where a producer's message was wrong in itself: all behind it is refused until another one has its sequence.
+    /// The sequence of a producer's invalid message. All later messages are refused until another message takes that sequence.
     open: Option<u64>,
 }
 
@@ -238,7 +238,7 @@ struct Session {
     next_sequence: NextSequence,
     /// Each frame that is not confirmed, or each part of it.
     under_way: VecDeque<UnderWay>,
-    /// Their messages and bytes.
+    /// The total messages and bytes of `under_way`.
     messages: u64,
     bytes: u64,
 }
@@ -249,7 +249,7 @@ struct UnderWay {
     bytes: u64,
     publishing: Publishing,
     share: Option<MessageShare>,
-    /// The sequence of the first, and what they are refused for, where the broker has nothing of them.
+    /// The first sequence and the reason for the refusal, if the messages were refused without reaching the broker.
     refused: Option<(u64, Problem)>,
 }
 
@@ -257,7 +257,7 @@ impl Session {
     async fn run(mut self, mut frames: Frames, outbox: &mut Out) -> Result<(), End> {
         let (mut open, mut leaving, mut refused) = (true, false, None);
         let (quorum_loss, stopping) = (self.node.quorum_loss.clone(), self.node.stopping.clone());
-        // Made once: each takes a lock to begin and one to end.
+        // Created once, because each wait takes a lock when it starts and when it ends.
         let mut ends = WhenWoken::new(stopping.ends());
         let mut drains = WhenWoken::new(stopping.drains());
         let mut is_alone = WhenWoken::new(quorum_loss.begins());
@@ -280,17 +280,17 @@ impl Session {
                 () = &mut ends => return Err(self.node.cut_off().into()),
                 () = &mut is_alone => return Err(self.node.lost_quorum().into()),
                 () = &mut drains, if open => {
-                    // What is not read by now is never taken.
+                    // Frames that are still unread are never accepted.
                     (open, leaving) = (false, true);
                 }
-                // What was taken before is confirmed first, so the refusal is true of all other messages.
+                // Accepted messages are confirmed first, so the refusal applies to all other messages.
                 problem = &mut revoked, if open => (open, refused) = (false, Some(problem)),
                 sent = outbox.advance() => sent?,
                 flow = self.flow.next(), if !outbox.is_full() => {
                     outbox.push(frame(publish_stream_response::Frame::Flow(flow)));
                 }
-                // Also while the client does not read: what is under way has a share of what others wait for. No more
-                // is taken from it then, so that at most a window of confirms waits.
+                // Runs even while the client does not read, since messages in flight hold budget that others wait for. No more
+                // frames are read from the client then, so at most one window of confirms waits.
                 Some(confirm) = self.stream.next() => self.confirm(confirm, outbox)?,
                 frame = next_frame(&mut frames), if takes => {
                     let taken = match frame {
@@ -301,7 +301,7 @@ impl Session {
                     match taken {
                         Ok(Some(())) => {}
                         Ok(None) => open = false,
-                        // What was taken before is confirmed first, so that the client knows which frame it was.
+                        // Accepted messages are confirmed first, so that the client knows which frame was refused.
                         Err(problem) => (open, refused) = (false, Some(problem)),
                     }
                 },
@@ -309,7 +309,7 @@ impl Session {
         }
     }
 
-    /// All that was taken is confirmed: the client goes on elsewhere.
+    /// Sends the client to another node, once all accepted messages are confirmed.
     fn leave(&self, outbox: &mut Out) -> Result<(), End> {
         let go_away = v1::GoAway {
             addresses: self.node.elsewhere(),
@@ -367,7 +367,7 @@ impl Session {
         Ok(())
     }
 
-    /// The messages of a frame, of which each that is wrong in itself stands alone.
+    /// Splits the messages of a frame into parts; each invalid message is a part of its own.
     fn parts(&self, items: Vec<v1::PublishItem>) -> Checked<Vec<BatchPart>> {
         let (limits, broker) = (&self.node.limits, &self.node.broker);
         let messages = convert::messages(items, limits, &self.trace);
@@ -391,7 +391,7 @@ impl Session {
         Ok(())
     }
 
-    /// Takes the first of what is under way, which is decided.
+    /// Removes the oldest part in flight, which has been decided.
     fn pop(&mut self) -> Option<UnderWay> {
         let decided = self.under_way.pop_front()?;
         self.messages -= decided.messages;
@@ -404,7 +404,7 @@ impl Session {
         next.is_some_and(|next| next.refused.is_some())
     }
 
-    /// Tells what is refused without the broker and has nothing undecided before it.
+    /// Returns the confirm for parts that were refused without the broker and have no undecided part before them.
     fn refuse(&mut self) -> Option<v1::PublishConfirm> {
         let mut told = None;
         while self.is_refused_next() {
@@ -427,7 +427,7 @@ impl Session {
         full_queues.count(&self.namespace, &published.refused);
     }
 
-    /// Tells a confirm, and those that are there already, in one frame.
+    /// Sends a confirm in one frame with any others that are already available.
     fn confirm(&mut self, first: Confirm, outbox: &mut Out) -> Result<(), End> {
         let mut told = v1::PublishConfirm::default();
         let mut next = first;

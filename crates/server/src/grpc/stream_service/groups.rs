@@ -215,7 +215,7 @@ fn group_to_proto(state: &State, sight: &Sight, view: QueueView<'_>, broker: &Br
     }
 }
 
-/// As many groups as are asked for and any client accepts.
+/// A page of up to `size` groups, small enough for any client to accept.
 fn page(found: Vec<v1::Group>, size: usize) -> v1::ListGroupsResponse {
     let (mut page, mut bytes) = (v1::ListGroupsResponse::default(), SPARE_BYTES);
     for group in found {

@@ -1,4 +1,4 @@
-//! `ticketrail.v1.StreamService`: consumer groups in `groups`, a look without a group in `read`.
+//! `ticketrail.v1.StreamService`: consumer groups in `groups`, reading without a group in `read`.
 
 mod groups;
 mod read;

@@ -28,7 +28,7 @@ pub(super) async fn apply(
         let mut removal = removal.of(namespace, None);
         let changes = removal.outcome(applying).await?;
         if let Some(names) = deleted(&changes) {
-            // Only empty queues are deleted so.
+            // Applying a topology deletes only empty queues.
             removal.of(namespace, Some(&names)).tell_messages(0);
         }
         changes

@@ -54,7 +54,7 @@ fn labelled(wire: Option<Subject>) -> Checked<Labelled> {
     }
 }
 
-/// What has a name and labels in an answer.
+/// An item of an answer that has a name and labels.
 pub(super) trait Item: Message {
     fn name_and_labels(&mut self) -> (&str, &mut WireLabels);
 }
@@ -81,7 +81,7 @@ impl Item for v1::Exchange {
 pub(super) struct Found<T>(pub(super) T, pub(super) Labels);
 
 impl<T: Item> Found<T> {
-    /// With all its labels.
+    /// Returns the item with all its labels.
     pub(super) fn whole(self) -> T {
         self.with("")
     }

@@ -22,7 +22,7 @@ pub(super) async fn create(
     check::new_name(&name, "name")?;
     let labels = convert::labels(&labels, "labels")?;
     let exists = |state: &State| state.has_namespace(&name);
-    // Not as this node knows it, which may be behind.
+    // Do not rely on this node's current state, which may be behind.
     let already_existed = broker.read(deadline, exists).await?;
     let creation = Creation::Namespace(CreateNamespace {
         namespace: name.clone(),
@@ -52,7 +52,7 @@ pub(super) async fn get(
     })
 }
 
-/// Those in which the caller has any right.
+/// Lists the namespaces in which the caller has any right.
 pub(super) async fn list(
     topology: &Topology,
     request: Request<v1::ListNamespacesRequest>,
@@ -111,7 +111,7 @@ pub(super) async fn set_quota(
     })
 }
 
-/// Whoever has any right in a namespace sees its quota and use: they decide whether his next queue or message fits.
+/// A user with any right in a namespace sees its quota and usage, which decide whether their next queue or message fits.
 fn namespace(state: &State, name: &str) -> Found<v1::Namespace> {
     let (quota, used) = state.quota(name).unzip();
     let namespace = v1::Namespace {

@@ -9,7 +9,7 @@ use ticketrail_proto::{public, v1};
 
 use crate::grpc::convert::{self, Checked};
 
-/// What the token of a page of the audit log has before its number.
+/// The prefix before the number in a page token of the audit log.
 pub(super) const BEFORE: &str = "before:";
 
 pub(super) fn permissions(given: Vec<v1::Permission>, field: &str) -> Checked<Vec<Permission>> {
@@ -17,7 +17,7 @@ pub(super) fn permissions(given: Vec<v1::Permission>, field: &str) -> Checked<Ve
     given.into_iter().enumerate().map(one).collect()
 }
 
-/// With what was left out filled in.
+/// Converts a permission, with defaults for omitted fields.
 pub(super) fn permission(given: v1::Permission, field: &str) -> Checked<Permission> {
     let wrong = |part: &str, must: &str| Problem::invalid_field(format!("{field}.{part}"), must);
     let is_it = |right: &Right| i32::from(public::right(*right)) == given.right;
@@ -69,7 +69,7 @@ pub(super) fn secret(given: v1::NewSecret) -> Checked<SecretRequest> {
     Ok(SecretRequest { kind, valid_for_ms })
 }
 
-/// The time until a secret ends.
+/// The time until a secret expires.
 pub(super) fn delay(span: Option<&prost_types::Duration>, field: &str) -> Checked<Option<u64>> {
     convert::millis(span, 0..=SECRET_MS_MAX, field)
 }

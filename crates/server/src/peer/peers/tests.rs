@@ -41,7 +41,7 @@ fn forward(peers: &Peers) -> BoxFuture<'static, Result<(), LinkError>> {
     Link::forward(peers, LEADER, forward)
 }
 
-/// Takes the next connection and perhaps a request, says this, and closes.
+/// Accepts the next connection, reads a request if `reads`, answers with `says`, and closes.
 async fn answer(listener: &TcpListener, reads: bool, says: Option<forward_response::Result>) {
     let (mut stream, _) = listener.accept().await.unwrap();
     assert_eq!(Kind::accept(&mut stream).await.unwrap(), Kind::Forwards);

@@ -22,11 +22,11 @@ pub(crate) struct Change {
     backoff: v1::RetryBackoff,
     /// The new exchange of `dead_letter`, where that is named alone.
     exchange: Option<String>,
-    /// Its new routing key, where that is; it may be that of each message.
+    /// The new routing key of `dead_letter`, if that is named alone. `Some(None)` keeps each message's own key.
     routing_key: Option<Option<String>>,
     /// The settings that are named, as a whole or in part.
     named: BTreeSet<String>,
-    /// The kind that the client takes the queue for.
+    /// The kind that the client expects the queue to have.
     kind: Option<QueueKind>,
     keep_forever: bool,
 }
@@ -44,7 +44,7 @@ impl Change {
             QueueKind::Work => self.of_deliveries(now)?,
             QueueKind::Stream => self.of_retention(now)?,
         };
-        // Who turns to UNTIL_DONE need not also remove the window.
+        // A client that switches to UNTIL_DONE need not also remove the window.
         if changes.deduplication == Some(Deduplication::UntilDone) {
             changes.deduplication_window_ms.get_or_insert(None);
         }
@@ -54,7 +54,7 @@ impl Change {
         Ok(changes)
     }
 
-    /// The same for a consumer group.
+    /// The changes of a consumer group that has these settings now.
     pub(crate) fn of_group(&self, now: &QueueSettings) -> Checked<QueueChanges> {
         check_no_kind(self.kind)?;
         Kind::Group.check(self.named.iter().map(String::as_str))?;
@@ -85,7 +85,7 @@ impl Change {
         let mut changes = self.whole.clone();
         if changes.retry_backoff.is_none() && !self.parts.is_empty() {
             let mut wire = match now.backoff() {
-                // What never waits has no other parts.
+                // A backoff that never waits has no other parts to keep.
                 RetryBackoff::NO_WAIT => v1::RetryBackoff::default(),
                 waits => backoff_to_proto(waits),
             };

@@ -6,7 +6,7 @@ use ticketrail_proto::v1;
 
 use super::Checked;
 
-/// What settings belong to.
+/// The kind of object that settings belong to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     WorkQueue,

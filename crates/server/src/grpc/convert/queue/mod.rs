@@ -1,4 +1,4 @@
-//! Settings of queues and groups, there and back. What an update changes is in `change`, and who has which settings in `kinds`.
+//! Converts settings of queues and groups to and from protobuf. `change` handles updates; `kinds` says which kind has which settings.
 //! `keys` has the settings for keys and deduplication ids.
 
 mod backoff;
@@ -35,7 +35,7 @@ pub(crate) fn settings(wire: Option<&v1::QueueSettings>) -> Checked<QueueSetting
     Ok(settings)
 }
 
-/// The same for a consumer group.
+/// Converts the declared settings of a consumer group.
 pub(crate) fn group_settings(wire: Option<&v1::QueueSettings>) -> Checked<QueueSettings> {
     let Some(wire) = wire else {
         return Ok(QueueSettings::default());
@@ -115,7 +115,7 @@ fn idle_expiry(wire: &v1::QueueSettings) -> Checked<Option<u64>> {
     millis(wire.idle_expiry.as_ref(), bounds, "settings.idle_expiry")
 }
 
-/// How much a queue may hold; `None` is any.
+/// How much a queue may hold; `None` is unlimited.
 fn limit(asked: Option<u64>, field: &str) -> Checked<Option<u64>> {
     match asked {
         Some(0) => Err(Problem::invalid_field(field, "1 or more, or absent")),
@@ -157,7 +157,7 @@ pub(crate) fn settings_to_proto(settings: &QueueSettings) -> v1::QueueSettings {
     }
 }
 
-/// The same for a consumer group.
+/// The settings of a consumer group as a client sees them.
 pub(crate) fn group_settings_to_proto(settings: &QueueSettings) -> v1::QueueSettings {
     v1::QueueSettings {
         kind: v1::QueueKind::Unspecified as i32,
