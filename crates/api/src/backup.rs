@@ -1,11 +1,11 @@
-//! The checks of a copy's frames, on both ends of `ClusterService.Backup`.
+//! The checksums of a backup's frames, on both ends of `ClusterService.Backup`.
 
 use bytes::Bytes;
 
 use crate::v1;
 
 impl v1::BackupState {
-    /// Bytes with their check.
+    /// Makes a frame of these bytes, with their checksum.
     #[must_use]
     pub fn of(data: Bytes) -> Self {
         let crc32c = crc32c::crc32c(&data);
@@ -20,7 +20,7 @@ impl v1::BackupState {
 }
 
 impl v1::BackupBodies {
-    /// Bodies with their check.
+    /// Makes a frame of these bodies, with their checksum.
     #[must_use]
     pub fn of(bodies: Vec<v1::BackupBody>) -> Self {
         let crc32c = crc_of(&bodies);

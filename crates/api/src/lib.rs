@@ -23,5 +23,5 @@ pub mod v1 {
     include!("generated/ticketrail.v1.rs");
 }
 
-/// The cluster keeps so many bytes of the reason that comes with a nack or a reject.
+/// How many bytes the cluster keeps of the reason that comes with a nack or a reject.
 pub const REASON_BYTES_MAX: usize = 256;

@@ -15,7 +15,7 @@ macro_rules! reasons {
         }
 
         impl Reason {
-            /// All of them.
+            /// All reasons.
             pub const ALL: &[Reason] = &[$(Reason::$name,)*];
 
             /// The word, as in `ErrorInfo.reason`.
@@ -44,7 +44,7 @@ reasons! {
     InvalidField = "INVALID_FIELD" => InvalidArgument,
     /// A settlement names a `delivery_id` that was never sent on the stream.
     UnknownDelivery = "UNKNOWN_DELIVERY" => InvalidArgument,
-    /// The field or call is of a later release.
+    /// The field or call needs a later release.
     NotYet = "NOT_YET" => Unimplemented,
     /// No such namespace.
     NamespaceNotFound = "NAMESPACE_NOT_FOUND" => NotFound,
@@ -66,7 +66,7 @@ reasons! {
     MessageNotFound = "MESSAGE_NOT_FOUND" => NotFound,
     /// No such job, or it is forgotten.
     JobNotFound = "JOB_NOT_FOUND" => NotFound,
-    /// There, with other settings; `PreconditionFailure` names them.
+    /// The resource exists with other settings; `PreconditionFailure` names them.
     AlreadyExists = "ALREADY_EXISTS" => AlreadyExists,
     /// A producer's name was expected to be new, and messages were stored under it; metadata `last_sequence`.
     ProducerExists = "PRODUCER_EXISTS" => AlreadyExists,
@@ -80,15 +80,15 @@ reasons! {
     NotAStream = "NOT_A_STREAM" => FailedPrecondition,
     /// The position was cut from the stream, or lies beyond its end; metadata `first_offset` and `end_offset`.
     PositionOutOfRange = "POSITION_OUT_OF_RANGE" => OutOfRange,
-    /// Other exchanges lead to it (metadata `exchanges`), or it has bindings.
+    /// Other exchanges route to this exchange (metadata `exchanges`), or it has bindings.
     ExchangeInUse = "EXCHANGE_IN_USE" => FailedPrecondition,
-    /// Messages could come back to an exchange that they went through; metadata `through` has the way.
+    /// Messages could come back to an exchange that they went through; metadata `through` has the path.
     RoutingCycle = "ROUTING_CYCLE" => FailedPrecondition,
-    /// A namespace has more than one answer holds, or one declaration.
+    /// A namespace's topology is too large for one response or one declaration.
     TopologyTooLarge = "TOPOLOGY_TOO_LARGE" => FailedPrecondition,
     /// The job has ended: nothing can be changed about it.
     JobEnded = "JOB_ENDED" => FailedPrecondition,
-    /// It was changed since it was read.
+    /// The resource was changed since it was read.
     EtagMismatch = "ETAG_MISMATCH" => Aborted,
     /// A message reached no queue.
     Unroutable = "UNROUTABLE" => FailedPrecondition,
@@ -104,7 +104,7 @@ reasons! {
     RequestIdReused = "REQUEST_ID_REUSED" => FailedPrecondition,
     /// The sequence is not the next one; metadata `expected_sequence`.
     OutOfSequence = "OUT_OF_SEQUENCE" => FailedPrecondition,
-    /// Not refused for itself: another item of an all-or-nothing batch was.
+    /// The item was refused only because another item of its all-or-nothing batch was.
     BatchRefused = "BATCH_REFUSED" => Aborted,
     /// The lease is over; nothing changed.
     LeaseLost = "LEASE_LOST" => FailedPrecondition,
@@ -120,33 +120,33 @@ reasons! {
     QueueFull = "QUEUE_FULL" => ResourceExhausted,
     /// What was published at once is more than the queue may ever hold.
     QueueTooSmall = "QUEUE_TOO_SMALL" => FailedPrecondition,
-    /// The queue has as many keys as it may; it takes a new one when the last message of another has left.
+    /// The queue is at its limit of keys; it accepts a new one when the last message of another has left.
     TooManyKeys = "TOO_MANY_KEYS" => ResourceExhausted,
-    /// The cluster or the namespace remembers as many deduplication ids as it may; it takes more when some are forgotten.
+    /// The cluster or the namespace is at its limit of deduplication ids; it accepts more when some are forgotten.
     TooManyDeduplicationIds = "TOO_MANY_DEDUPLICATION_IDS" => ResourceExhausted,
     /// The node is over its budget of bytes, memory or disk.
     Overloaded = "OVERLOADED" => ResourceExhausted,
-    /// The cluster has as many namespaces as it may.
+    /// The cluster is at its limit of namespaces.
     TooManyNamespaces = "TOO_MANY_NAMESPACES" => ResourceExhausted,
-    /// The cluster has as many queues as it may.
+    /// The cluster is at its limit of queues.
     TooManyQueues = "TOO_MANY_QUEUES" => ResourceExhausted,
-    /// The cluster has as many exchanges as it may.
+    /// The cluster is at its limit of exchanges.
     TooManyExchanges = "TOO_MANY_EXCHANGES" => ResourceExhausted,
-    /// The cluster has as many bindings as it may.
+    /// The cluster is at its limit of bindings.
     TooManyBindings = "TOO_MANY_BINDINGS" => ResourceExhausted,
-    /// The labels of the cluster take as many bytes as they may.
+    /// The cluster is at its limit of bytes for labels.
     TooManyLabels = "TOO_MANY_LABELS" => ResourceExhausted,
-    /// The cluster has as many producers as it may.
+    /// The cluster is at its limit of producers.
     TooManyProducers = "TOO_MANY_PRODUCERS" => ResourceExhausted,
-    /// The cluster has as many attached consumers as it may.
+    /// The cluster is at its limit of attached consumers.
     TooManySessions = "TOO_MANY_SESSIONS" => ResourceExhausted,
-    /// As many jobs have not ended as a cluster may have.
+    /// The cluster is at its limit of unfinished jobs.
     TooManyJobs = "TOO_MANY_JOBS" => ResourceExhausted,
     /// There is no leader, or none that is known; nothing was done.
     NoLeader = "NO_LEADER" => Unavailable,
-    /// It was proposed, and whether it is or will be committed is not known.
+    /// The command was proposed, and it is unknown whether it is or will be committed.
     OutcomeUnknown = "OUTCOME_UNKNOWN" => Unavailable,
-    /// The node stops; nothing was done.
+    /// The node is shutting down; nothing was done.
     ShuttingDown = "SHUTTING_DOWN" => Unavailable,
     /// Forwarding was turned off and this node does not lead; metadata `leader` where known.
     NotLeader = "NOT_LEADER" => FailedPrecondition,
@@ -174,13 +174,13 @@ reasons! {
     NodeLags = "NODE_LAGS" => FailedPrecondition,
     /// The node does not vote, so it cannot lead.
     NotAVoter = "NOT_A_VOTER" => FailedPrecondition,
-    /// The voters that are left would be no majority; metadata `missing` names who does not answer.
+    /// The remaining voters would not form a majority; metadata `missing` names the nodes that do not answer.
     NoMajority = "NO_MAJORITY" => FailedPrecondition,
     /// Another change of the members is under way; one at a time.
     ChangeInProgress = "CHANGE_IN_PROGRESS" => Aborted,
     /// The leadership was not taken over in time.
     TransferFailed = "TRANSFER_FAILED" => Aborted,
-    /// The cluster remembers as many node ids as it may.
+    /// The cluster is at its limit of remembered node ids.
     TooManyNodes = "TOO_MANY_NODES" => ResourceExhausted,
     /// The node accepts this call only over TLS.
     TlsRequired = "TLS_REQUIRED" => FailedPrecondition,
@@ -200,7 +200,7 @@ reasons! {
     LastAdmin = "LAST_ADMIN" => FailedPrecondition,
     /// `anonymous` would take `admin` from itself, before anybody has shown that an administrator's login works.
     WouldLockOut = "WOULD_LOCK_OUT" => FailedPrecondition,
-    /// The cluster has as many users as it may.
+    /// The cluster is at its limit of users.
     TooManyUsers = "TOO_MANY_USERS" => ResourceExhausted,
     /// A namespace or a user has as much as its quota allows; metadata `quota`.
     QuotaExceeded = "QUOTA_EXCEEDED" => ResourceExhausted,

@@ -15,7 +15,7 @@ use tonic::{Request, Response, Status};
 pub trait Unary: Message + 'static {
     /// The path of the call, such as `/ticketrail.v1.PublisherService/Publish`.
     const PATH: &'static str;
-    /// Its answer.
+    /// The call's response.
     type Response: Message + Default;
 }
 

@@ -14,7 +14,7 @@ impl Client {
     /// # Errors
     ///
     /// `QUEUE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
-    /// Not repeated where the outcome is unknown: messages may have come since.
+    /// Not retried if the outcome is unknown: new messages may have arrived since.
     pub async fn purge_queue(
         &self,
         queue: impl Into<String>,
@@ -37,7 +37,7 @@ impl Client {
         self.group(queue, "").stats().await
     }
 
-    /// Who works on queues: consumers with a stream, and programs that call [`receive`](Client::receive). An empty namespace in the
+    /// Lists workers: consumers with a stream, and programs that call [`receive`](Client::receive). An empty namespace in the
     /// request means that of this client, unless `all_namespaces` is set.
     ///
     /// # Errors
@@ -55,8 +55,8 @@ impl Client {
         self.call_newer(what, Repeat::Always, request).await
     }
 
-    /// Who holds messages of a queue, most of them first: consumers, and those who received them by a call. Up to 1,000; the answer says
-    /// how many there are.
+    /// Lists the holders of a queue's messages, largest first: consumers, and programs that received them by a call. Returns up to
+    /// 1,000 holders, and their total number.
     ///
     /// # Errors
     ///
@@ -65,7 +65,7 @@ impl Client {
         self.group(queue, "").lease_holders().await
     }
 
-    /// Takes messages back from one of those who hold them, or from all; how many. They are ready again at their old places, and this
+    /// Takes messages back from one holder or from all, and returns their number. They are ready again at their old places, and this
     /// delivery does not count.
     ///
     /// ```no_run
@@ -84,7 +84,7 @@ impl Client {
     /// # Errors
     ///
     /// `QUEUE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
-    /// Not repeated where the outcome is unknown: they may have got others since. Asking again does the rest.
+    /// Not retried if the outcome is unknown: the holders may have received other messages since. Call again to end the rest.
     pub async fn end_leases(
         &self,
         queue: impl Into<String>,
@@ -93,7 +93,7 @@ impl Client {
         self.group(queue, "").end_leases(holder).await
     }
 
-    /// Stops granting; publishing goes on.
+    /// Pauses a queue's deliveries; publishing continues.
     ///
     /// # Errors
     ///
@@ -102,7 +102,7 @@ impl Client {
         self.group(queue, "").pause().await
     }
 
-    /// Grants again.
+    /// Resumes a queue's deliveries.
     ///
     /// # Errors
     ///
@@ -128,7 +128,7 @@ impl ConsumerGroup {
         self.client.call(Repeat::Always, request).await
     }
 
-    /// Delivers again.
+    /// Resumes the deliveries of this group.
     ///
     /// # Errors
     ///
@@ -143,7 +143,7 @@ impl ConsumerGroup {
         self.client.call(Repeat::Always, request).await
     }
 
-    /// Its counts, as [`Client::queue_stats`] gives them.
+    /// Returns the group's counts, as [`Client::queue_stats`] does.
     ///
     /// # Errors
     ///
@@ -159,7 +159,7 @@ impl ConsumerGroup {
         Ok(response.stats.unwrap_or_default())
     }
 
-    /// Who holds its messages, as in [`Client::lease_holders`].
+    /// Lists the holders of the group's messages, as [`Client::lease_holders`] does.
     ///
     /// # Errors
     ///

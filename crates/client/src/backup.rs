@@ -15,7 +15,7 @@ use crate::pool::Pick;
 /// Longest wait for the next frame. The first comes when the node has written its state to a file.
 const FRAME_WAIT_MAX: Duration = Duration::from_secs(120);
 
-/// A copy that is being made. It is whole only when [`Backup::next`] has said that it came to its end.
+/// A backup in progress. It is complete only when [`Backup::next`] has reported its end.
 #[derive(Debug)]
 pub struct Backup {
     begun: v1::BackupBegun,
@@ -73,15 +73,15 @@ impl Client {
 }
 
 impl Backup {
-    /// What the copy is of.
+    /// The first frame, which describes the backup.
     pub fn begun(&self) -> &v1::BackupBegun {
         &self.begun
     }
 
-    /// The next part, checked; none when the copy is whole.
+    /// Returns the next part, verified; `None` when the backup is complete.
     ///
     /// # Errors
-    /// Whatever ended it early. What came is of no use then.
+    /// Any error that ended the backup early. The parts received so far are then useless.
     pub async fn next(&mut self) -> Result<Option<BackupPart>> {
         let next = in_time(self.frames.message()).await;
         let next = next.map_err(|status| Error::from_status(&status, &self.endpoint))?;

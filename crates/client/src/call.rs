@@ -39,11 +39,11 @@ const REQUEST_ID_KNOWN_FOR: Duration = Duration::from_secs(240);
 /// When a call may be repeated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Repeat {
-    /// Doing it twice is doing it once.
+    /// The call is idempotent.
     Always,
-    /// It has a request id and could go without one: as `WithOwnRequestId`, until the cluster remembers too many of them.
+    /// The call's request id is optional: as `WithOwnRequestId`, until the cluster remembers too many ids.
     WithRequestId,
-    /// It has a request id of the caller: as `Always`, while the cluster surely remembers the id.
+    /// The call has the caller's request id: as `Always`, while the cluster is sure to remember the id.
     WithOwnRequestId,
     /// Only after failures that surely did nothing.
     IfNothingDone,
@@ -75,7 +75,7 @@ impl Method {
 }
 
 impl Client {
-    /// Makes a call until it is answered, may not be repeated, or its time is over. Dropping it takes nothing back.
+    /// Retries a call until it is answered, may not be repeated, or times out. Dropping the future undoes nothing.
     pub(crate) fn call<Q: Unary>(
         &self,
         repeat: Repeat,
@@ -191,9 +191,9 @@ struct Attempts<'a> {
     /// Endpoints that could not be connected to when they were last tried.
     unreachable: BTreeSet<usize>,
     tls_failures: TlsFailures,
-    /// The last error that a node gave: it says more than that another one is not there.
+    /// The last error that a node returned. It is more informative than a failure to reach another node.
     answered: Option<Error>,
-    /// The last error, whoever gave it.
+    /// The last error from any source.
     last: Option<Error>,
     turned_away: TurnedAway,
     /// Attempts that were not answered in time.
@@ -266,7 +266,7 @@ impl<'a> Attempts<'a> {
             self.unreachable.insert(pick.index);
         } else {
             self.unreachable.remove(&pick.index);
-            // The last attempt is often cut off before the node says the same again.
+            // The last attempt often times out before the node can return the same error again.
             let has_no_leader = self
                 .answered
                 .as_ref()
@@ -276,7 +276,7 @@ impl<'a> Attempts<'a> {
             }
         }
 
-        // A node that is not there, or stops, costs nothing: ask the next one at once.
+        // An attempt at an unreachable or stopping node costs nothing: ask the next node at once.
         let next_at_once = self.turned_away.ask_next(&error, shared.pool.len());
         let pause = if next_at_once {
             Duration::ZERO
@@ -308,9 +308,9 @@ impl<'a> Attempts<'a> {
         self.unreachable.len() >= self.client.shared.pool.len()
     }
 
-    /// What the caller is told when there is no other attempt.
+    /// The error to return when no attempt is left.
     fn over(&mut self) -> Error {
-        // A failed handshake says more than that another node is not there.
+        // A failed handshake is more informative than a failure to reach another node.
         let last = self.tls_failures.anywhere().cloned().or(self.last.take());
         let error = match (self.answered.take(), last) {
             (_, Some(last)) if self.is_all_unreachable() => self.client.none_answered(last),
@@ -336,7 +336,7 @@ impl<'a> Attempts<'a> {
     }
 }
 
-/// The cluster remembers as many request ids as it can.
+/// Whether the error says that the cluster is at its limit of request ids.
 pub(crate) fn is_full_of_request_ids(error: &Error) -> bool {
     error.is(Reason::Overloaded) && error.field() == Some("request_id")
 }

@@ -58,13 +58,13 @@ impl fmt::Debug for Client {
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) pool: Pool,
-    /// Of calls.
+    /// The retry budget for calls.
     pub(crate) budget: RetryBudget,
-    /// Of streams, which are opened again more slowly when it is spent.
+    /// The retry budget for streams, which are reopened more slowly when it is spent.
     pub(crate) stream_budget: RetryBudget,
     /// The cluster has said that it knows the fields of release 0.3.0. An upgrade is never taken back.
     pub(crate) knows_newer_fields: AtomicBool,
-    /// The cluster has known the login, or has refused a right.
+    /// The cluster has recognized the login, or has denied a permission.
     pub(crate) has_users: AtomicBool,
     pub(crate) tuned: TunedLog,
 }
@@ -73,12 +73,12 @@ pub(crate) struct Shared {
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct ClientOptions {
-    /// The namespace of all queues; `default` at first.
+    /// The namespace of all queues; `default` unless set.
     pub namespace: String,
-    /// How long a call may take with all its retries, from the first attempt; 15 s at first. Waiting for messages comes on top.
+    /// How long a call may take with all its retries, from the first attempt; 15 s by default. Waiting for messages comes on top.
     pub timeout: Duration,
-    /// How long a call goes on while no endpoint accepts a connection, as in a restart of all nodes; within the timeout. It is 4 s at
-    /// first, and follows [`timeout()`](Self::timeout()) unless it is set itself. With zero each endpoint is tried once.
+    /// How long a call retries while no endpoint accepts a connection, as in a restart of all nodes; within the timeout. It is 4 s by
+    /// default, and follows [`timeout()`](Self::timeout()) unless it is set itself. With zero each endpoint is tried once.
     pub unreachable_max: Duration,
     is_unreachable_max_set: bool,
     pub(crate) tls: TlsOptions,
@@ -113,7 +113,7 @@ impl ClientOptions {
 
     /// Sets how long a call may take with all its retries. `Duration::MAX` means for ever.
     ///
-    /// A call goes on for so long also while no node accepts a connection, unless [`unreachable_max()`](Self::unreachable_max()) is set.
+    /// This also applies while no node accepts a connection, unless [`unreachable_max()`](Self::unreachable_max()) is set.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
@@ -198,7 +198,7 @@ impl Client {
         ClientOptions::new().connect_lazy(endpoints)
     }
 
-    /// The same connections with another namespace.
+    /// Returns a client for another namespace that shares these connections.
     #[must_use]
     pub fn with_namespace(&self, namespace: impl Into<String>) -> Self {
         Self {
@@ -227,8 +227,8 @@ impl Client {
         ConsumerBuilder::new(self.clone(), queue.into())
     }
 
-    /// Consumes a queue that is made for this consumer alone, by a name that the cluster makes up: for the answers to its questions,
-    /// say. See [`ConsumerBuilder::exclusive`].
+    /// Consumes a queue that is created for this consumer alone, with a name that the cluster generates: for replies to its requests,
+    /// for example. See [`ConsumerBuilder::exclusive`].
     ///
     /// ```no_run
     /// use ticketrail_client::{Client, Message, Publication};

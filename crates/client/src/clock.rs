@@ -12,7 +12,7 @@ const MONTHS: [&str; 12] = [
     "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",
 ];
 
-/// The cluster's time as a node told it. It goes on from then, but not while this machine sleeps: ask again after a long wait.
+/// The cluster's time as a node reported it. It keeps running, except while this machine sleeps: ask again after a long wait.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Clock {
     told: SystemTime,
@@ -28,7 +28,7 @@ impl Clock {
         }
     }
 
-    /// The clock of a node that has just answered; none where it did not tell the time.
+    /// The clock of a node that has just answered; `None` if it did not report the time.
     pub(crate) fn of(seen: &GetClusterResponse) -> Option<Self> {
         SystemTime::try_from(seen.time_now?).ok().map(Self::showing)
     }
@@ -52,7 +52,7 @@ impl Clock {
         until.unwrap_or_default()
     }
 
-    /// The time that was so long ago, and not before 1970: for `died_before` and `died_after` of a [filter](crate::MessageFilter).
+    /// The time `age` ago, but not before 1970: for `died_before` and `died_after` of a [filter](crate::MessageFilter).
     pub fn ago(&self, age: Duration) -> Timestamp {
         let then = self.now().checked_sub(age);
         then.max(Some(SystemTime::UNIX_EPOCH))
@@ -84,12 +84,12 @@ impl Client {
     /// What any call may end with: see [`Error`](crate::Error).
     pub async fn clock(&self) -> Result<Clock> {
         let told = Clock::of(&self.cluster().await?);
-        // Only behind a proxy that drops the `date` of a node of release 0.2.0.
+        // The fallback is needed only behind a proxy that drops the `date` of a node of release 0.2.0.
         Ok(told.unwrap_or_else(|| Clock::showing(SystemTime::now())))
     }
 }
 
-/// An answer that tells the time. Releases up to 0.2.0 have no field for it, but each answer of HTTP has a `date`, to the second.
+/// Fills in a response's time. Releases up to 0.2.0 have no field for it, but each HTTP response has a `date`, to the second.
 pub(crate) fn with_time(
     mut answer: tonic::Response<GetClusterResponse>,
 ) -> tonic::Response<GetClusterResponse> {

@@ -1,4 +1,4 @@
-//! Between the durations and times of Rust and those of the protos.
+//! Converts durations and times between Rust and protobuf.
 
 use std::time::Duration;
 

@@ -13,14 +13,14 @@ const FAILURE_REASONS_MAX: usize = 10;
 #[derive(Debug, Clone, Default, PartialEq)]
 #[non_exhaustive]
 pub struct DeadLetterSummary {
-    /// By the queue that gave them up last and why, the most first.
+    /// The counts by the queue that gave the messages up last and by reason, largest first.
     pub groups: Vec<v1::DeadLetterGroup>,
-    /// Of all these so many are held by consumers, and no job touches them.
+    /// How many of the dead letters are held by consumers. No job touches those.
     pub in_flight: u64,
 }
 
 impl DeadLetterSummary {
-    /// How many there are.
+    /// The total number of dead letters.
     pub fn count(&self) -> u64 {
         self.groups.iter().map(|group| group.count).sum()
     }

@@ -73,7 +73,7 @@ impl Client {
     ///
     /// `QUEUE_NOT_FOUND` and `EXCHANGE_NOT_FOUND`, also for the target: then nothing has moved; `INVALID_FIELD`, `TOO_MANY_JOBS`; and
     /// what any call may end with: see [`Error`](crate::Error). Not repeated where the outcome is unknown: [`jobs`](Client::jobs) tells
-    /// whether it began. So for the two calls that follow.
+    /// whether it began. This also applies to the next two calls.
     pub async fn redrive(&self, mut request: v1::RedriveDeadLettersRequest) -> Result<v1::Job> {
         request.namespace = self.namespace.clone();
         self.check_group(&request.group).await?;
@@ -95,8 +95,8 @@ impl Client {
         self.group(queue, "").delete_dead_letters(filter).await
     }
 
-    /// Begins to take back what a redrive sent and nobody has got since. One that still runs should be
-    /// [cancelled](Client::cancel_job) before.
+    /// Begins to take back the messages of a redrive that have not been delivered since. If the redrive still runs, it should be
+    /// [cancelled](Client::cancel_job) first.
     ///
     /// # Errors
     ///
@@ -161,7 +161,7 @@ impl ConsumerGroup {
         self.summarize(filter, false).await
     }
 
-    /// The same, also by how the last delivery failed.
+    /// Counts the messages that are parked in the group, also by how the last delivery failed.
     ///
     /// # Errors
     ///
@@ -208,7 +208,7 @@ impl ConsumerGroup {
         self.replace(letter, publication).await
     }
 
-    /// The same for exactly the letter that [`Client::peek`] showed.
+    /// Replaces exactly the parked message that [`Client::peek`] showed; otherwise as `replace_dead_letter`.
     ///
     /// # Errors
     ///

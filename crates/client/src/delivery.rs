@@ -92,12 +92,12 @@ impl Delivery {
         &self.message
     }
 
-    /// Settles the message, on any node.
+    /// The receipt with which any node can settle the message.
     pub fn receipt(&self) -> &Receipt {
         &self.receipt
     }
 
-    /// Unique in the cluster, growing within a namespace.
+    /// The message's id: unique in the cluster, and increasing within a namespace.
     pub fn message_id(&self) -> u64 {
         self.rest.message_id
     }
@@ -112,8 +112,8 @@ impl Delivery {
         self.rest.delivery_count
     }
 
-    /// How long the lease still lasts as it was delivered, if nothing renews it; settle or extend it before this is over.
-    /// Extensions, and renewals by settling what was delivered before, are not in it.
+    /// The time left on the lease as it was delivered; settle or extend the lease before then.
+    /// This does not include extensions, or renewals by settling earlier deliveries.
     pub fn lease_remaining(&self) -> Duration {
         self.lease_end.saturating_duration_since(Instant::now())
     }

@@ -61,7 +61,7 @@ pub(crate) const OUTCOME_UNKNOWN: &str = "OUTCOME_UNKNOWN";
 /// # }
 /// ```
 ///
-/// What has [an id of your own](crate::Client::publish_with_request_id) saves that third case, and so does a
+/// [An id of your own](crate::Client::publish_with_request_id) avoids that third case, and so does a
 /// [`Producer`](crate::Producer): what is sent again is stored once.
 #[derive(Clone)]
 pub struct Error(Box<Inner>);
@@ -112,7 +112,7 @@ impl Error {
         self.0.reason == reason.as_str()
     }
 
-    /// The sentence for people.
+    /// The human-readable description.
     pub fn message(&self) -> &str {
         &self.0.message
     }
@@ -138,13 +138,13 @@ impl Error {
         self.0.retry_after
     }
 
-    /// It may or may not have been done. `false` means that surely nothing was done.
+    /// Whether the request may have taken effect. `false` means that it certainly did not.
     pub fn is_outcome_unknown(&self) -> bool {
         self.0.outcome_unknown
     }
 
-    /// The same may succeed later: `UNAVAILABLE`, `RESOURCE_EXHAUSTED` or `TRANSACTION_REFUSED` with a time to wait, or `NOT_PROPOSED`. Where the
-    /// [outcome is unknown](Error::is_outcome_unknown), it may then be done twice.
+    /// Whether a retry may succeed: `UNAVAILABLE`, `RESOURCE_EXHAUSTED` or `TRANSACTION_REFUSED` with a time to wait, or `NOT_PROPOSED`.
+    /// If the [outcome is unknown](Error::is_outcome_unknown), the request may then take effect twice.
     pub fn is_retryable(&self) -> bool {
         match self.0.code {
             Code::Unavailable => true,
@@ -155,7 +155,7 @@ impl Error {
         }
     }
 
-    /// The same may succeed later, and surely nothing was done so far.
+    /// Whether a retry may succeed, and the request has certainly had no effect so far.
     pub fn is_safe_to_retry(&self) -> bool {
         self.is_retryable() && !self.is_outcome_unknown()
     }
@@ -202,7 +202,7 @@ impl Error {
         self.metadata("nodes").is_some()
     }
 
-    /// The other nodes that a node which stops told of, as `host:port`.
+    /// The other nodes that a stopping node named, as `host:port`.
     pub(crate) fn other_nodes(&self) -> impl Iterator<Item = &str> {
         let nodes = self.metadata("nodes").unwrap_or_default();
         nodes.split(',').filter(|address| !address.is_empty())
@@ -383,8 +383,8 @@ impl From<&Refusal> for Error {
     }
 }
 
-/// A server that stops says up to which call it works on (RFC 9113, 6.8); those behind it get this error, and those before it
-/// another one if the connection breaks.
+/// Whether a stopping server skipped the call. It announces the last call that it handles (RFC 9113, 6.8); later calls get this
+/// error, and earlier ones a different one if the connection breaks.
 fn passed_over(error: &h2::Error) -> bool {
     error.is_go_away() && error.is_remote() && error.reason() == Some(h2::Reason::NO_ERROR)
 }

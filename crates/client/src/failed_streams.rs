@@ -7,7 +7,7 @@ use crate::error::{CONNECT_FAILED, Error, TIMED_OUT};
 
 /// How long opening a stream may take before another node is asked.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(3);
-/// The same with a TLS handshake, which a busy node lets wait for 5 s.
+/// The timeout for opening a stream with a TLS handshake, which a busy node delays for 5 s.
 const BUSY_OPEN_TIMEOUT: Duration = Duration::from_secs(8);
 
 #[derive(Debug, Default)]

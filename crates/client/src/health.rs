@@ -1,4 +1,4 @@
-//! Whether a node says that it is well: the standard gRPC health service.
+//! Asks whether a node is healthy, through the standard gRPC health service.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ const CHECK: &str = "/grpc.health.v1.Health/Check";
 /// What is asked of a node's health.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HealthOf {
-    /// Clients should be sent there: it serves, and has caught up.
+    /// The node is ready for clients: it serves, and has caught up.
     Readiness,
     /// The process lives, with or without a majority.
     Liveness,
@@ -30,7 +30,7 @@ impl HealthOf {
 }
 
 impl Client {
-    /// Whether the node that answers is well. A client of one endpoint asks that node.
+    /// Whether the node that answers is healthy. A client of one endpoint asks that node.
     ///
     /// # Errors
     ///

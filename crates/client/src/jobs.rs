@@ -10,9 +10,9 @@ use crate::error::Result;
 
 /// How many jobs a page asks for.
 const PAGE_SIZE: u32 = 500;
-/// How soon a job is looked at again for the first time: most are done at once.
+/// The first pause between polls of a job: most jobs are done at once.
 const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(50);
-/// The longest time between two looks.
+/// The maximum time between two polls.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 impl Client {
@@ -53,8 +53,8 @@ impl Client {
         }
     }
 
-    /// Waits until a job has ended, whoever leads the cluster meanwhile, and gives it as it is then. `seen` gets it at each look, about
-    /// once a second. Dropping this ends nothing but the looks.
+    /// Waits until a job has ended, across changes of leader, and returns its final state. `seen` is called at each poll, about
+    /// once a second. Dropping the future stops only the polling.
     ///
     /// # Errors
     ///

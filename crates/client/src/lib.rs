@@ -308,7 +308,7 @@
 //!
 //! # Looking
 //!
-//! [`overview`] is for those who show a cluster to people, as `ticketrail top` does: its nodes, queues and groups, and their rates.
+//! [`overview`] is for programs that display a cluster, as `ticketrail top` does: its nodes, queues and groups, and their rates.
 //! [`Client::list_consumers`] tells who works on a queue: by the file name of each program, and by the [name](ConsumerBuilder::name) that
 //! it gave itself. [`Client::search_messages`] finds a message in any queue, and [`Client::message_events`] tells what happened to it.
 //!
@@ -436,12 +436,12 @@ pub use transaction::{Transacted, Transaction};
 pub use users::LoginActivity;
 pub use worker::{Failure, Job, Worker};
 
-/// The generated types of package `ticketrail.v1`, which the thin calls take and give.
+/// The generated types of package `ticketrail.v1`, which the thin calls take and return.
 pub use ticketrail_api::v1 as proto;
 
 /// Whose leases [`Client::end_leases`] ends.
 pub use ticketrail_api::v1::end_leases_request::Holder as LeasesOf;
-/// Which bindings [`Client::list_bindings`] gives.
+/// Which bindings [`Client::list_bindings`] returns.
 pub use ticketrail_api::v1::list_bindings_request::Filter as BindingFilter;
 pub use ticketrail_api::v1::{
     DeadLetterTarget, DeathReason, DeathRecord, DeduplicationMode, ExchangeSettings, ExchangeType,

@@ -1,5 +1,5 @@
-//! Who belongs to the cluster, and changes of it. Any node takes them; each but a transfer is repeated until it is
-//! answered: what is done already is answered OK.
+//! The cluster's members, and membership changes. Any node accepts them. Each change except a leadership transfer is retried
+//! until it is answered: a change that is already done returns OK.
 
 use std::time::Duration;
 
@@ -81,7 +81,7 @@ impl Client {
         self.call(Repeat::Always, request).await
     }
 
-    /// Makes a voter the leader; 0 for the most complete of the others.
+    /// Makes a voter the leader. Id 0 chooses the other voter with the most complete log.
     ///
     /// # Errors
     ///

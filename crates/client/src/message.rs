@@ -10,8 +10,8 @@ use ticketrail_api::v1::header_value::Value;
 
 use crate::convert;
 
-/// A body with headers and properties. The cluster holds the bounds: what is beyond them is refused with `INVALID_FIELD`,
-/// and the [field](crate::Error::field) named. `Debug` shows neither the body nor the values of headers.
+/// A body with headers and properties. The cluster enforces the bounds: a value beyond them is refused with `INVALID_FIELD`,
+/// which names the [field](crate::Error::field). `Debug` shows neither the body nor the values of headers.
 ///
 /// ```
 /// use ticketrail_client::Message;
@@ -75,7 +75,7 @@ impl Message {
         self
     }
 
-    /// Ties an answer to its question; up to 255 bytes, passed through.
+    /// Ties a reply to its request; up to 255 bytes, passed through.
     #[must_use]
     pub fn correlation_id(mut self, id: impl Into<String>) -> Self {
         self.properties_mut().correlation_id = id.into();
@@ -112,22 +112,22 @@ impl Message {
         self
     }
 
-    /// 0..31, higher is granted first; 4 where unset. First in, first out among equals.
+    /// Sets the priority: 0..31, and 4 by default. Higher priorities are delivered first; equal ones first in, first out.
     #[must_use]
     pub fn priority(mut self, priority: u32) -> Self {
         self.properties_mut().priority = Some(priority);
         self
     }
 
-    /// Expires when it has waited for a consumer for so long (1 ms..1 year, whole milliseconds), from when it is ready for the first
-    /// time: it is never delivered after that. A shorter `message_ttl` of its queue wins.
+    /// Sets how long the message may wait for a consumer (1 ms..1 year, whole milliseconds), from when it is first ready. Then it
+    /// expires, and is never delivered. A shorter `message_ttl` of its queue wins.
     #[must_use]
     pub fn ttl(mut self, ttl: Duration) -> Self {
         self.properties_mut().ttl = Some(convert::to_proto(ttl));
         self
     }
 
-    /// Becomes ready so long after its commit (0..1 year, whole milliseconds), at its place among the others of the queue. Until then
+    /// Makes the message ready `delay` after its commit (0..1 year, whole milliseconds), at its place in the queue. Until then
     /// [`Client::cancel_delayed`](crate::Client::cancel_delayed) removes it. Not together with [`deliver_at`](Self::deliver_at).
     #[must_use]
     pub fn delay(mut self, delay: Duration) -> Self {

@@ -1,7 +1,7 @@
 //! Dead letters that are chosen by their offsets or their failures, in a cluster whose nodes may not know that.
 //!
-//! A node of release 0.2.0 overlooks these fields, and would take each letter that fits the rest of a request. So until all nodes are
-//! upgraded, a request with offsets goes only where that rest means the same letters, and one with failures is refused.
+//! A node of release 0.2.0 ignores these fields, and would take each dead letter that matches the rest of a request. So until all nodes
+//! are upgraded, a request with offsets is sent only if the rest selects the same dead letters, and one with failures is refused.
 
 use ticketrail_api::v1::{MessageFilter, PeekRequest};
 

@@ -15,7 +15,7 @@ pub(crate) struct Outage {
     since: Option<Instant>,
     /// The warnings of this outage so far.
     warnings: u32,
-    /// It outlasts an outage, so that a stream which breaks as soon as it is open warns no more often.
+    /// No warning is logged before this time. It outlasts an outage, so that a flapping stream warns no more often.
     quiet_until: Option<Instant>,
 }
 
@@ -42,7 +42,7 @@ impl Outage {
         })
     }
 
-    /// It works again. Returns the length of the outage, if there was a warning about it.
+    /// Records the end of the outage. Returns its length, if there was a warning about it.
     pub(crate) fn ended(&mut self, now: Instant) -> Option<Duration> {
         let since = self.since.take()?;
         let has_warned = std::mem::take(&mut self.warnings) > 0;

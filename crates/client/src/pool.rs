@@ -1,5 +1,5 @@
 //! The connections: one HTTP/2 channel per endpoint, taken in turn, the failing ones left out for a while.
-//! Nodes that stop tell of others, which are taken in turn as well.
+//! A stopping node names other nodes, which join the rotation.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, RwLock, RwLockReadGuard};
@@ -19,20 +19,20 @@ use crate::way::Way;
 const AVOID_FIRST: Duration = Duration::from_millis(250);
 const AVOID_MAX: Duration = Duration::from_secs(5);
 
-/// How long a node is left out that said that it stops.
+/// How long a node is skipped after it reported that it is stopping.
 const LEAVING: Duration = Duration::from_secs(1);
 /// How long producers keep away from a leader that did not open a stream in time.
 const HESITATES: Duration = Duration::from_secs(5);
-/// How many publish streams go to the leader for being the leader. A connection has 1,024 streams, and calls need some.
+/// How many publish streams are steered to the leader. A connection has 1,024 streams, and calls need some.
 const LEADER_STREAMS_MAX: usize = 256;
-/// How many endpoints are known at most, the configured ones and those that nodes told of.
+/// The maximum number of endpoints, both configured and learned from nodes.
 const NODES_MAX: usize = 64;
 
 #[derive(Debug)]
 pub(crate) struct Pool {
     configured: Vec<String>,
     way: Way,
-    /// Grows at the end only: an index stays what it is.
+    /// The list is append-only, so indices stay valid.
     nodes: RwLock<Vec<Arc<Node>>>,
     turn: AtomicUsize,
 }
@@ -50,7 +50,7 @@ struct Node {
 struct Health {
     failures: u32,
     avoid_until: Option<Instant>,
-    /// Until then it takes streams only in its turn, not for being the leader.
+    /// Until this time the node gets streams only in its turn, and is not preferred as the leader.
     hesitates_until: Option<Instant>,
 }
 
@@ -125,7 +125,7 @@ impl Pool {
         }
     }
 
-    /// The configured ones.
+    /// The configured endpoints.
     pub(crate) fn endpoints(&self) -> impl Iterator<Item = &str> {
         self.configured.iter().map(String::as_str)
     }
@@ -147,7 +147,7 @@ impl Pool {
     }
 
     /// The configured endpoint of the leader's address, `host:port`, if one more publish stream should go there:
-    /// where that is neither left out, nor hesitates, nor has [`LEADER_STREAMS_MAX`] of them.
+    /// if that endpoint is not being skipped, was not recently slow to open a stream, and has fewer than [`LEADER_STREAMS_MAX`] streams.
     pub(crate) fn leader(&self, address: &str, now: Instant) -> Option<Pick> {
         let nodes = self.nodes();
         let is_it = |node: &Arc<Node>| address_of(&node.endpoint).eq_ignore_ascii_case(address);
@@ -161,7 +161,7 @@ impl Pool {
         takes_more.then(|| node.pick(index, &self.way))
     }
 
-    /// The leader did not open a stream that another node had opened already.
+    /// Records that the leader did not open a stream that another node had opened already.
     pub(crate) fn hesitates(&self, index: usize, now: Instant) {
         self.change(index, |health| {
             health.hesitates_until = Some(now + HESITATES)

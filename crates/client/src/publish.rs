@@ -1,4 +1,4 @@
-//! Publishing without a stream: one batch, all or nothing; and taking back what waits for its time.
+//! Publishing without a stream: one batch, all or nothing; and cancelling delayed messages.
 
 use std::sync::Once;
 
@@ -21,7 +21,7 @@ const CANCELLED_MAX: usize = 1_000;
 pub struct Publication(v1::PublishItem);
 
 impl Publication {
-    /// To the queue of this name; refused with `UNROUTABLE` if it does not exist.
+    /// A message for the queue of this name; refused with `UNROUTABLE` if it does not exist.
     pub fn to_queue(queue: impl Into<String>, message: impl Into<Message>) -> Self {
         Self(v1::PublishItem {
             exchange: String::new(),
@@ -31,7 +31,7 @@ impl Publication {
         })
     }
 
-    /// To each queue that the bindings of this exchange lead to; refused with `UNROUTABLE` if there is none, unless it is
+    /// A message for each queue that this exchange's bindings lead to; refused with `UNROUTABLE` if there is none, unless it is
     /// [`optional`](Self::optional). The routing key is up to 255 bytes; fanout and headers exchanges do not look at it.
     pub fn to_exchange(
         exchange: impl Into<String>,
@@ -68,7 +68,7 @@ impl From<Publication> for v1::PublishItem {
 /// What became of a message: it is fsynced on a majority of the nodes.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Published {
-    /// Unique in the cluster, growing within a namespace. 0 for a duplicate whose first publish is too
+    /// The message's id: unique in the cluster, increasing within a namespace. 0 for a duplicate whose first publish is too
     /// long ago for its id to be remembered.
     pub message_id: u64,
     /// How many queues took it.
@@ -201,8 +201,8 @@ impl Client {
         self.send_batch(Repeat::Always, request).await
     }
 
-    /// Removes messages that were published with a delay and wait for their time, in one queue, or wherever they are; gives the ids of
-    /// those that do not wait, or not any more. More than 1,000 go in several calls, one after the other.
+    /// Removes messages whose publish delay is not over, from one queue or from all. Returns the ids of those that are not, or no
+    /// longer, waiting. More than 1,000 go in several calls, one after the other.
     ///
     /// ```no_run
     /// use std::time::Duration;
@@ -241,7 +241,7 @@ impl Client {
         Ok(missing)
     }
 
-    /// A batch that nothing makes known again.
+    /// Builds a request without an id or sequence by which the cluster could recognize a retry.
     fn publish_request(&self, batch: impl IntoIterator<Item = Publication>) -> v1::PublishRequest {
         v1::PublishRequest {
             namespace: self.namespace.clone(),

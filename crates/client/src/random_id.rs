@@ -1,6 +1,6 @@
-//! Ids by which the cluster knows a repeated call again.
+//! Ids by which the cluster recognizes a retried call.
 
-/// 128 random bits: no two wishes ever share an id.
+/// Returns 128 random bits, so no two requests ever share an id.
 pub(crate) fn random_id() -> String {
     format!("{:032x}", rand::random::<u128>())
 }

@@ -15,7 +15,7 @@ use crate::random_id::random_id;
 
 /// How many settlements one call carries.
 const SETTLE_ITEMS_MAX: usize = 1_000;
-/// The longest delay of a nack or a release: a year, be it a leap year.
+/// The longest delay of a nack or a release: a leap year.
 pub(crate) const DELAY_MAX: Duration = Duration::from_secs(366 * 24 * 60 * 60);
 /// The shortest extension of a lease.
 const EXTEND_MIN: Duration = Duration::from_millis(1);
@@ -36,7 +36,7 @@ pub struct Wanted {
 }
 
 impl Wanted {
-    /// At most so many messages (1..1,000), without waiting.
+    /// Asks for at most `max_messages` (1..1,000), without waiting.
     pub fn up_to(max_messages: u32) -> Self {
         Self {
             max_messages: Some(max_messages),
@@ -44,23 +44,22 @@ impl Wanted {
         }
     }
 
-    /// Waits so long for the first message (0..20 s).
+    /// Sets how long to wait for the first message (0..20 s).
     #[must_use]
     pub fn wait(mut self, wait: Duration) -> Self {
         self.wait = wait;
         self
     }
 
-    /// When something is there, waits so long (0..20 s) until there are as many as are wanted. Nothing is leased meanwhile: who asks
-    /// without this gets it. Nodes of release 0.1.0 do not wait.
+    /// Sets how long to wait for a full batch once a message is ready (0..20 s). Nothing is leased meanwhile, so a caller without this
+    /// option can take the messages. Nodes of release 0.1.0 do not wait.
     #[must_use]
     pub fn max_batch_wait(mut self, wait: Duration) -> Self {
         self.max_batch_wait = wait;
         self
     }
 
-    /// Holds each message so long (0..12 h) instead of the queue's `lease_duration`; zero looks without
-    /// taking.
+    /// Sets how long each message is leased (0..12 h), instead of the queue's `lease_duration`. Zero returns messages without taking them.
     #[must_use]
     pub fn lease(mut self, lease: Duration) -> Self {
         self.lease = Some(lease);
@@ -90,7 +89,7 @@ impl Wanted {
         self
     }
 
-    /// Takes up to so many messages of one [key](crate::Message::group_key): 1..1,000; default 1. Work on them in their order. If one
+    /// Sets the maximum of messages for one [key](crate::Message::group_key): 1..1,000; default 1. Work on them in their order. If one
     /// fails or is released, the leases of those behind it end.
     #[must_use]
     pub fn key_prefetch(mut self, messages: u32) -> Self {
@@ -104,15 +103,15 @@ impl Wanted {
 pub enum Settlement {
     /// Done: the message is removed for good. A stream keeps it, and only this group is done with it.
     Ack,
-    /// Failed: back to its old place, after the delay (0..1 year), or the queue's backoff where there is none.
+    /// Failed: the message returns to its old place after the delay (0..1 year), or after the queue's backoff if there is none.
     Nack(Option<Duration>),
-    /// Hopeless: to the dead-letter queue.
+    /// Failed permanently: the message goes to the dead-letter queue.
     Reject,
-    /// Not started: back to its old place, and this grant is not counted.
+    /// Not started: the message returns to its old place, and this delivery is not counted.
     Release,
-    /// Not now: the same, after this delay (0..1 year). Nodes of release 0.1.0 do not know it.
+    /// Not now: as `Release`, after this delay (0..1 year). Nodes of release 0.1.0 do not know it.
     ReleaseAfter(Duration),
-    /// Not done yet: the lease lasts so long from now (1 ms..12 h).
+    /// Not done yet: the lease lasts for this duration from now (1 ms..12 h).
     Extend(Duration),
 }
 
@@ -158,8 +157,7 @@ impl Settlement {
 }
 
 impl Client {
-    /// Takes messages from a queue, perhaps none. A lost answer is asked for again, so nothing is leased
-    /// to nobody.
+    /// Takes messages from a queue, perhaps none. A lost answer is requested again, so no lease is left without a holder.
     ///
     /// # Errors
     ///
@@ -204,7 +202,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`; `INVALID_FIELD` where a receipt is none of this queue: then nothing of its thousand is done;
+    /// `QUEUE_NOT_FOUND`; `INVALID_FIELD` if a receipt is not from this queue: then nothing in its call of up to 1,000 is settled;
     /// and what any call may end with: see [`Error`](crate::Error).
     pub async fn settle(
         &self,
@@ -279,7 +277,7 @@ impl Client {
         self.settle(queue, items).await
     }
 
-    /// As [`settle`](Client::settle), for receipts of a queue that is not known here, or of several: they tell it themselves.
+    /// As [`settle`](Client::settle), for receipts of an unknown queue, or of several: each receipt identifies its queue.
     ///
     /// # Errors
     ///
@@ -318,7 +316,7 @@ impl Client {
         }
         let offsets = filter.map_or_else(Vec::new, |filter| filter.offsets.clone());
         let mut page = self.call(Repeat::Always, request).await?;
-        // A node of release 0.2.0 overlooks them.
+        // A node of release 0.2.0 ignores the filter's offsets.
         page.messages
             .retain(|message| offsets.is_empty() || offsets.contains(&message.offset));
         Ok(page)

@@ -18,10 +18,10 @@ const BUDGET_MAX: f64 = 100.0;
 const BUDGET_PER_SUCCESS: f64 = 0.1;
 /// How many retries each second earns, so that a quiet client is never without.
 const BUDGET_PER_SECOND: f64 = 10.0;
-/// A client says at most so often that its budget is spent.
+/// The minimum time between two warnings that the budget is spent.
 const WARN_EVERY: Duration = Duration::from_secs(10);
 
-/// Waits of which the bound doubles from 50 ms to 2 s, each drawn from all below it ("full jitter"), so that many
+/// Each wait is random up to a bound that doubles from 50 ms to 2 s ("full jitter"), so that many
 /// clients that lost the same node do not all reconnect at the same moment.
 #[derive(Debug, Default)]
 pub(crate) struct Backoff {
@@ -29,14 +29,13 @@ pub(crate) struct Backoff {
 }
 
 impl Backoff {
-    /// How long to wait before the next attempt; the time that the server asked for comes first, since all are told
-    /// the same.
+    /// How long to wait before the next attempt. The jitter is added to the server's `retry_after`, since all clients get the same value.
     pub(crate) fn next(&mut self, retry_after: Option<Duration>) -> Duration {
         self.failures = self.failures.saturating_add(1);
         Self::pause(Self::bound(self.failures), retry_after)
     }
 
-    /// The same for a stream, which is opened again whatever happens: at the slowest pace while the budget is spent.
+    /// As `next`, for a stream, which is always reopened: at the slowest pace while the budget is spent.
     pub(crate) fn next_within(
         &mut self,
         budget: &RetryBudget,
@@ -64,15 +63,15 @@ impl Backoff {
     }
 }
 
-/// Counts the attempts in a row that surely did nothing and that say nothing of the other nodes: each of
-/// them is asked once, at once and free of charge, before there is a pause.
+/// Counts consecutive attempts that certainly did nothing and that say nothing about the other nodes. Each node is
+/// asked once, immediately and without using the retry budget, before there is a pause.
 #[derive(Debug, Default)]
 pub(crate) struct TurnedAway {
     in_a_row: usize,
 }
 
 impl TurnedAway {
-    /// Whether to ask the next of so many nodes at once.
+    /// Whether to ask the next node at once. `nodes` is the number of nodes.
     pub(crate) fn ask_next(&mut self, error: &Error, nodes: usize) -> bool {
         if error.is_turned_away() {
             self.in_a_row += 1;
@@ -82,7 +81,7 @@ impl TurnedAway {
         (1..nodes).contains(&self.in_a_row)
     }
 
-    /// An attempt went through.
+    /// Resets the count after a successful attempt.
     pub(crate) fn reset(&mut self) {
         self.in_a_row = 0;
     }
@@ -125,7 +124,7 @@ impl RetryBudget {
         enough
     }
 
-    /// Whether to log that a retry was refused. Many calls fail at once then, and one line tells of all of them.
+    /// Whether to log that a retry was refused. Many calls fail at once then, and one line covers all of them.
     pub(crate) fn should_warn(&self, now: Instant) -> bool {
         let mut bucket = self.lock();
         let is_due = bucket.warned.is_none_or(|last| now >= last + WARN_EVERY);
@@ -190,7 +189,7 @@ mod tests {
         let opened = Cell::new(0_u32);
         let stream = async || {
             loop {
-                // Each is open for a moment, which resets its backoff.
+                // Each stream is open for a moment, which resets its backoff.
                 let pause = Backoff::default().next_within(&budget, None);
                 tokio::time::sleep(pause).await;
                 opened.set(opened.get() + 1);
@@ -198,7 +197,7 @@ mod tests {
         };
         let streams = futures::future::join_all((0..100).map(|_| stream()));
         let _ = tokio::time::timeout(Duration::from_secs(60), streams).await;
-        // Left to their first waits of 25 ms they would be 240,000; a hundred streams at one a second are 6,000.
+        // With only first waits of 25 ms there would be 240,000 openings; a hundred streams at one a second make 6,000.
         assert!((5_000..8_000).contains(&opened.get()), "{}", opened.get());
     }
 

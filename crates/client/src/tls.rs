@@ -24,7 +24,7 @@ const FIRST_BYTE_WAIT: Duration = Duration::from_secs(1);
 pub(crate) struct TlsOptions {
     pub(crate) ca: Option<Ca>,
     pub(crate) server_name: Option<String>,
-    /// It takes the place of the other two.
+    /// A ready connector, which overrides the other two fields.
     pub(crate) connector: Option<Connector>,
 }
 
@@ -94,7 +94,7 @@ impl Client {
         self.shared.pool.way().connector().is_some()
     }
 
-    /// The endpoint of an address that a node has told, `host:port`. It has the scheme of this client.
+    /// The endpoint for an address that a node has reported, `host:port`. It has the scheme of this client.
     pub fn endpoint_of(&self, address: &str) -> String {
         format!("{}{address}", endpoints::scheme(self.is_encrypted()))
     }
@@ -155,7 +155,7 @@ pub(crate) fn channel(
         .connect_with_connector_lazy(connect)
 }
 
-/// `TLS_FAILED`. None if only the connection failed.
+/// Converts a handshake error to `TLS_FAILED`. Returns `None` if only the connection failed.
 pub(crate) fn failure(error: &HandshakeError, endpoint: &str) -> Option<Error> {
     let found = error.to_string();
     let (cause, way_out) = match error.failure() {
@@ -193,7 +193,7 @@ pub(crate) struct TlsFailures {
 }
 
 impl TlsFailures {
-    /// An attempt at this node failed, in whatever way.
+    /// Records a failed attempt at this node, whatever the error.
     pub(crate) fn note(&mut self, index: usize, error: &Error) {
         if error.reason() == TLS_FAILED {
             self.nodes.insert(index);
@@ -203,12 +203,12 @@ impl TlsFailures {
         }
     }
 
-    /// The last such error, if it still holds for some node.
+    /// The last TLS error, if any node still fails with one.
     pub(crate) fn anywhere(&self) -> Option<&Error> {
         self.last.as_ref().filter(|_| !self.nodes.is_empty())
     }
 
-    /// The same, if it holds for each of so many nodes.
+    /// The last TLS error, if all `nodes` nodes fail with one.
     pub(crate) fn everywhere(&self, nodes: usize) -> Option<&Error> {
         self.anywhere().filter(|_| self.nodes.len() >= nodes)
     }

@@ -34,7 +34,7 @@ impl Client {
         Ok(())
     }
 
-    /// An older node overlooks a login, and a certificate may be that of no user.
+    /// Whether the cluster recognizes the login. An older node ignores a login, and a certificate may belong to no user.
     async fn is_logged_in(&self) -> Result<bool> {
         if !self.has_login() {
             return Ok(false);
@@ -45,7 +45,7 @@ impl Client {
         }
     }
 
-    /// The same question for a caller that has another way in an older cluster.
+    /// Whether the cluster is upgraded, for a caller that has a fallback for an older one.
     pub(crate) async fn is_upgraded(&self) -> Result<bool> {
         match self.check_upgraded().await {
             Ok(()) => Ok(true),
@@ -73,7 +73,7 @@ impl Client {
         Ok(())
     }
 
-    /// The same for the settings that an older node would overlook.
+    /// As `check_field`, for the settings that an older node would ignore.
     pub(crate) async fn check_settings(&self, settings: &QueueSettings) -> Result<()> {
         if settings.deduplication() == DeduplicationMode::UntilDone {
             self.check_field("settings.deduplication").await?;

@@ -12,9 +12,9 @@ use crate::error::Result;
 use crate::overview::{ask_members, for_a_look};
 use crate::topology::PAGE_SIZE;
 
-/// How long one node may take to tell what it has seen.
+/// How long one node may take to report its login activity.
 const NODE_TIMEOUT: Duration = Duration::from_secs(3);
-/// What an older cluster refuses.
+/// How the `NOT_YET` error for an older cluster names these calls.
 const WHAT: &str = "a call about users";
 
 /// What the nodes have seen of logins since their start. Each counts for itself.
@@ -22,7 +22,7 @@ const WHAT: &str = "a call about users";
 pub struct LoginActivity {
     /// The answer of each node, by its id.
     pub nodes: Vec<v1::GetLoginActivityResponse>,
-    /// The members that gave none.
+    /// The members that did not answer.
     pub silent: Vec<u64>,
 }
 
@@ -117,7 +117,7 @@ impl Client {
         self.call_newer(WHAT, Repeat::IfNothingDone, request).await
     }
 
-    /// Sets the end of a secret, and returns its user.
+    /// Sets when a secret expires, and returns its user.
     ///
     /// # Errors
     ///
@@ -163,7 +163,7 @@ impl Client {
     ///
     /// What any call may end with, if no node answers: see [`Error`](crate::Error).
     pub async fn login_activity(&self, user: &str) -> Result<LoginActivity> {
-        // A refusal is told once, and not as the silence of all nodes.
+        // Ask one node first, so that a refusal is returned as an error and does not look like the silence of all nodes.
         let mut nodes = vec![self.activity_of_one_node(user).await?];
         let first = nodes[0].node_id;
         let answers = ask_members(self, NODE_TIMEOUT).await;

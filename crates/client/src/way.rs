@@ -13,7 +13,7 @@ use crate::login::{self, Authorization, Login};
 use crate::program::USER_AGENT;
 use crate::{socket, tls};
 
-/// Of a plain connection. A connector has its own limits.
+/// The timeout for opening a plain connection. A connector has its own limits.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(20);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -22,12 +22,12 @@ const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
 /// The largest frame of HTTP/2 that a node may send. Each frame is a write of its own there, and 16 KiB are the default.
 const HTTP2_FRAME_BYTES_MAX: u32 = 256 * 1024;
 
-/// It is the same for the nodes that others tell of.
+/// A client's TLS and login. They also apply to the nodes that it learns of from others.
 #[derive(Debug, Default)]
 pub(crate) struct Way {
     /// None if the connections are plain. It shows no certificate of the login, so another login can share it.
     connector: Option<Connector>,
-    /// The same, with the login's certificate.
+    /// The connector that presents the login's certificate.
     with_certificate: Option<Connector>,
     login: Option<Login>,
     authorization: Option<Authorization>,
@@ -119,7 +119,7 @@ fn showing(connector: &Connector, certificate: &Path, key: &Path) -> Result<Conn
     Ok(connector.with_identity(Some(identity)))
 }
 
-/// By its text alone: what another name resolves to can change.
+/// Whether the host is loopback, judged by its text alone: what another name resolves to can change.
 fn is_loopback(host: &str) -> bool {
     let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
     host.eq_ignore_ascii_case("localhost")

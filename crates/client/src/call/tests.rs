@@ -88,7 +88,7 @@ async fn the_time_that_a_node_asks_for_is_kept() {
     )
     .await;
     assert_eq!((result.unwrap(), calls), (2, 3));
-    // And at most 50 and 100 ms more, to come apart from others.
+    // Jitter adds at most 50 and 100 ms.
     let took = begun.elapsed();
     assert!(
         took >= 2 * told && took <= 2 * told + Duration::from_millis(160),
@@ -130,14 +130,14 @@ async fn calls_that_all_fail_do_not_become_the_load() {
     };
     let results = futures::future::join_all((0..1_000).map(|_| call())).await;
     assert!(results.iter().all(Result::is_err));
-    // A burst of 100, and 10 a second; without this budget they would be some 15 each.
+    // The budget is a burst of 100 retries, plus 10 a second; without it each call would make about 15.
     let earned = 100 + begun.elapsed().as_secs() * 10;
     let retries = attempts.get() - 1_000;
     assert!(
         (100..=earned + 10).contains(&retries),
         "{retries} of {earned}"
     );
-    // Successes earn more: then retries are few beside them.
+    // Successful calls refill the budget, so retries stay a small share of all calls.
     let works = || {
         client.attempt(Repeat::Always, Duration::ZERO, (), |_, _| async {
             Ok(Response::new(()))
@@ -168,7 +168,7 @@ async fn a_request_that_is_long_on_its_way_gets_more_time_when_it_is_sent_again(
     let answer = client.attempt(Repeat::Always, Duration::ZERO, (), |_, _| {
         calls.set(calls.get() + 1);
         async {
-            // So long a slow line takes for a large batch.
+            // A large batch takes this long on a slow link.
             tokio::time::sleep(Duration::from_secs(7)).await;
             Ok(Response::new(()))
         }
@@ -311,7 +311,7 @@ async fn remembers_that_an_earlier_attempt_may_have_been_done() {
 
 #[tokio::test]
 async fn names_all_endpoints_when_none_answers() {
-    // It ends when each has refused, however long that takes.
+    // The call ends when every node has refused, however long that takes.
     let client = ClientOptions::new()
         .timeout(Duration::from_secs(60))
         .unreachable_max(Duration::ZERO)

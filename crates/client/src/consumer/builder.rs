@@ -15,7 +15,7 @@ use crate::publish::Publication;
 use crate::upgraded::not_yet;
 use crate::worker::{Failure, Handling, Job, Output, Worker};
 
-/// The most unsettled deliveries, unless said otherwise.
+/// The default maximum of unsettled deliveries.
 const PREFETCH: u32 = 100;
 /// The most handlers that may run at a time.
 const CONCURRENCY_MAX: u32 = 10_000;
@@ -78,13 +78,13 @@ impl ConsumerBuilder {
         self
     }
 
-    /// Makes a queue for this consumer alone: for the answers to its questions, or for a copy of what an exchange sends. Others may
-    /// publish to it and bind it, and nobody else gets messages from it. With an empty name the cluster makes one up, which
-    /// [`Consumer::queue`] tells: see [`Client::exclusive_consumer`].
+    /// Creates a queue for this consumer alone: for replies to its requests, or for a copy of what an exchange sends. Others may
+    /// publish to it and bind it, but not consume it. If the name is empty, the cluster generates one, which
+    /// [`Consumer::queue`] returns: see [`Client::exclusive_consumer`].
     ///
     /// The queue lives as long as the session of the consumer, which it takes along to other nodes. Where no node can be reached for
     /// longer than the session's grace (5 s), both end, and the consumer gets another queue, without bindings: [`ConsumedQueue::replaced`]
-    /// tells.
+    /// reports that.
     ///
     /// Opening it is refused with `ALREADY_EXISTS` where there is such a queue, and with `NOT_YET` while the cluster is being upgraded from
     /// release 0.1.0.
@@ -184,7 +184,7 @@ impl ConsumerBuilder {
     /// not ended by then is dropped where it waits, and its message given back as failed: a job that hangs would keep its
     /// message for ever, since leases are extended while handlers run. A plain stream does not look at this.
     ///
-    /// What outlives a handler that is dropped is said at [`drain_timeout`](Self::drain_timeout).
+    /// See [`drain_timeout`](Self::drain_timeout) for work that outlives a dropped handler.
     #[must_use]
     pub fn job_timeout(mut self, timeout: Duration) -> Self {
         self.job_timeout = timeout;
@@ -269,7 +269,7 @@ impl ConsumerBuilder {
         }
         let per_key = self.key_prefetch.filter(|messages| *messages > 1);
         if let Some(per_key) = per_key {
-            // An adaptive prefetch releases what waits, which would end the leases behind it.
+            // An adaptive prefetch releases waiting messages, which would end the leases of their followers.
             let enough = concurrency.saturating_mul(per_key).min(CONCURRENCY_MAX);
             self.prefetch.get_or_insert(enough);
         }
@@ -333,7 +333,7 @@ impl ConsumerBuilder {
     ///
     /// `QUEUE_NOT_FOUND`, `QUEUE_IS_EXCLUSIVE`, `GROUP_REQUIRED`, `GROUP_NOT_FOUND`, `NOT_A_STREAM` or `INVALID_FIELD`, at once.
     /// `TLS_FAILED` if the handshake fails with every node.
-    /// That no node answers, only with [`give_up_after`](Self::give_up_after) or without [`wait_for_ready`](Self::wait_for_ready).
+    /// An outage is an error only with [`give_up_after`](Self::give_up_after) or without [`wait_for_ready`](Self::wait_for_ready).
     pub async fn start(self) -> Result<Consumer> {
         self.open(None).await
     }
@@ -345,7 +345,7 @@ impl ConsumerBuilder {
             _ => self.transacts.then(|| not_yet("a transaction")),
         };
         let consumer = self.open_stream(adaptive).await?;
-        // Asked only now, since opening waits for a cluster that is away. A question without an answer stops nothing.
+        // This check comes after opening, which waits for an unreachable cluster. If the check gets no answer, the start continues.
         if let Some(refusal) = newer
             && matches!(client.is_upgraded().await, Ok(false))
         {
@@ -366,7 +366,7 @@ impl ConsumerBuilder {
         let span = tracing::debug_span!("consumer", queue = self.queue, group = shared.group());
         let driver = Driver::new(self, shared.clone(), opened, queue);
         let task = driver.spawn(span);
-        // Dropped before it is open, it is closed.
+        // If the consumer is dropped before its stream is open, it closes itself.
         let mut consumer = Consumer {
             shared,
             queue: ConsumedQueue::new(names.clone()),
@@ -374,7 +374,7 @@ impl ConsumerBuilder {
         };
         match is_open.await {
             Ok(Ok(())) => {
-                // The first one replaces none.
+                // The first queue does not count as a replacement.
                 consumer.queue = ConsumedQueue::new(names);
                 Ok(consumer)
             }

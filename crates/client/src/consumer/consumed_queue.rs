@@ -15,7 +15,7 @@ impl ConsumedQueue {
         Self(names)
     }
 
-    /// Its name.
+    /// The queue's name.
     pub fn name(&self) -> String {
         self.0.borrow().clone()
     }
@@ -23,7 +23,7 @@ impl ConsumedQueue {
     /// Waits until the queue has ended with its session, and gives the name of the one that took its place; `None` after the end of the
     /// consumer. What was in the old queue is gone, and so are its bindings.
     ///
-    /// Cancelled, it misses nothing: the next call tells it.
+    /// This is cancel safe: the next call reports the replacement.
     pub async fn replaced(&mut self) -> Option<String> {
         self.0.changed().await.ok()?;
         Some(self.0.borrow_and_update().clone())
@@ -46,7 +46,7 @@ mod tests {
         names.send_replace("first".to_owned());
         let mut queue = ConsumedQueue::new(told);
         assert_eq!(queue.name(), "first");
-        // Of the same name, and yet another one.
+        // A queue with the same name is still a replacement.
         for name in ["first", "second"] {
             names.send_replace(name.to_owned());
             assert_eq!(queue.replaced().await.as_deref(), Some(name));

@@ -37,9 +37,9 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) struct Driver {
     options: ConsumerBuilder,
     shared: Arc<Shared>,
-    /// Told once, when the first stream is open or cannot be opened.
+    /// Notified once, when the first stream is open or cannot be opened.
     opened: Option<oneshot::Sender<Result<()>>>,
-    /// The name of the queue, sent again for each other queue.
+    /// The name of the queue, sent again whenever the queue is replaced.
     queue: watch::Sender<String>,
     session_id: Bytes,
     /// There was a stream before, or may have been one.
@@ -58,9 +58,9 @@ enum End {
     Closed,
     /// Connect again.
     Broken(Error),
-    /// The node stops, and has answered what was asked of it: take the session to another one. Or there is a new token.
+    /// The node is stopping and has answered all requests: move the session to another node. Also used for a new token.
     Left,
-    /// The consumer is over.
+    /// The consumer ends with this error.
     Fatal(Error),
 }
 
@@ -125,7 +125,7 @@ impl Driver {
                 return self.finish(Some(error)).await;
             }
             if self.shared.lock().closing {
-                // Nothing more is wanted; only what was asked for is still settled, by receipt.
+                // No more deliveries are wanted; only the pending settlements are still sent, by receipt.
                 self.settle_by_receipt(DRAIN_TIMEOUT).await;
                 return self.finish(None).await;
             }
@@ -142,12 +142,12 @@ impl Driver {
     async fn finish(mut self, error: Option<Error>) {
         while self.by_receipt.join_next().await.is_some() {}
         if error.is_none() {
-            // What could not be settled just before.
+            // Retry the settlements that just failed.
             self.settle_by_receipt(DRAIN_TIMEOUT).await;
         }
         let queue = &*self.shared.queue();
         let error = error.map(|error| match self.fails_fast() {
-            // Its caller waits for this very answer, as for that of a call.
+            // The caller is waiting for this error, as it would for the result of a call.
             true => error,
             false => error.with_queue(queue),
         });
@@ -156,7 +156,7 @@ impl Driver {
             tracing::error!(queue, group, %error, reason = error.reason(), "consumer ended");
         }
         if let (Some(opened), Some(error)) = (self.opened.take(), &error) {
-            // The builder tells this error itself.
+            // The builder returns this error itself.
             let _ = opened.send(Err(error.clone()));
         }
         self.shared.end(error);
@@ -207,7 +207,7 @@ impl Driver {
             let overdue_in = self.release_overdue(session);
             self.extend(session);
             if session.is_leaving() {
-                // What waits goes to the next node; what was sent is answered by this one.
+                // Unsent settlements go to the next node; this node answers those already sent.
                 if session.has_left() || !self.shared.lock().ledger.is_waiting() {
                     return End::Left;
                 }
@@ -234,21 +234,21 @@ impl Driver {
         }
     }
 
-    /// Says all that is to be said on this stream.
+    /// Sends all pending frames on this stream.
     async fn say(&mut self, session: &mut Session) -> Result<()> {
         if self.shared.lock().stopping {
-            // First: what is given back would otherwise free credit for more.
+            // Stop first: released messages would otherwise free credit for more deliveries.
             session.stop(Stopped::Settles).await?;
             self.shared.lock().ledger.release_buffer();
         }
-        // Before the settlements, too: who wants less and gives some back wants no others for them.
+        // Credit also goes before the settlements: a consumer that lowers it and releases messages wants no replacements.
         let credit = self.shared.lock().credit();
         let next_frame = self.shared.lock().ledger.unanswered_frames().end;
         session.set_credit(credit, next_frame).await?;
         self.send_settlements(session).await
     }
 
-    /// Releases what waits behind slow handlers. Returns when to look again, unless a frame of the node is awaited.
+    /// Releases messages that wait behind slow handlers. Returns when to check again, unless a frame from the node is awaited.
     fn release_overdue(&self, session: &mut Session) -> Option<Duration> {
         let (now, mut state) = (Instant::now(), self.shared.lock());
         let overdue_in = state.overdue_in(now)?;
@@ -295,7 +295,7 @@ impl Driver {
         Ok(())
     }
 
-    /// Has settled by receipt what this stream does not know; `false` where there is nothing.
+    /// Starts settling by receipt the deliveries that this stream does not know. Returns `false` if there are none.
     fn call_by_receipt(&mut self) -> bool {
         let Some(call) = self.shared.lock().ledger.next_call() else {
             return false;
@@ -385,7 +385,7 @@ impl Driver {
         None
     }
 
-    /// Settles what was asked for, gives the rest back, and ends the stream.
+    /// Sends the pending settlements, releases the other deliveries, and ends the stream.
     async fn drain(&mut self, session: &mut Session) -> End {
         self.shared.lock().ledger.release_buffer();
         let draining = async {
@@ -415,7 +415,7 @@ impl Driver {
     }
 }
 
-/// Settles by receipt. What reached no node that could do it is asked again, unless the consumer is about to end.
+/// Settles by receipt. Settlements that no node could handle are retried, unless the consumer is about to end.
 async fn settle(client: Client, queue: String, shared: Arc<Shared>, call: Call) {
     let is_last = shared.lock().closing;
     let result = client.settle_because(queue, call.items).await;
@@ -448,7 +448,7 @@ fn tell_lost(shared: &Shared, lost: &v1::ConsumeLeaseLost, transacts: bool) {
     }
     let reason = lost.reason().as_str_name();
     match lost.reason() {
-        // By this client, after a stream broke.
+        // This client settled it, after a stream broke.
         v1::LeaseLostReason::SettledElsewhere => {
             tracing::debug!(queue, group, leases, reason, "leases lost")
         }

@@ -1,10 +1,10 @@
-//! What a node says of single deliveries where their settlement was not simply done.
+//! A node's reports on single deliveries whose settlement did not simply succeed.
 
 use ticketrail_api::v1::{self, SettleOutcome};
 
 use crate::error::{Error, Result};
 
-/// Those of frames that are not answered yet.
+/// The exceptions for frames that are not answered yet.
 #[derive(Debug, Default)]
 pub(super) struct Exceptions(Vec<v1::SettleException>);
 
@@ -13,7 +13,7 @@ impl Exceptions {
         self.0.extend(exceptions);
     }
 
-    /// What became of this delivery by the settlement frame of that number: what nothing is said of is done.
+    /// The outcome of this delivery in the given settlement frame. No exception means success.
     pub(super) fn outcome(&self, frame: u64, delivery_id: u64) -> Result<SettleOutcome> {
         let named = |exception: &&v1::SettleException| {
             let last = exception.last_delivery_id.max(exception.first_delivery_id);
@@ -29,7 +29,7 @@ impl Exceptions {
         }
     }
 
-    /// All frames before this one are answered.
+    /// Forgets the exceptions of earlier frames, which are all answered.
     pub(super) fn forget_before(&mut self, frame: u64) {
         self.0.retain(|exception| exception.settlement >= frame);
     }

@@ -8,16 +8,16 @@ use std::collections::{HashMap, VecDeque};
 use crate::delivery::Receipt;
 use crate::receive::Settlement;
 
-/// How many are remembered: as many as a consumer can hold.
+/// How many settlements are remembered: as many as a consumer can hold.
 const FINISHED_MAX: usize = 10_000;
-/// So many deliveries after a move are looked up: twice as many as a consumer can hold.
+/// How many deliveries are looked up after a move: twice as many as a consumer can hold.
 const DOUBTED_MAX: usize = 2 * FINISHED_MAX;
 
 #[derive(Debug, Default)]
 pub(super) struct Finished {
-    /// One after the other. They are copies: a slice would keep the whole frame that it came in.
+    /// The receipts, concatenated. They are copies: a slice would keep its whole frame alive.
     receipts: VecDeque<u8>,
-    /// Each with the length of its receipt.
+    /// The settlements, each with the length of its receipt.
     settlements: VecDeque<(usize, Settlement)>,
     index: Option<Index>,
 }

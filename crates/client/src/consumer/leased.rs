@@ -50,22 +50,22 @@ impl Leased {
         Self { delivery, lease }
     }
 
-    /// Done: the message is removed for good.
+    /// Acknowledges the message, which removes it for good.
     pub fn ack(self) -> Settling {
         self.settle(Settlement::Ack)
     }
 
-    /// Failed: back to its old place in the queue, after the queue's backoff.
+    /// Reports a failure: the message returns to its old place in the queue, after the queue's backoff.
     pub fn nack(self) -> Settling {
         self.settle(Settlement::Nack(None))
     }
 
-    /// Failed: back to its old place in the queue, after this time (0..1 year, whole milliseconds).
+    /// Reports a failure: the message returns to its old place in the queue after this time (0..1 year, whole milliseconds).
     pub fn nack_after(self, delay: Duration) -> Settling {
         self.settle(Settlement::Nack(Some(delay)))
     }
 
-    /// Hopeless: to the dead-letter queue.
+    /// Reports a permanent failure: the message goes to the dead-letter queue.
     pub fn reject(self) -> Settling {
         self.settle(Settlement::Reject)
     }
@@ -86,12 +86,12 @@ impl Leased {
         self.settle_because(Settlement::Reject, reason)
     }
 
-    /// Not started: back to its old place, and not counted.
+    /// Returns an unstarted message to its old place. The delivery is not counted.
     pub fn release(self) -> Settling {
         self.settle(Settlement::Release)
     }
 
-    /// Not now: back to its old place after this time (0..1 year, whole milliseconds), and not counted. While the cluster is being
+    /// Returns the message to its old place after this time (0..1 year, whole milliseconds), uncounted. While the cluster is being
     /// upgraded from release 0.1.0 it is back at once.
     pub fn release_after(self, delay: Duration) -> Settling {
         self.settle(Settlement::ReleaseAfter(delay))
@@ -112,7 +112,7 @@ impl Leased {
         self.lease.settle_soon(settlement, &reason)
     }
 
-    /// Not done yet: the lease lasts so long from now (1 ms..12 h).
+    /// Extends the lease to last for `lease` from now (1 ms..12 h).
     pub fn extend(&self, lease: Duration) -> Settling {
         self.lease.settle_soon(Settlement::Extend(lease), "")
     }
@@ -136,7 +136,7 @@ impl Lease {
     pub(super) fn settle_soon(&self, settlement: Settlement, reason: &str) -> Settling {
         let (reply, answer) = oneshot::channel();
         if let Err(error) = settlement.check() {
-            // There is somebody to hear of it: `answer` is still here.
+            // The send cannot fail: the receiver `answer` is still alive.
             let _ = reply.send(Err(error));
             return Settling { answer };
         }
@@ -170,15 +170,15 @@ impl Drop for Lease {
     }
 }
 
-/// The answer to a settlement, when it is committed. Dropping it takes nothing back.
+/// Resolves when the settlement is committed. Dropping it does not cancel the settlement.
 ///
 /// [`SettleOutcome::LeaseLost`] means that the message may be worked on again by someone else.
 ///
 /// # Errors
 ///
-/// `INVALID_FIELD` where a duration is out of its bounds: then nothing was sent. `CLOSED` where the consumer ended
-/// before the answer came: whether it was done is not known then. What another answer of the cluster says, such as
-/// `QUEUE_NOT_FOUND`. Where no node can be asked, it is tried again until the consumer ends.
+/// `INVALID_FIELD` if a duration is out of bounds: then nothing was sent. `CLOSED` if the consumer ended before the answer came:
+/// then the outcome is unknown. Any error that the cluster returns, such as `QUEUE_NOT_FOUND`. If no node is reachable, the
+/// settlement is retried until the consumer ends.
 pub struct Settling {
     answer: oneshot::Receiver<Result<SettleOutcome>>,
 }

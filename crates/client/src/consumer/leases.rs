@@ -1,4 +1,4 @@
-//! The leases that a consumer holds, and who is to be told when one is lost.
+//! The leases that a consumer holds, and the watchers to notify when one is lost.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -20,17 +20,17 @@ pub(super) struct Leases {
     /// How long a lease lasts that is granted or renewed on the current stream.
     duration: Duration,
     renewals: Renewals,
-    /// When [`Leases::overdue`] is to be asked next; nothing is watched where absent.
+    /// When to call [`Leases::overdue`] next; `None` if no lease is watched.
     next_look: Option<Instant>,
 }
 
 #[derive(Debug)]
 struct Held {
     key: Key,
-    /// Until when it lasts by itself, as far as is known here. It may last longer: by a renewal, or since the
+    /// The lease's own end, as far as the client knows. It may last longer: by a renewal, or because the
     /// cluster's time stands still without a leader.
     end: Instant,
-    /// Made when somebody wants to know.
+    /// Created when the lease is first watched.
     lost: Option<CancellationToken>,
     /// See [`Leases::watch_revocation`].
     revoked: Option<oneshot::Sender<()>>,
@@ -59,13 +59,13 @@ impl Leases {
         self.duration
     }
 
-    /// A settlement of this delivery on a stream, asked for then, is committed: that renewed all that was delivered
-    /// after it. (A node of release 0.1.0 renews nothing, but says when a lease is over.)
+    /// Records a committed settlement on a stream, requested at `asked`. It renewed the leases of all later deliveries.
+    /// (A node of release 0.1.0 renews nothing, but reports when a lease expires.)
     pub(super) fn renew_after(&mut self, settled: Key, asked: Instant) {
         self.renewals.add(settled, asked, self.duration);
     }
 
-    /// The lease goes on until then; its key, if it is held.
+    /// Extends the lease until `end`. Returns its key if it is held.
     pub(super) fn renew(&mut self, receipt: &[u8], end: Instant) -> Option<Key> {
         let held = self.held.get_mut(receipt)?;
         held.end = held.end.max(end);
@@ -80,26 +80,26 @@ impl Leases {
         self.held.iter().map(|(receipt, held)| (receipt, held.key))
     }
 
-    /// It was settled, or nobody works on it any more.
+    /// Forgets a lease that was settled or abandoned.
     pub(super) fn forget(&mut self, receipt: &Receipt) {
         self.held.remove(receipt.as_bytes());
     }
 
-    /// Tells whoever watches it to stop working, although it is still held.
+    /// Tells the lease's watcher to stop working, although the lease is still held.
     pub(super) fn tell(&self, receipt: &Receipt) {
         if let Some(held) = self.held.get(receipt.as_bytes()) {
             held.tell();
         }
     }
 
-    /// It ended on the server.
+    /// Records that this lease ended on the server.
     pub(super) fn lose(&mut self, receipt: &Receipt) {
         if let Some(held) = self.held.remove(receipt.as_bytes()) {
             held.tell();
         }
     }
 
-    /// These ended on the server.
+    /// Records that these leases ended on the server.
     pub(super) fn lose_keys(&mut self, lost: &HashSet<Key>, revoked: bool) {
         self.held.retain(|_, held| {
             let keep = !lost.contains(&held.key);
@@ -114,14 +114,13 @@ impl Leases {
         });
     }
 
-    /// All of them ended on the server.
+    /// Records that all leases ended on the server.
     pub(super) fn lose_all(&mut self) {
         self.held.drain().for_each(|(_, held)| held.tell());
         self.renewals = Renewals::default();
     }
 
-    /// A token that is cancelled when the lease is lost; and whether [`Leases::overdue`] is now to be asked earlier
-    /// than it said.
+    /// Returns a token that is cancelled when the lease is lost, and whether [`Leases::overdue`] must now be called earlier than planned.
     pub(super) fn watch(&mut self, receipt: &Receipt) -> (CancellationToken, bool) {
         let Some(held) = self.held.get_mut(receipt.as_bytes()) else {
             let lost = CancellationToken::new();
@@ -143,7 +142,7 @@ impl Leases {
         Some(watcher)
     }
 
-    /// Tells those whose lease should be over by now, as far as is known here; when to ask again. Such a lease is
+    /// Notifies the watchers of leases that seem to have expired, and returns when to check again. Such a lease is
     /// still held: it may last longer than is known, and then its settlement still counts.
     pub(super) fn overdue(&mut self, now: Instant) -> Option<Instant> {
         let watched = self.held.values().filter(|held| held.is_watched());
@@ -156,7 +155,7 @@ impl Leases {
 }
 
 impl Held {
-    /// Until when it lasts, renewals included.
+    /// When the lease ends, renewals included.
     fn end(&self, renewals: &Renewals) -> Instant {
         let renewed = renewals.end(self.key);
         renewed.map_or(self.end, |end| end.max(self.end))
@@ -173,8 +172,7 @@ impl Held {
     }
 }
 
-/// When leases of this length that began now, or were extended now, are to be extended: early enough for two more
-/// attempts.
+/// How long after its start or last extension a lease is extended: early enough for two more attempts.
 pub(super) fn extend_after(lease: Duration) -> Duration {
     lease / 3
 }

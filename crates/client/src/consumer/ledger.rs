@@ -48,11 +48,11 @@ pub(super) struct Call {
 /// Who wants to know what became of a settlement.
 #[derive(Debug)]
 pub(super) enum Asker {
-    /// Whoever waits, and may have stopped waiting.
+    /// A caller, who may have stopped waiting.
     Caller(oneshot::Sender<Result<SettleOutcome>>),
-    /// A worker, which counts.
+    /// A worker, which counts the outcome in its summary.
     Worker,
-    /// The same, which also waits for the answer.
+    /// A worker that counts the outcome and also waits for it.
     WaitingWorker(oneshot::Sender<()>),
     /// A worker whose drain interrupted the handler.
     Drain,
@@ -67,7 +67,7 @@ pub(super) struct Ledger {
     on_stream: HashMap<Key, u64>,
     keys: HashMap<u64, Key>,
     leases: Leases,
-    /// Delivered at that time, and not yet taken by the user.
+    /// The deliveries that the user has not taken yet, with their arrival times.
     buffer: VecDeque<(Key, Delivery, Instant)>,
     pending: VecDeque<PendingSettlement>,
     sent: VecDeque<Vec<(u64, PendingSettlement)>>,
@@ -75,7 +75,7 @@ pub(super) struct Ledger {
     first_frame: u64,
     exceptions: Exceptions,
     next_call: u64,
-    /// What is on its way by receipt, by the number of the call.
+    /// The settlements by receipt that are in flight, by the number of the call.
     calls: HashMap<u64, Vec<PendingSettlement>>,
     finished: Finished,
     /// The deliveries that a transaction settles. The stream reports their leases as lost.
@@ -98,7 +98,7 @@ impl PendingSettlement {
         }
     }
 
-    /// With the reason why the work failed.
+    /// Adds the reason why the work failed.
     pub(super) fn because(mut self, reason: &str) -> Self {
         self.reason = FailureReason::new(self.settlement, reason);
         self
@@ -106,8 +106,7 @@ impl PendingSettlement {
 }
 
 impl Ledger {
-    /// Takes a batch of deliveries; those that are already held only get their new place. When the first lease of
-    /// them ends.
+    /// Adds a batch of deliveries; those already held only get their new delivery id. Returns the earliest end of their leases.
     pub(super) fn deliver(
         &mut self,
         deliveries: Vec<v1::Delivery>,
@@ -215,7 +214,7 @@ impl Ledger {
         }
     }
 
-    /// Leases ended on the server: what the user has not taken is never shown to him.
+    /// Records that leases ended on the server. Those that the user has not taken are never shown.
     pub(super) fn lost(&mut self, delivery_ids: &[u64], revoked: bool) {
         let lost: HashSet<Key> = delivery_ids
             .iter()
@@ -228,8 +227,8 @@ impl Ledger {
         self.buffer.retain(|(key, ..)| !lost.contains(key));
     }
 
-    /// Extends everything that is held on this stream and not being settled: what was not begun, too. Settlements renew
-    /// that, but work may take longer than a lease, and a node of release 0.1.0 renews nothing.
+    /// Extends all leases on this stream that are not being settled, including buffered ones. Settlements renew
+    /// those, but work may take longer than a lease, and a node of release 0.1.0 renews nothing.
     pub(super) fn extend_all(&mut self, lease: Duration) {
         let settling: HashSet<Key> = self.pending.iter().map(|entry| entry.key).collect();
         let on_stream = &self.on_stream;
@@ -276,7 +275,7 @@ impl Ledger {
         ranges
     }
 
-    /// Wishes for deliveries that the current stream does not know: they go by receipt.
+    /// Takes the settlements of deliveries that the current stream does not know: they go by receipt.
     pub(super) fn next_call(&mut self) -> Option<Call> {
         let (stay, go): (VecDeque<_>, VecDeque<_>) = self
             .pending
@@ -303,7 +302,7 @@ impl Ledger {
         Some(Call { number, items })
     }
 
-    /// What became of a call; its outcomes are in the order of its items.
+    /// Records the result of a call; its outcomes are in the order of its items.
     pub(super) fn called(&mut self, number: u64, result: Result<Vec<SettleOutcome>>) {
         let pending = self.calls.remove(&number).unwrap_or_default();
         let mut settlements = pending.iter().map(|entry| entry.settlement);
@@ -329,7 +328,7 @@ impl Ledger {
         self.pending = pending.into_iter().chain(later).collect();
     }
 
-    /// Everything that is not answered, at the end.
+    /// Takes all unanswered settlements, when the consumer ends.
     pub(super) fn take_all(&mut self) -> Vec<PendingSettlement> {
         self.stream_broke();
         self.buffer.clear();
@@ -337,7 +336,7 @@ impl Ledger {
         self.pending.drain(..).chain(called).collect()
     }
 
-    /// Settlements are on their way on this stream.
+    /// Whether settlements are in flight on this stream.
     pub(super) fn is_waiting(&self) -> bool {
         !self.sent.is_empty()
     }
@@ -358,12 +357,12 @@ impl Ledger {
             let Some(frame) = self.sent.pop_front() else {
                 break;
             };
-            // What the first of them renews is all that any of them does.
+            // The renewal by the earliest delivery covers those of all the others.
             let mut first: Option<(Key, Instant)> = None;
             for (delivery_id, entry) in frame {
                 let outcome = self.exceptions.outcome(self.first_frame, delivery_id);
                 if outcome.is_err() && waits(entry.settlement) {
-                    // It goes back at once, by receipt.
+                    // Release the message without a delay instead, by receipt.
                     self.releases_at_once = true;
                     self.pending.push_back(entry);
                     continue;
@@ -406,7 +405,7 @@ impl Ledger {
         }
         match entry.asker {
             Asker::Caller(reply) => {
-                // Whoever asked may not want to know.
+                // The caller may have stopped waiting.
                 let _ = reply.send(outcome);
             }
             Asker::Worker => self.summary.settled(entry.settlement, &outcome),
@@ -420,7 +419,7 @@ impl Ledger {
         }
     }
 
-    /// The stream broke: what was sent on it and not answered has to be asked again, first.
+    /// Handles a broken stream: its unanswered settlements are sent again, before any others.
     pub(super) fn stream_broke(&mut self) {
         let sent = std::mem::take(&mut self.sent);
         let unanswered = sent.into_iter().flatten().map(|(_, entry)| entry);
@@ -443,12 +442,12 @@ impl Ledger {
         }
     }
 
-    /// Whether the node of the stream lets no release wait.
+    /// Sets whether the stream's node lacks support for delayed releases.
     pub(super) fn set_releases_at_once(&mut self, releases_at_once: bool) {
         self.releases_at_once = releases_at_once;
     }
 
-    /// A settlement as the cluster knows it.
+    /// Converts a settlement to a form that the cluster supports.
     fn as_known(&self, settlement: Settlement) -> Settlement {
         match waits(settlement) && self.releases_at_once {
             true => Settlement::Release,

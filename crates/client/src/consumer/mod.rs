@@ -77,28 +77,28 @@ impl Consumer {
         self.shared.health()
     }
 
-    /// Changes the most unsettled deliveries. Lowering it takes nothing back.
+    /// Changes the maximum number of unsettled deliveries. Lowering it takes none back.
     pub fn set_prefetch(&self, prefetch: u32) {
         self.shared.lock().given.messages = prefetch;
         self.shared.asked.notify_one();
     }
 
-    /// Takes nothing more: what was not taken goes back at once, uncounted, and [`next`](Consumer::next) gives `None` from
-    /// now on. What was taken is still held: settle it before [`close`](Consumer::close), or it counts as failed.
+    /// Stops deliveries: buffered ones are released at once, uncounted, and [`next`](Consumer::next) returns `None` from
+    /// now on. Those already taken are still held: settle them before [`close`](Consumer::close), or they count as failed.
     pub fn stop(&self) {
         self.shared.stop();
     }
 
-    /// Settles what was asked for, gives back all that is unsettled without counting it, and ends the
-    /// session. After a [`stop`](Consumer::stop) what was taken and is unsettled counts as failed instead: release it first where
-    /// nobody worked on it.
+    /// Finishes the pending settlements, releases all unsettled deliveries without counting them, and ends the session. After a
+    /// [`stop`](Consumer::stop), deliveries that were taken but not settled count as failed instead: first release those that
+    /// nobody worked on.
     ///
-    /// Cancelled, it goes on in the background.
+    /// If this future is cancelled, closing continues in the background.
     ///
     /// # Errors
     ///
-    /// The error that ended the consumer before; `CLOSED` where that could not be finished within 10 s: then what was
-    /// asked for may or may not be settled.
+    /// The error that ended the consumer earlier; `CLOSED` if closing took more than 10 s: then the outcome of pending
+    /// settlements is unknown.
     pub async fn close(mut self) -> Result<()> {
         self.begin_close();
         if let Some(mut task) = self.task.take()
@@ -107,7 +107,7 @@ impl Consumer {
                 .is_err()
         {
             task.abort();
-            // What was asked for is not answered any more.
+            // Pending settlements will get no answer.
             self.shared.end(None);
             return Err(Error::closed("consumer").with_queue(&self.shared.queue()));
         }
@@ -133,7 +133,7 @@ impl Consumer {
     ) -> Poll<Option<Result<Leased>>> {
         self.shared.delivered.register(context.waker());
         let mut state = self.shared.lock();
-        // After a stop, what still comes is given back.
+        // Deliveries that arrive after a stop are released.
         if !state.stopping
             && let Some((key, delivery)) = state.ledger.take_where(is_chosen)
         {
@@ -169,7 +169,7 @@ impl Drop for Consumer {
 
 #[cfg(test)]
 impl Consumer {
-    /// A consumer that was given so many deliveries, and has no node.
+    /// A consumer that holds the given number of deliveries, and has no node.
     pub(crate) fn holding(deliveries: u64) -> Self {
         use ticketrail_api::v1::Delivery;
         let delivery = |delivery_id: u64| Delivery {

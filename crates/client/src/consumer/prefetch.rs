@@ -9,13 +9,13 @@ use std::time::Duration;
 
 /// How long a message may wait for a handler before all that wait are released.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(1);
-/// The work that is fetched ahead lasts so many round trips, within the two bounds below.
+/// How many round trips the prefetched work should last, within the two bounds below.
 const ROUND_TRIPS_AHEAD: u32 = 4;
 const WORK_AHEAD_MIN: Duration = Duration::from_millis(40);
 const WORK_AHEAD_MAX: Duration = Duration::from_millis(400);
-/// The most messages beyond the concurrency.
+/// The maximum number of messages beyond the concurrency.
 const AHEAD_MAX: u32 = 256;
-/// The most bytes of these messages.
+/// The maximum bytes of the messages beyond the concurrency.
 const AHEAD_BYTES_MAX: u64 = 16 << 20;
 /// The bytes that are allowed for each running handler on top: the largest body, by default.
 const HANDLER_BYTES: u64 = 1 << 20;
@@ -26,7 +26,7 @@ const GROWTH_MAX: u32 = 8;
 
 const _: () = assert!(WORK_AHEAD_MAX.as_millis() * 2 < WAIT_MAX.as_millis());
 
-/// The most that a stream may have unsettled.
+/// The limits on a stream's unsettled deliveries.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Credit {
     pub(super) messages: u32,
@@ -42,7 +42,7 @@ pub(super) struct AdaptivePrefetch {
     /// Handlers that ended since the last decision, and their time together.
     samples: u32,
     worked: Duration,
-    /// From a settlement to its answer, smoothed.
+    /// The smoothed time from a settlement to its answer.
     round_trip: Duration,
     /// `false` in a cluster that is being upgraded from release 0.1.0, which refuses a limit of bytes.
     limits_bytes: bool,
@@ -76,7 +76,7 @@ impl AdaptivePrefetch {
         }
     }
 
-    /// Asks for no limit of bytes any more; `false` if it has given that up before.
+    /// Drops the limit of bytes. Returns `false` if it was already dropped.
     pub(super) fn stop_limiting_bytes(&mut self) -> bool {
         std::mem::take(&mut self.limits_bytes)
     }
@@ -104,7 +104,7 @@ impl AdaptivePrefetch {
         (self.samples, self.worked) = (0, Duration::ZERO);
     }
 
-    /// A message has waited too long.
+    /// Lowers the prefetch, because a message has waited too long.
     pub(super) fn fall_back(&mut self) {
         self.prefetch = self.concurrency;
         (self.samples, self.worked) = (0, Duration::ZERO);
@@ -134,7 +134,7 @@ impl AdaptivePrefetch {
         overtakes
     }
 
-    /// So much time of handlers is reason to decide, however few have ended.
+    /// The total handler time that triggers a decision, however few handlers have ended.
     fn work_max(&self) -> Duration {
         WAIT_MAX * self.concurrency
     }
@@ -155,7 +155,7 @@ impl AdaptivePrefetch {
 mod tests {
     use super::*;
 
-    /// The prefetches that follow each other during so many handlers.
+    /// Returns the successive prefetches while the given number of handlers run.
     fn work(prefetch: &mut AdaptivePrefetch, handlers: u32, each_ms: u64) -> Vec<u32> {
         let mut seen = vec![prefetch.credit().messages];
         for _ in 0..handlers {

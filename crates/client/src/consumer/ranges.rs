@@ -1,4 +1,4 @@
-//! Many settlements in few ranges.
+//! Merges settlements into ranges of delivery ids.
 
 use ticketrail_api::v1::SettleRange;
 

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::ledger::Key;
 
-/// A renewal that adds less than such a part of a lease is not noted, so that there are never many more than so many.
+/// A renewal that adds less than 1/`PARTS` of a lease is not recorded, which keeps the list to about `PARTS` entries.
 const PARTS: u32 = 16;
 
 /// A settlement on a stream renews the leases of all that was delivered after the settled message. One entry says so
@@ -17,13 +17,13 @@ const PARTS: u32 = 16;
 pub(super) struct Renewals(VecDeque<(Key, Instant)>);
 
 impl Renewals {
-    /// A settlement of this delivery, asked for then, is committed. To be told in the order in which they were asked for.
+    /// Records a committed settlement that was requested at `asked`. Call it in the order of the requests.
     pub(super) fn add(&mut self, settled: Key, asked: Instant, lease: Duration) {
         let end = asked + lease;
         while self.0.front().is_some_and(|(_, end)| *end <= asked) {
             self.0.pop_front();
         }
-        // They say less: it was asked for later, and renews more.
+        // The new entry supersedes these: it was requested later, and renews more leases.
         while self.0.back().is_some_and(|(key, _)| *key >= settled) {
             self.0.pop_back();
         }

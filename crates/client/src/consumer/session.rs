@@ -24,7 +24,7 @@ pub(super) struct Session {
     pub(super) outbound: mpsc::Sender<v1::ConsumeRequest>,
     pub(super) inbound: Streaming<v1::ConsumeResponse>,
     pub(super) pick: Pick,
-    /// What the node was told last.
+    /// The last credit sent to the node.
     credit: Credit,
     /// The first settlement frame after it, or 0. A credit has no answer, but the answer to that frame shows that it is applied.
     frame_after_credit: u64,
@@ -33,9 +33,9 @@ pub(super) struct Session {
     pub(super) next_extension: Instant,
     /// Since when the node is known to stop.
     pub(super) leaving_since: Option<Instant>,
-    /// The node was asked for no more deliveries; and whether to take all back.
+    /// Set once the node was asked to stop delivering; says what happens to the held deliveries.
     stopped: Option<Stopped>,
-    /// None will follow.
+    /// No more deliveries will arrive.
     pub(super) drained: bool,
 }
 
@@ -85,7 +85,7 @@ impl Session {
         (self.frame_after_credit < first_unanswered_frame).then_some(self.credit)
     }
 
-    /// Tells the node this credit, unless it has it.
+    /// Sends this credit to the node, if it has changed.
     pub(super) async fn set_credit(&mut self, credit: Credit, next_frame: u64) -> Result<()> {
         if std::mem::replace(&mut self.credit, credit) == credit {
             return Ok(());
@@ -109,12 +109,12 @@ impl Session {
             .await
     }
 
-    /// All that is held goes back by itself.
+    /// Whether the node releases all held deliveries by itself.
     pub(super) fn gives_back(&self) -> bool {
         self.stopped == Some(Stopped::GivesBack)
     }
 
-    /// Has leases extended in time of which the first ends then: those of a session that was away for a while.
+    /// Schedules an extension before `first_end`, the earliest end of a lease. A session that was disconnected needs this.
     pub(super) fn extend_before(&mut self, first_end: Option<Instant>, lease: Duration) {
         let due = first_end.and_then(|end| end.checked_sub(extend_after(lease)));
         self.next_extension = due.map_or(self.next_extension, |due| due.min(self.next_extension));

@@ -37,7 +37,7 @@ pub(crate) struct Shared {
 pub(super) struct State {
     pub(super) ledger: Ledger,
     pub(super) queue: Arc<str>,
-    /// What the program asked for. Its bytes hold for an adaptive prefetch, too.
+    /// The credit that the program set. Its limit of bytes also applies to an adaptive prefetch.
     pub(super) given: Credit,
     pub(super) adaptive: Option<AdaptivePrefetch>,
     /// Why there is no stream, now or for good.
@@ -46,7 +46,7 @@ pub(super) struct State {
     pub(super) interrupting: bool,
     /// The messages of the handlers that still run were released: what these return is not settled.
     abandoned: bool,
-    /// Nothing more is taken; what was taken is still worked on.
+    /// No new deliveries are taken; work on the current ones continues.
     pub(super) stopping: bool,
     pub(super) closing: bool,
     pub(super) ended: bool,
@@ -142,7 +142,7 @@ impl Shared {
             .expect("nothing panics while it holds this lock")
     }
 
-    /// Takes nothing more, and gives back what nobody took.
+    /// Stops taking deliveries, and releases the buffered ones.
     pub(crate) fn stop(&self) {
         let mut state = self.lock();
         state.stopping = true;
@@ -195,7 +195,7 @@ impl Shared {
         self.ended.cancelled().await;
     }
 
-    /// After the end the asker is dropped with the entry, and hears of it so.
+    /// Queues a settlement. If the consumer has ended, the entry is dropped, which notifies its asker.
     pub(super) fn settle_soon(&self, entry: PendingSettlement) {
         let mut state = self.lock();
         if !state.ended {
@@ -254,7 +254,7 @@ impl Shared {
         lost
     }
 
-    /// Tells of leases that end while there is no node to say so. Never returns.
+    /// Reports leases that expire while no node can report them. Never returns.
     pub(super) async fn watch_leases(&self) {
         loop {
             let next = self.lock().ledger.leases().overdue(Instant::now());

@@ -36,7 +36,7 @@ pub struct WorkSummary {
 }
 
 impl WorkSummary {
-    /// What a settlement of a worker came to.
+    /// Counts the outcome of a worker's settlement.
     pub(super) fn settled(&mut self, settlement: Settlement, outcome: &Result<SettleOutcome>) {
         let done = match outcome {
             Ok(SettleOutcome::Ok | SettleOutcome::AlreadySettled) => match settlement {
@@ -47,7 +47,7 @@ impl WorkSummary {
                 Settlement::ReleaseAfter(_) => &mut self.postponed,
                 Settlement::Extend(_) => return,
             },
-            // Nobody had begun: it comes again, and that is all.
+            // No handler had begun: the message is simply delivered again.
             _ if settlement == Settlement::Release => return,
             Ok(_) => &mut self.lost,
             Err(_) => &mut self.unanswered,
@@ -55,7 +55,7 @@ impl WorkSummary {
         *done += 1;
     }
 
-    /// What the release of an interrupted handler's message came to.
+    /// Counts the outcome of releasing an interrupted handler's message.
     pub(super) fn interruption_settled(&mut self, outcome: &Result<SettleOutcome>) {
         match outcome {
             Ok(SettleOutcome::Ok | SettleOutcome::AlreadySettled) => self.interrupted += 1,

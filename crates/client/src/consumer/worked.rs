@@ -86,7 +86,7 @@ impl Worked {
         ledger.summary().begun -= 1;
     }
 
-    /// A transaction is about to settle it, so the end of its lease is no news.
+    /// Notes that a transaction is about to settle the delivery, so the end of its lease is expected.
     pub(crate) fn begin_transaction(&self) {
         self.shared().lock().ledger.expect_end(self.lease.key);
     }
@@ -106,7 +106,7 @@ impl Worked {
         self.lease.shared.asked.notify_one();
     }
 
-    /// `false` where the lease was lost before, as in [`Shared::settle_worked`].
+    /// Settles the delivery. Returns `false` if the lease was already lost, as in [`Shared::settle_worked`].
     pub(crate) fn settle(mut self, settlement: Settlement, reason: &str, panicked: bool) -> bool {
         self.settle_once(settlement, reason, panicked)
     }

@@ -13,7 +13,7 @@ use tonic::metadata::AsciiMetadataValue;
 use super::{Login, invalid, secret_file};
 use crate::error::Result;
 
-/// How long the file of a token that has ended may take to get the new one, and how often it is read meanwhile.
+/// How long to wait for a new token in the file after the old one has ended, and how often to read the file meanwhile.
 const ROTATION_MAX: Duration = Duration::from_secs(5);
 const READ_EVERY: Duration = Duration::from_millis(100);
 
@@ -24,17 +24,17 @@ pub(crate) type Header = AsciiMetadataValue;
 pub(crate) struct Authorization {
     header: RwLock<Header>,
     token_file: Option<PathBuf>,
-    /// The cluster has accepted a call since the last vain wait for a new token.
+    /// The cluster has accepted a call since the last unsuccessful wait for a new token.
     has_worked: AtomicBool,
 }
 
 impl Authorization {
-    /// None for a certificate, which the handshake shows.
+    /// Returns `None` for a certificate, which is presented in the handshake.
     pub(crate) fn of(login: &Login) -> Result<Option<Self>> {
         let (header, token_file) = match login {
             Login::Token(token) => (bearer(token, "the token")?, None),
             Login::TokenFile(path) => {
-                // The program may change its folder.
+                // The program may change its working directory.
                 let full = std::path::absolute(path).unwrap_or_else(|_| path.clone());
                 (bearer_in(path)?, Some(full))
             }
@@ -58,7 +58,7 @@ impl Authorization {
         self.has_worked.store(true, Relaxed);
     }
 
-    /// Reads the token's file again. Says whether the token is another one now than that which was refused.
+    /// Reads the token's file again. Returns whether the token now differs from the refused one.
     ///
     /// A rotation may end the old token before it writes the file. So if the token has worked, this waits for the file.
     pub(crate) async fn renew(&self, refused: &Header) -> bool {
@@ -100,7 +100,7 @@ fn bearer(token: &str, what: &str) -> Result<Header> {
     Ok(sensitive(format!("Bearer {token}")))
 }
 
-/// RFC 7617.
+/// Builds the header for Basic authentication (RFC 7617).
 fn basic(user: &str, password: &str) -> Result<Header> {
     if user.is_empty() || user.contains(':') {
         return Err(invalid(

@@ -9,7 +9,7 @@ use ticketrail_tls::text;
 use super::invalid;
 use crate::error::Result;
 
-/// Above the longest password in UTF-16.
+/// The maximum file size, which is above the longest password in UTF-16.
 const FILE_BYTES_MAX: usize = 4096;
 const TOKEN_PREFIX: &str = "trk1_";
 
@@ -19,7 +19,7 @@ pub(super) fn read(path: &Path, what: &str) -> Result<String> {
     let limit = FILE_BYTES_MAX as u64 + 1;
     let read = File::open(path).and_then(|file| file.take(limit).read_to_end(&mut bytes));
     if let Err(error) = read {
-        // What names no file may be the secret itself, given in the wrong place.
+        // A path that names no file may be the secret itself, given in the wrong place.
         let is_path = !is_a_secret(path) && (what != super::PASSWORD_FILE || path.is_absolute());
         return Err(invalid(match is_path {
             true => format!("{what} `{}` cannot be read: {error}", path.display()),

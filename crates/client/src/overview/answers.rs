@@ -28,12 +28,12 @@ impl Answers {
         self.0.iter()
     }
 
-    /// The cluster as each node sees it that answered.
+    /// Each answering node's view of the cluster.
     pub fn seen(&self) -> impl Iterator<Item = &GetClusterResponse> {
         self.iter().filter_map(|one| one.answer.as_ref().ok())
     }
 
-    /// Why publishes are refused, where any node says so; the node that is short says it best.
+    /// Why publishes are refused, if any node reports that. The report of the node with the shortage is preferred.
     pub fn publishes_refused(&self) -> Option<&PublishesRefused> {
         let refusing = || {
             let seen = self.seen();
@@ -45,7 +45,7 @@ impl Answers {
             .map(|(_, refused)| refused)
     }
 
-    /// Why the first endpoint of those that did not answer did not. A node that refuses comes before one that is away.
+    /// The error of the first endpoint that failed. A refusal takes precedence over an unreachable node.
     pub fn first_error(&self) -> Option<&Error> {
         let errors = self.iter().filter_map(|one| one.answer.as_ref().err());
         errors.min_by_key(|error| error.is_silence())
@@ -92,7 +92,7 @@ impl Answers {
         nodes.into_values().collect()
     }
 
-    /// Why a node is not well, as it says itself, else as its leader finds.
+    /// Why a node is unhealthy, as the node itself reports it, or else its leader.
     pub fn why_not_well(&self, node_id: u64) -> Option<&str> {
         let own = self.seen().filter(|seen| seen.answering_node_id == node_id);
         let found = self.by_leader(node_id).map(|node| &node.leader_finding);
@@ -159,7 +159,7 @@ mod tests {
     fn a_node_is_up_down_or_was_not_asked() {
         let answers = Answers(vec![
             answer("http://n2:7400", Err(refused())),
-            // By another name than the one that it tells.
+            // This node is reached by another name than the one that it advertises.
             answer("http://localhost:7400", Ok(seen(1, 5))),
         ]);
         let nodes = answers.nodes();

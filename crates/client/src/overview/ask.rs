@@ -1,4 +1,4 @@
-//! Asks nodes for the cluster, each for itself.
+//! Asks each node for its own view of the cluster.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -17,7 +17,7 @@ pub async fn ask_all(client: &Client, timeout: Duration) -> Answers {
     nodes.ask().await
 }
 
-/// The same, and each other member that one of them tells of.
+/// As `ask_all`, and also asks each other member that the answers name.
 pub async fn ask_members(client: &Client, timeout: Duration) -> Answers {
     let mut endpoints: Vec<String> = client.endpoints().map(str::to_owned).collect();
     let mut nodes = NodeClients::new(client, timeout);
@@ -36,13 +36,13 @@ pub async fn ask_members(client: &Client, timeout: Duration) -> Answers {
     nodes.ask().await
 }
 
-/// One client for each node, by its endpoint. Their connections last from look to look.
+/// One client for each node, by its endpoint. Their connections are kept between polls.
 #[derive(Debug)]
 pub(super) struct NodeClients {
     options: ClientOptions,
     /// At any other node, the client of a socket would be `anonymous`.
     only_sockets: bool,
-    /// As they were set, with those that are no endpoints for us.
+    /// The endpoints as they were set, including those that this client cannot use.
     wanted: Vec<String>,
     clients: Vec<(String, Client)>,
 }
@@ -57,7 +57,7 @@ impl NodeClients {
         }
     }
 
-    /// Asks these from now on, and no others. Says whether that changes anything.
+    /// Replaces the endpoints to ask. Returns whether they changed.
     pub(super) fn set(&mut self, endpoints: &[String]) -> bool {
         if self.wanted == endpoints {
             return false;
@@ -71,7 +71,7 @@ impl NodeClients {
                 Some(client) => Ok(client),
                 None => self.options.clone().connect_lazy([endpoint]),
             };
-            // A node may tell an address that is none for us.
+            // A node may advertise an address that this client cannot use.
             if let Ok(client) = client {
                 self.clients.push((endpoint.clone(), client));
             }
@@ -93,7 +93,7 @@ impl NodeClients {
     }
 }
 
-/// How a client behaves that only looks: a node that is not there is not waited for, the next look tries again.
+/// The options of a polling client: it does not wait for an unreachable node, since the next poll tries again.
 pub(crate) fn for_a_look(like: &Client, timeout: Duration) -> ClientOptions {
     ClientOptions::new()
         .tls_of(like)

@@ -11,7 +11,7 @@ use crate::client::Client;
 use crate::convert::from_proto;
 use crate::error::Result;
 
-/// A consumer group of a stream, as a look saw it.
+/// A consumer group of a stream, as of one poll.
 #[derive(Debug, Clone, Default, PartialEq)]
 #[non_exhaustive]
 pub struct GroupRow {

@@ -1,8 +1,8 @@
-//! What a cluster does now, for whoever shows it: its nodes, its queues, and how fast messages come and go.
+//! The current state of a cluster, for programs that display it: its nodes, its queues, and their message rates.
 //!
-//! A [`Watcher`] looks when it is told to. What it gives is an [`Overview`], with a row for each node, queue and group; rates
-//! are those between two looks. What does not answer is no failure of the look: a node that is down has its row, which says
-//! why, and queues that nobody can tell of now stay as they were, with their age. It has only what the client's user may watch.
+//! A [`Watcher`] polls the cluster at each call of `look`. It returns an [`Overview`], with a row for each node, queue and group;
+//! rates are measured between two polls. A poll never fails: a node that is down has a row that says why, and queues that no node
+//! can report on keep their last values, with their age. An overview has only what the client's user may watch.
 //!
 //! ```no_run
 //! use std::time::Duration;
@@ -24,7 +24,7 @@
 //! # }
 //! ```
 //!
-//! [`ask_all`] asks each endpoint once, and gives all that the nodes say.
+//! [`ask_all`] asks each endpoint once, and returns the nodes' full answers.
 
 mod answers;
 mod ask;
@@ -50,13 +50,13 @@ pub use node::{KnownNode, NodeRow, NodeState};
 pub use queue::{QueueRow, is_full};
 pub use watcher::Watcher;
 
-/// All that one look saw.
+/// The result of one poll.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct Overview {
-    /// Somebody has looked: `false` only before the first look.
+    /// Whether the cluster has been polled: `false` only before the first poll.
     pub looked: bool,
-    /// 16 bytes; empty until a node has answered.
+    /// The cluster's id, 16 bytes; empty until a node has answered.
     pub cluster_id: Bytes,
     /// The leader; none where no node knows of one.
     pub leader_node_id: Option<u64>,
@@ -70,28 +70,28 @@ pub struct Overview {
     pub openness: Option<Openness>,
     /// All nodes that any of them knows of, by id.
     pub nodes: Vec<NodeRow>,
-    /// No node answered, and this is why. The nodes are those of an earlier look.
+    /// The error, if no node answered. `nodes` is then from an earlier poll.
     pub nodes_error: Option<Error>,
     /// The first queues by name that fit the filter.
     pub queues: Vec<QueueRow>,
-    /// There are more queues that may fit.
+    /// Whether there are more queues that may match the filter.
     pub more_queues: bool,
     /// The consumer groups of the streams among `queues`, by stream and name. There are at most as many as there may be queues.
     pub groups: Vec<GroupRow>,
-    /// These streams have more groups.
+    /// Whether these streams have more groups than are listed.
     pub more_groups: bool,
-    /// The queues could not be looked at, and this is why. They are those of an earlier look.
+    /// The error, if the queues could not be fetched. `queues` is then from an earlier poll.
     pub queues_error: Option<Error>,
-    /// How long ago the queues were as they are shown.
+    /// The age of the data in `queues`.
     pub queues_age: Duration,
     /// The nodes remember the consumers that left after this time. None if the cluster could not tell who works on its queues.
     pub workers_known_since: Option<prost_types::Timestamp>,
-    /// The nodes that did not tell their consumers. The programs that call `Receive` there are missing.
+    /// The nodes that did not report their consumers. The programs that call `Receive` there are missing.
     pub workers_unanswered: Vec<u64>,
 }
 
 impl Overview {
-    /// Why this is not all as it is now.
+    /// The error that left part of this overview out of date, if any.
     pub fn error(&self) -> Option<&Error> {
         self.nodes_error.as_ref().or(self.queues_error.as_ref())
     }

@@ -4,13 +4,13 @@ use ticketrail_api::v1::{DiskUse, GetClusterResponse, Node, NodeRole, NodeTls, S
 
 use crate::error::Error;
 
-/// A node, as a look saw it. While it is down, what only it can say is missing.
+/// A node, as of one poll. While it is down, the values that only the node itself reports are missing.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct NodeRow {
     /// Its id.
     pub node_id: u64,
-    /// What it is in Raft; none while it is down, for what it was is past.
+    /// Its Raft role; none while it is down, because its last role is out of date.
     pub role: Option<NodeRole>,
     /// Where it serves clients, `host:port`.
     pub client_address: String,
@@ -20,9 +20,9 @@ pub struct NodeRow {
     pub applied_index: Option<u64>,
     /// Entries of the leader's log that it is not known to hold; none where no leader answers.
     pub lag_entries: Option<u64>,
-    /// Bytes that it takes of its disk.
+    /// The disk space that it uses, in bytes.
     pub disk_taken_bytes: Option<u64>,
-    /// Bytes that are free there.
+    /// The free space on its disk, in bytes.
     pub disk_free_bytes: Option<u64>,
     /// Whether it answers, and why not.
     pub state: NodeState,
@@ -57,7 +57,7 @@ impl NodeRow {
     }
 }
 
-/// How a node is, as far as a look could tell.
+/// The state of a node, as far as a poll could determine it.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub enum NodeState {
@@ -65,17 +65,17 @@ pub enum NodeState {
     Up,
     /// It answers, and fetches a snapshot from another node.
     Fetching(SnapshotProgress),
-    /// It was asked and did not answer, and this is why.
+    /// It was asked and did not answer; the error says why.
     Down(Error),
-    /// No node answers any more, this one neither. What else is told of it is as it was.
+    /// No node answers any more, including this one. The rest of its row has the last known values.
     Silent,
-    /// It is a member, but none of the endpoints that were asked.
+    /// It is a member, but was not among the endpoints that were asked.
     #[default]
     NotAsked,
 }
 
 impl NodeState {
-    /// It answers.
+    /// Whether the node answers.
     pub fn is_up(&self) -> bool {
         matches!(self, Self::Up | Self::Fetching(_))
     }
@@ -87,32 +87,32 @@ impl NodeState {
 pub struct KnownNode<'a> {
     /// Its id.
     pub node_id: u64,
-    /// As the best informed node sees it; none where it is no member there.
+    /// The member as the best informed node sees it; none if that node does not list it.
     pub node: Option<&'a Node>,
     /// What it answered itself.
     pub own: Option<&'a GetClusterResponse>,
     /// Why it did not answer.
     pub error: Option<&'a Error>,
-    /// Where it was asked; none where it was not.
+    /// The endpoint at which it was asked; none if it was not asked.
     pub endpoint: Option<&'a str>,
-    /// Why no other node should stop now, as it says itself, else as its leader finds. None where it is well, or down.
+    /// Why it is unhealthy, so that no other node should stop now: its own report, else its leader's. None if it is healthy, or down.
     pub why_not_well: Option<&'a str>,
 }
 
 impl<'a> KnownNode<'a> {
-    /// What it is in Raft, as it says itself, else as the best informed node last knew.
+    /// Its Raft role: its own report, else the best informed node's.
     pub fn role(&self) -> NodeRole {
         self.itself()
             .or(self.node)
             .map_or(NodeRole::Unspecified, Node::role)
     }
 
-    /// How far it is with a snapshot that it fetches, as it says itself.
+    /// The progress that it reports for a snapshot that it is fetching.
     pub fn fetching(&self) -> Option<SnapshotProgress> {
         self.itself()?.fetching
     }
 
-    /// Its TLS, as it says itself. None if it has no certificate, or did not answer.
+    /// The TLS status that it reports. None if it has no certificate, or did not answer.
     pub fn tls(&self) -> Option<&'a NodeTls> {
         self.own?.tls.as_ref()
     }

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use crate::convert::from_proto;
 
-/// A queue, as a look saw it.
+/// A queue, as of one poll.
 #[derive(Debug, Clone, Default, PartialEq)]
 #[non_exhaustive]
 pub struct QueueRow {
@@ -17,27 +17,27 @@ pub struct QueueRow {
     pub namespace: String,
     /// Its name.
     pub name: String,
-    /// Tells it from others that had or will have its name.
+    /// Distinguishes it from earlier and later queues of the same name.
     pub incarnation: u64,
     /// Messages that wait to be granted.
     pub ready: u64,
     /// Messages that are leased.
     pub in_flight: u64,
-    /// Messages that wait for their time.
+    /// Messages whose delay is not over yet.
     pub delayed: u64,
     /// Messages that the queue gave up on and kept.
     pub parked: u64,
-    /// Messages that arrived per second since the look before, from producers and as dead letters; none at the first look.
+    /// Messages that arrived per second since the previous poll, from producers and as dead letters; none at the first poll.
     pub published_per_second: Option<f64>,
-    /// Messages that were acknowledged per second since the look before; none at the first look.
+    /// Messages that were acknowledged per second since the previous poll; none at the first poll.
     pub acknowledged_per_second: Option<f64>,
     /// Age of the oldest ready message; none where none is ready.
     pub oldest_ready_age: Option<Duration>,
     /// Consumers with a stream, and the programs that call `Receive` if [`workers`](Self::workers) knows them.
     pub consumers: u32,
-    /// Who works on it, with the first three consumers, and who was the last one. None if the cluster could not tell at this look.
+    /// Its workers, including the first three consumers and the last one that it had. None if this poll could not get them.
     pub workers: Option<QueueConsumers>,
-    /// Granting is stopped.
+    /// Whether deliveries are paused.
     pub paused: bool,
     /// It [refuses new messages](is_full).
     pub full: bool,
@@ -68,7 +68,7 @@ pub fn is_full(settings: &QueueSettings, stats: &QueueStats) -> bool {
 }
 
 impl QueueRow {
-    /// As it is `now`; rates are those since `before`.
+    /// Builds the row as of `now`, with the rates since `before`.
     pub(super) fn new(
         queue: Queue,
         stats: &QueueStats,
@@ -107,7 +107,7 @@ impl QueueRow {
     }
 }
 
-/// What rates are made of: counts ever since the creation of a queue, at one look.
+/// A queue's cumulative counts at one poll, from which rates are computed.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Counted {
     at: Instant,

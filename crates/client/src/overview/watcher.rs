@@ -1,4 +1,4 @@
-//! Looks at a cluster: asks every node that is known how it is, and any of them for the queues.
+//! Polls a cluster: asks every known node for its state, and any one of them for the queues.
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
@@ -27,14 +27,14 @@ const NODE_TIMEOUT: Duration = Duration::from_secs(1);
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How many queues are asked for their counts at a time.
 const STATS_AT_ONCE: usize = 16;
-/// How many pages of names are read in one look.
+/// The maximum number of pages of names that one poll reads.
 pub(super) const PAGES_MAX: usize = 40;
-/// Only these labels are asked for: all of them at each look may be many megabytes.
+/// Only labels with this prefix are fetched: all labels could be many megabytes at each poll.
 const OUR_LABELS: &str = "tr.";
-/// How many nodes are asked.
+/// The maximum number of nodes that are asked.
 const NODES_MAX: usize = 64;
 
-/// The queues and groups that one look found.
+/// The queues and groups that one poll found.
 #[derive(Debug, Default)]
 struct Found {
     queues: Vec<(Queue, QueueStats)>,
@@ -43,10 +43,10 @@ struct Found {
     more_groups: bool,
 }
 
-/// Looks at a cluster whenever it is told to, and remembers what is needed for rates.
+/// Polls a cluster on demand, and remembers the counts that rates need.
 ///
-/// It has connections of its own to every node, also to those that only other nodes told of: so it goes on when the nodes
-/// that it began with are lost.
+/// It has its own connections to every node, including those that it learned of from other nodes. So it keeps working when its
+/// initial nodes are lost.
 #[derive(Debug)]
 pub struct Watcher {
     namespace: String,
@@ -58,15 +58,15 @@ pub struct Watcher {
     queues_max: usize,
     /// Look at the queues of all namespaces.
     everywhere: bool,
-    /// Counts of the last look, by incarnation.
+    /// The counts of the last poll, by incarnation.
     before: HashMap<u64, Counted>,
     last: Overview,
     queues_seen: Instant,
 }
 
 impl Watcher {
-    /// Will look at the cluster of this client, and at the queues of its namespace: at `queues_max` of them at most, the
-    /// first by name, since each is asked for its counts.
+    /// Makes a watcher for this client's cluster and the queues of its namespace. It polls only the first `queues_max` queues by name,
+    /// since each is asked for its counts.
     ///
     /// # Errors
     ///
@@ -90,22 +90,22 @@ impl Watcher {
         Ok(watcher)
     }
 
-    /// Will look at the queues of all namespaces, and not only at those of the client's.
+    /// Watches the queues of all namespaces, not only those of the client's.
     #[must_use]
     pub fn in_all_namespaces(mut self) -> Self {
         self.everywhere = true;
         self
     }
 
-    /// From the next look on, looks only at queues whose names contain this; at all where it is empty, as at first.
+    /// From the next poll on, watches only queues whose names contain `filter`. An empty filter, the default, matches all.
     pub fn set_filter(&mut self, filter: impl Into<String>) {
         self.filter = filter.into();
     }
 
-    /// Looks once. It never fails: what could not be seen is told in the [`Overview`]. Nodes that hang or elect a leader hold
-    /// it up for some seconds. A look that is dropped takes nothing back.
+    /// Polls once. It never fails: errors are reported in the [`Overview`]. Nodes that hang or elect a leader delay
+    /// it by some seconds. Dropping the future undoes nothing.
     pub async fn look(&mut self) -> Overview {
-        // The rates are of the time at which the counts came, however long the other answers take.
+        // Rates use the time at which the counts arrived, however long the other answers take.
         let queues = async { (self.ask_queues().await, Instant::now()) };
         let (answers, (queues, counted_at), workers) =
             tokio::join!(self.nodes.ask(), queues, self.ask_workers());
@@ -119,7 +119,7 @@ impl Watcher {
         self.last.clone()
     }
 
-    /// Says whether other nodes are known now.
+    /// Records the nodes' answers. Returns whether the set of known nodes has changed.
     fn note_nodes(&mut self, answers: &Answers) -> bool {
         let seen = &mut self.last;
         let Some(newest) = answers.newest() else {
@@ -155,8 +155,7 @@ impl Watcher {
         self.know(addresses)
     }
 
-    /// Asks these nodes, too, from now on, and none that was told of and is no member any more. Says whether
-    /// that changes anything.
+    /// Adds these nodes to the polled ones, and drops discovered nodes that are no longer members. Returns whether anything changed.
     fn know(&mut self, told: BTreeSet<String>) -> bool {
         let told = told
             .into_iter()
@@ -251,7 +250,7 @@ impl Watcher {
         Ok((counted.into_iter().flatten().collect(), more))
     }
 
-    /// Who works on the queues. A look goes on without this answer: nodes older than release 0.3.0 never give it.
+    /// Fetches the queues' workers. A poll continues without this answer: nodes older than release 0.3.0 never return it.
     async fn ask_workers(&self) -> Option<ListConsumersResponse> {
         let request = ListConsumersRequest {
             all_namespaces: self.everywhere,
@@ -322,7 +321,7 @@ mod tests {
     use ticketrail_api::v1::{GetClusterResponse, Node, QueueConsumers};
     use tonic::Code;
 
-    /// It knows node 1, and connects to nobody before it looks.
+    /// A watcher that knows node 1, and does not connect before its first poll.
     fn watcher() -> Watcher {
         let client = ClientOptions::new().connect_lazy(["http://n1:7400"]);
         Watcher::new(&client.unwrap(), 10).unwrap()
@@ -333,7 +332,7 @@ mod tests {
         Answers(vec![Answer { endpoint, answer }])
     }
 
-    /// Node 1 leads, and tells of node 2.
+    /// A cluster in which node 1 leads and lists node 2.
     fn cluster() -> GetClusterResponse {
         let node = |node_id| Node {
             node_id,

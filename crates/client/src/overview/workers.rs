@@ -7,7 +7,7 @@ use ticketrail_api::v1::{ListConsumersResponse, Queue, QueueConsumers};
 #[derive(Debug, Default)]
 pub(super) struct Workers {
     by_incarnation: HashMap<u64, QueueConsumers>,
-    /// A queue that is not listed has no consumer.
+    /// Whether the list is complete, so that an unlisted queue has no consumer.
     is_complete: bool,
 }
 
@@ -23,7 +23,7 @@ impl Workers {
         }
     }
 
-    /// Those of one queue; none if the answer does not tell.
+    /// Takes the consumers of one queue; `None` if the answer does not cover it.
     pub(super) fn take(&mut self, queue: &Queue) -> Option<QueueConsumers> {
         let listed = self.by_incarnation.remove(&queue.incarnation);
         listed.or_else(|| {

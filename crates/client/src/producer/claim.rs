@@ -30,7 +30,7 @@ impl Claims {
     }
 }
 
-/// They are no part of a producer's identity.
+/// Claims are not part of a producer's identity.
 impl PartialEq for Claims {
     fn eq(&self, _: &Self) -> bool {
         true

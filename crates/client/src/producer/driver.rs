@@ -28,13 +28,13 @@ use crate::retry::{Backoff, TurnedAway};
 
 /// How many messages may be unconfirmed, whatever the server would allow.
 const UNCONFIRMED_MAX: usize = 1_024;
-/// Frames between the driver and the connection.
+/// How many frames are buffered between the driver and the connection.
 const FRAMES_MAX: usize = 4;
 /// How long the leader may take to open the stream that another node has opened already.
 const LEADER_OPEN_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long sent messages may go without any frame from the server before another node is asked.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
-/// How often it is looked whether somebody waits for too long.
+/// How often the driver checks for timeouts.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// How long a clean end may take.
 const END_TIMEOUT: Duration = Duration::from_secs(2);
@@ -50,7 +50,7 @@ pub(super) struct Driver {
     failure: Arc<OnceLock<Error>>,
     setbacks: Arc<Counters>,
     window: Window<Reply>,
-    /// Since when nothing was confirmed although something was wanted.
+    /// Since when messages have been waiting without any confirm.
     stuck_since: Option<Instant>,
     closing: bool,
     outage: Outage,
@@ -59,7 +59,7 @@ pub(super) struct Driver {
 
 /// One open stream.
 struct Session {
-    /// Of the node among the endpoints.
+    /// The node's index among the endpoints.
     index: usize,
     outbound: mpsc::Sender<v1::PublishStreamRequest>,
     inbound: Streaming<v1::PublishStreamResponse>,
@@ -85,14 +85,14 @@ enum End {
     Closed,
     /// Connect again.
     Broken(Error),
-    /// The node stops, and all that it took is confirmed: connect to another one. Or there is a new token.
+    /// The node is stopping and has confirmed all that it accepted: connect to another one. Also used for a new token.
     Left,
     /// No message can be stored any more.
     Fatal(Error),
 }
 
 fn answer(reply: Reply, result: Result<Published>) {
-    // Whoever asked may have stopped waiting: the message is stored all the same.
+    // The caller may have stopped waiting; the message is stored anyway.
     let _ = reply.send(result);
 }
 
@@ -163,7 +163,7 @@ impl Driver {
         }
     }
 
-    /// `false` where nothing will come any more.
+    /// Waits for a message to send. Returns `false` if no more will come.
     async fn wait_for_work(&mut self) -> bool {
         self.stuck_since = None;
         match self.commands.recv().await {
@@ -231,7 +231,7 @@ impl Driver {
                 return End::Left;
             }
             End::Broken(error) if error.is_about_access() => {}
-            // A stream breaks for what is wrong with its node, whatever the words.
+            // A broken stream counts as a fault of its node, whatever the error says.
             End::Broken(error) if error.names_others() => pool.note(index, error, Instant::now()),
             End::Broken(_) => pool.failed(index, Instant::now()),
             End::Left | End::Closed | End::Fatal(_) => {}
@@ -242,7 +242,7 @@ impl Driver {
         end
     }
 
-    /// The same stream at the leader, which spares each message a way; this one where that fails.
+    /// Reopens the stream at the leader, which saves each message a hop. Returns the given session if that fails.
     async fn towards_leader(&self, session: Session) -> Session {
         let pool = &self.client.shared.pool;
         let leader = pool.leader(&session.leader_address, Instant::now());
@@ -267,7 +267,7 @@ impl Driver {
         session
     }
 
-    /// How long it may still take until something is confirmed.
+    /// The time left for a confirm before the producer gives up.
     fn patience(&self) -> Duration {
         let waited = self
             .stuck_since
@@ -372,7 +372,7 @@ impl Driver {
                 permit = outbound.reserve(), if count > 0 => {
                     if let Ok(permit) = permit {
                         if !self.window.is_waiting() {
-                            // Until now there was nothing to answer: in a pause, say.
+                            // Until now the node had nothing to answer, for example during a pause.
                             session.last_frame = Instant::now();
                         }
                         let batch = self.window.take_frame(count);
@@ -450,7 +450,7 @@ impl Driver {
                 }
                 session.blocked = flow.blocked;
                 if flow.blocked {
-                    // What is told where the pause outlasts the caller's patience.
+                    // This error is returned if the producer gives up during the pause.
                     let message = match flow.message.is_empty() {
                         true => "the node takes no messages at the moment".to_owned(),
                         false => flow.message,
@@ -506,7 +506,7 @@ impl Session {
     }
 }
 
-/// A stream that ends with one of these may do better elsewhere or later.
+/// Whether a stream that ended with this error may succeed at another node or later.
 fn error_invites_retry(error: &Error) -> bool {
     error.is_retryable() || error.is_connection()
 }

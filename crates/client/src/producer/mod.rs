@@ -42,12 +42,12 @@ pub struct OpenedProducer {
 }
 
 impl OpenedProducer {
-    /// Its 16 bytes.
+    /// The producer's id: 16 bytes.
     pub fn id(&self) -> &Bytes {
         &self.id
     }
 
-    /// From 1; grows with each opening of a named producer.
+    /// The epoch, which starts at 1 and grows with each opening of a named producer.
     pub fn epoch(&self) -> u32 {
         self.epoch
     }
@@ -57,7 +57,7 @@ impl OpenedProducer {
         self.last_sequence
     }
 
-    /// No message was ever stored by it. Under a name that should be known that may mean that it is misspelt, or was deleted: see
+    /// Whether the producer has never stored a message. If its name should be known, the name may be misspelt or deleted: see
     /// [`ProducerBuilder::expected`].
     pub fn is_new(&self) -> bool {
         self.last_sequence == 0
@@ -97,8 +97,8 @@ impl ProducerBuilder {
         self
     }
 
-    /// What you know of the [`name`](Self::name): [`start`](Self::start) is refused where messages were stored under one that should be
-    /// new, or none under one that should be known.
+    /// States whether the [`name`](Self::name) should be new or known. [`start`](Self::start) is refused if messages were stored under a
+    /// name that should be new, or none under one that should be known.
     ///
     /// ```no_run
     /// use ticketrail_client::{Client, ProducerExpectation};
@@ -119,7 +119,7 @@ impl ProducerBuilder {
         self
     }
 
-    /// Uses a producer that [`Client::open_producer`] gave, which looked at what was [`expected`](Self::expected).
+    /// Uses a producer returned by [`Client::open_producer`]. It is already open, so [`expected`](Self::expected) is not checked.
     ///
     /// It may have been used before: without a [`first_sequence`](Self::first_sequence), the producer continues after the last message
     /// that is stored by then. It ends with `PRODUCER_FENCED` when a clone of `opened` is used for new messages.
@@ -222,9 +222,9 @@ pub(crate) struct Command {
 ///
 /// While a queue is full, it waits with its next message and all behind that, and goes on by itself when the queue takes messages again.
 ///
-/// A refused message (`UNROUTABLE`, say) fails alone; the others keep their order. That is told once an empty message, which
-/// no queue takes, has its place in the sequence: then nothing that is still on its way can store it. A fenced producer
-/// fails all, and is over.
+/// A refused message (`UNROUTABLE`, say) fails alone; the others keep their order. The refusal is reported once an empty message, which
+/// no queue takes, has filled its place in the sequence: then no frame in flight can store it. A fenced producer
+/// fails all its messages, and ends.
 pub struct Producer {
     commands: mpsc::Sender<Command>,
     failure: Arc<OnceLock<Error>>,
@@ -239,14 +239,14 @@ impl Producer {
         &self.opened
     }
 
-    /// What it had to bear so far and made good by sending again.
+    /// Counts of the failures so far from which the producer recovered by resending.
     pub fn setbacks(&self) -> Setbacks {
         self.setbacks.now()
     }
 
     /// Sends a message to a queue; waits for a place among the unconfirmed ones, but not for the confirm,
-    /// which is the future that it gives. Calls that are made one after the other keep their order.
-    /// Cancelled, it sent nothing.
+    /// which is the returned future. Consecutive calls keep their order.
+    /// If the call is cancelled, nothing was sent.
     ///
     /// # Errors
     ///
@@ -259,7 +259,7 @@ impl Producer {
         self.send(Publication::to_queue(queue, message)).await
     }
 
-    /// As [`publish`](Producer::publish), for a message that says itself where it goes: to an exchange, say.
+    /// As [`publish`](Producer::publish), for a message with its own destination, such as an exchange.
     ///
     /// ```no_run
     /// use ticketrail_client::{Producer, Publication};
@@ -294,11 +294,11 @@ impl Producer {
         })
     }
 
-    /// Waits until everything is decided, and ends the stream.
+    /// Waits until every message is confirmed or refused, and ends the stream.
     ///
     /// # Errors
     ///
-    /// The error that ended the producer before. Single refusals are told by their confirms.
+    /// The error that ended the producer earlier. Refusals of single messages are reported by their confirms.
     pub async fn close(self) -> Result<()> {
         drop(self.commands);
         if self.task.await.is_err() {
@@ -320,7 +320,7 @@ impl fmt::Debug for Producer {
     }
 }
 
-/// The answer to one message, when it is committed. Dropping it takes nothing back.
+/// Resolves when one message is committed. Dropping it does not cancel the publish.
 ///
 /// # Errors
 ///

@@ -23,8 +23,8 @@ impl Client {
             .await
     }
 
-    /// As [`open_producer`](Client::open_producer), for who knows whether messages were stored under the name: then neither a misspelt
-    /// name publishes everything again, nor an emptied database under an old name nothing.
+    /// As [`open_producer`](Client::open_producer), for a caller that knows whether messages were stored under the name. This prevents
+    /// publishing everything again under a misspelt name, and publishing nothing from an emptied database under an old name.
     ///
     /// # Errors
     ///
@@ -52,7 +52,7 @@ impl Client {
         Ok(opened)
     }
 
-    /// A page of the named producers whose names begin so, by name; `page_token` is the `next_page_token` of the page before, empty for
+    /// A page of the named producers with this prefix, by name; `page_token` is the `next_page_token` of the page before, empty for
     /// the first one.
     ///
     /// # Errors
@@ -72,7 +72,7 @@ impl Client {
         self.call(Repeat::Always, request).await
     }
 
-    /// All named producers of the namespace whose names begin so, by name; with an empty prefix all of them.
+    /// All named producers of the namespace with this prefix, by name. An empty prefix matches all.
     ///
     /// # Errors
     ///
@@ -112,7 +112,7 @@ impl Client {
     }
 }
 
-/// Looks again: nodes of release 0.1.0 do not know that something can be expected.
+/// Checks the expectation in the client, too: nodes of release 0.1.0 ignore it.
 fn as_expected(name: &str, expected: ProducerExpectation, opened: &OpenedProducer) -> Result<()> {
     let (reason, message) = match expected {
         ProducerExpectation::New if !opened.is_new() => {

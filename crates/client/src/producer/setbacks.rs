@@ -1,4 +1,4 @@
-//! Counts of what a producer bears without its user noticing.
+//! Counts of the failures from which a producer recovers without its user noticing.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
@@ -6,11 +6,11 @@ use tonic::Code;
 
 use crate::error::Error;
 
-/// What a producer had to bear and made good by sending again: how often, not how many messages.
+/// The failures from which a producer recovered by resending. It counts occurrences, not messages.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Setbacks {
-    /// The cluster had too much under way, and said when to come back (`RESOURCE_EXHAUSTED`).
+    /// The cluster was overloaded, and said when to retry (`RESOURCE_EXHAUSTED`).
     pub refused_for_load: u64,
     /// A queue was full (`QUEUE_FULL`, `TOO_MANY_KEYS`, `TOO_MANY_DEDUPLICATION_IDS`): the producer waits for room, and goes on.
     pub queue_full: u64,
@@ -20,7 +20,7 @@ pub struct Setbacks {
     pub retried: u64,
 }
 
-/// The same, as the driver counts them.
+/// The counters behind `Setbacks`, which the driver updates.
 #[derive(Debug, Default)]
 pub(super) struct Counters {
     refused_for_load: AtomicU64,
@@ -39,7 +39,7 @@ impl Counters {
         }
     }
 
-    /// An error after which the same is sent again.
+    /// Counts an error that leads to a resend.
     pub(super) fn note(&self, error: &Error) {
         let counter = match error.code() {
             _ if error.waits_for_room() => &self.queue_full,

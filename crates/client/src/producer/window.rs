@@ -4,12 +4,12 @@
 //! until everything under way is decided, because the server refuses all that follows a refused message;
 //! then either the same message is sent again, or it is given up and a filler, which no queue takes, gets its sequence.
 //!
-//! Behind a queue that was full, few messages are sent at a time, and more with each that is taken: what does not fit would go through
-//! the log in vain, and again each time.
+//! After a queue was full, few messages are sent at a time, and more with each accepted one: messages that do not fit would go through
+//! the log in vain, at every retry.
 //!
 //! A sequence never passes from one message to another: a frame of a broken stream may still be on its way, and what it
 //! holds would be stored again under another sequence. The filler also decides what became of the refused message, whose
-//! refusal is told only then: one of the two is stored, and the other never.
+//! refusal is reported only then: one of the two is stored, and the other never.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -23,7 +23,7 @@ const FRAME_MESSAGES_MAX: usize = 100;
 /// How many bytes one frame holds, unless a single message is larger.
 const FRAME_BYTES_MAX: usize = 192 * 1024;
 
-/// What any node reads of a message beside its body; how much it takes of headers and properties, it says itself.
+/// How many bytes beyond its body any node reads of a message. The node itself reports its limits on headers and properties.
 const BESIDE_BODY_MAX: usize = 1 << 20;
 
 /// Refusals of one sequence after which no later one can succeed.
@@ -44,14 +44,14 @@ struct Entry<R> {
     reply: R,
     /// It was sent on a stream that broke: it may have been stored.
     unsure: bool,
-    /// Others had used up what its frame may reach. From then on it is the first of its frame.
+    /// Other messages had used up its frame's limit of copies. From then on it is the first of its frame.
     comes_first: bool,
     /// Why the message was given up. `item` is its filler.
     refusal: Option<Error>,
 }
 
 impl<R> Entry<R> {
-    /// What is wrong with a message that a node might not even read.
+    /// The error for a message so large that a node might not even read it.
     fn too_large(&self, body_max: usize) -> Option<Error> {
         let message = self.item.message.as_ref();
         let body = message.map_or(0, |message| message.body.len());
@@ -80,17 +80,17 @@ impl<R> Entry<R> {
         self.bytes = 0;
     }
 
-    /// There was no place left to fill: the message was stored after all.
+    /// Whether the filler found its sequence taken: the message was stored after all.
     fn came_late(&self, error: &Error) -> bool {
         self.refusal.is_some() && error.reason() == "SEQUENCE_REUSED"
     }
 
-    /// What became of the message, by what became of its sequence.
+    /// Derives the message's outcome from the outcome of its sequence.
     fn outcome(&mut self, decided: Result<Published, Error>) -> Result<Published, Error> {
         let Some(refusal) = self.refusal.take() else {
             return decided;
         };
-        // What was stored so long ago that its id is forgotten may be the message.
+        // A duplicate so old that its id is forgotten may be the message itself, not the filler.
         let filled = decided.is_ok_and(|filler| !filler.duplicate || filler.message_id != 0);
         Err(refusal.with_outcome_unknown(!filled))
     }
@@ -157,7 +157,7 @@ impl<R> Window<R> {
         self.entries.is_empty()
     }
 
-    /// Something was sent on this stream and is not decided.
+    /// Whether messages sent on this stream are still undecided.
     pub(super) fn is_waiting(&self) -> bool {
         self.sent > 0
     }
@@ -185,7 +185,7 @@ impl<R> Window<R> {
         self.give_up_too_large(0);
     }
 
-    /// What the node might not even read never is sent there; a strict producer ends when it comes to it.
+    /// Gives up messages that the node might not even read, without sending them. A strict producer ends when it reaches one.
     fn give_up_too_large(&mut self, from: usize) {
         let entries = self.entries.iter_mut().skip(from);
         for entry in entries.filter(|_| !self.strict) {
@@ -211,7 +211,7 @@ impl<R> Window<R> {
         self.send_again();
     }
 
-    /// What ends a strict producer: its next message is one that the node might not even read.
+    /// The error that ends a strict producer whose next message is so large that the node might not even read it.
     pub(super) fn too_large(&self) -> Option<Error> {
         let first = self.entries.front().filter(|_| self.sent == 0);
         first.and_then(|first| first.too_large(self.body_max))
@@ -295,9 +295,9 @@ impl<R> Window<R> {
         for sequence in first_decided.max(self.first + 1)..=through {
             let behind = &mut self.entries[(sequence - self.first) as usize];
             match decisions.of(sequence) {
-                // The refused one came late from a broken stream, and the log went on.
+                // The refused message arrived late from a broken stream, so the log accepted this one.
                 Ok(_) => behind.unsure |= behind.refusal.is_none(),
-                // It is wrong in itself, whatever becomes of those before it.
+                // This message is invalid, whatever becomes of those before it.
                 Err(error) if error.field().is_some() && !self.strict => behind.give_up(error),
                 Err(_) => {}
             }

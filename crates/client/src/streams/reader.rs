@@ -124,7 +124,7 @@ impl StreamReader {
         self
     }
 
-    /// The next message. `None` at the end, and after an error. Cancelled, it misses nothing.
+    /// The next message. `None` at the end, and after an error. This is cancel safe.
     ///
     /// # Errors
     ///
@@ -143,7 +143,7 @@ impl StreamReader {
         Some(Ok(KeptMessage::new(peeked, &self.request.stream_id)))
     }
 
-    /// The position behind all messages that it has returned. `None` until a node has answered.
+    /// The position after the last message that it has returned. `None` until a node has answered.
     pub fn next_position(&self) -> Option<ResumePosition> {
         let (next, end) = self.progress?;
         let next = if self.follows { next } else { next.min(end) };
@@ -151,7 +151,7 @@ impl StreamReader {
         Some(ResumePosition::new(offset, &self.request.stream_id))
     }
 
-    /// The next messages, at least one. `None` at the end. Cancelled or failed, it misses nothing, and may be called again.
+    /// The next messages, at least one. `None` at the end. After a cancellation or an error, call again: no message is missed.
     ///
     /// # Errors
     ///
@@ -169,7 +169,7 @@ impl StreamReader {
         Ok(Some(messages))
     }
 
-    /// An older node overlooks the id of a stored position. During an upgrade, the next node may be newer.
+    /// An older node ignores the id of a stored position. During an upgrade, the next node may be newer.
     async fn fetch_checked(&self) -> Result<v1::ReadStreamResponse> {
         let needs_check = self.progress.is_none() && !self.request.stream_id.is_empty();
         for _ in 0..self.client.shared.pool.len() {
@@ -187,7 +187,7 @@ impl StreamReader {
         let queue = self.request.stream.as_str();
         loop {
             let error = match self.client.read_stream_page(self.request.clone()).await {
-                // Before the first page that is a wrong option, and no outage.
+                // Before the first page, a TLS failure means a wrong option, not an outage.
                 Err(error) if self.progress.is_none() && error.reason() == TLS_FAILED => {
                     return Err(error);
                 }
@@ -220,7 +220,7 @@ impl StreamReader {
             self.request.stream_id = page.stream_id;
         }
         match self.follows {
-            // Only now: a first call that waited at `Latest` and was repeated would miss what came in between.
+            // Only later calls wait: a first call that waited at `Latest` and was retried would miss the messages in between.
             true => self.request.wait = Some(to_proto(FOLLOW_WAIT)),
             false => page.messages.retain(|message| message.offset < end),
         }
@@ -269,7 +269,7 @@ impl KeptMessage {
         &self.message
     }
 
-    /// The position behind it. Store that to [continue](Client::resume_stream) later.
+    /// The position after this message. Store it to [continue](Client::resume_stream) later.
     pub fn next_position(&self) -> ResumePosition {
         self.next_position
     }
@@ -279,7 +279,7 @@ impl KeptMessage {
         self.rest.offset
     }
 
-    /// Unique in the cluster, growing within a namespace.
+    /// The message's id: unique in the cluster, and increasing within a namespace.
     pub fn message_id(&self) -> u64 {
         self.rest.message_id
     }

@@ -32,12 +32,12 @@ use crate::message::HeaderValue;
 pub struct Binding(v1::Binding);
 
 impl Binding {
-    /// To this queue.
+    /// A binding from an exchange to a queue.
     pub fn to_queue(exchange: impl Into<String>, queue: impl Into<String>) -> Self {
         Self::new(exchange.into(), Destination::Queue(queue.into()))
     }
 
-    /// To this other exchange, which must not lead back.
+    /// A binding from an exchange to another exchange, which must not lead back.
     pub fn to_exchange(exchange: impl Into<String>, other: impl Into<String>) -> Self {
         Self::new(exchange.into(), Destination::ToExchange(other.into()))
     }
@@ -77,7 +77,7 @@ impl Binding {
         self
     }
 
-    /// One of the headers is enough; all of them are needed where this is not said.
+    /// Makes one matching header enough. By default all of them must match.
     #[must_use]
     pub fn any_header(mut self) -> Self {
         self.0.r#match = HeadersMatch::Any.into();

@@ -7,7 +7,7 @@ use crate::client::Client;
 use crate::error::Result;
 
 impl Client {
-    /// Makes the namespace as declared, and tells what was changed; with `validate_only` what would be. The namespace of the
+    /// Makes the namespace match the declaration, and returns the changes; `validate_only` only previews them. The namespace of the
     /// request is filled in. What is not declared stays, unless `delete_others` is set.
     ///
     /// ```no_run

@@ -41,7 +41,7 @@ impl Client {
             .await
     }
 
-    /// The same, and sets these labels in the same command, also on an exchange that exists. Its other labels stay.
+    /// As `create_exchange`, and sets these labels in the same command, also on an exchange that exists. Its other labels stay.
     ///
     /// # Errors
     ///
@@ -99,7 +99,7 @@ impl Client {
         }
     }
 
-    /// Gives an exchange another alternate exchange, which gets what none of its bindings takes; `None`: nobody does.
+    /// Sets an exchange's alternate exchange, which gets the messages that match no binding. `None` removes it.
     ///
     /// # Errors
     ///
@@ -142,7 +142,7 @@ impl Client {
         self.call(Repeat::IfNothingDone, request).await
     }
 
-    /// Tells which way a message would go, and by which bindings, without publishing it; for one that would reach no queue, the
+    /// Returns the route that a message would take, with its bindings, without publishing it; for one that would reach no queue, the
     /// binding that comes nearest.
     ///
     /// ```no_run

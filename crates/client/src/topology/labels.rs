@@ -14,7 +14,7 @@ use crate::upgraded::not_yet;
 /// characters.
 pub type Labels = BTreeMap<String, String>;
 
-/// What has labels.
+/// A resource that has labels.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Labelled {
     /// The namespace of the client.
@@ -73,7 +73,7 @@ impl Client {
         })
     }
 
-    /// Refuses labels while a node of an older release may get them: that one would create the thing and overlook its labels.
+    /// Refuses labels while a node of an older release may get them: it would create the resource and ignore its labels.
     pub(super) async fn check_labels<'a>(
         &self,
         all: impl IntoIterator<Item = &'a Labels>,

@@ -20,7 +20,7 @@ impl Client {
         self.create_namespace_with_labels(name, Labels::new()).await
     }
 
-    /// The same, and sets these labels in the same command, also on a namespace that exists. Its other labels stay.
+    /// As `create_namespace`, and sets these labels in the same command, also on a namespace that exists. Its other labels stay.
     ///
     /// # Errors
     ///

@@ -11,7 +11,7 @@ use crate::error::Result;
 
 /// The first wait of a queue without a `retry_backoff`.
 const BACKOFF_FIRST: Duration = Duration::from_secs(1);
-/// Its longest wait.
+/// The longest wait of a queue without a `retry_backoff`.
 const BACKOFF_MAX: Duration = Duration::from_secs(60);
 
 /// The settings of a queue, for [`Client::declare_queue`], [`Client::declare_stream`] and [`Client::declare_group`]. Each has the name
@@ -81,7 +81,7 @@ impl QueueOptions {
         self
     }
 
-    /// After so many failed deliveries a message becomes a dead letter, or is parked if the queue has no
+    /// The number of failed deliveries after which a message becomes a dead letter, or is parked if the queue has no
     /// [`dead_letter`](Self::dead_letter). 0 means no limit. The default is 10 with a `dead_letter`, and no limit without one.
     pub fn max_deliveries(mut self, deliveries: u32) -> Self {
         self.settings.max_deliveries = Some(deliveries);
@@ -115,7 +115,7 @@ impl QueueOptions {
         self
     }
 
-    /// A deduplication id is remembered for so long after its first message: 20 s to 7 days; default 5 min.
+    /// How long a deduplication id is remembered after its first message: 20 s to 7 days; default 5 min.
     pub fn deduplication_window(mut self, window: Duration) -> Self {
         self.settings.deduplication_window = Some(to_proto(window));
         self
@@ -127,7 +127,7 @@ impl QueueOptions {
         self
     }
 
-    /// Each further wait is so many times as long: 1 to 100; default 2.
+    /// The factor by which each further wait grows: 1 to 100; default 2.
     pub fn retry_backoff_factor(mut self, factor: f64) -> Self {
         self.backoff.get_or_insert_default().factor = Some(factor);
         self
@@ -151,26 +151,26 @@ impl QueueOptions {
         self
     }
 
-    /// A message expires so long after it first became ready: 1 ms to 366 days; by default never.
+    /// How long after it first became ready a message expires: 1 ms to 366 days; by default never.
     pub fn message_ttl(mut self, ttl: Duration) -> Self {
         self.settings.message_ttl = Some(to_proto(ttl));
         self
     }
 
-    /// The capacity in messages, whether ready, delayed or in flight: at least 1; by default no limit. A stream keeps so many, and cuts
+    /// The capacity in messages, whether ready, delayed or in flight: at least 1; by default no limit. Above it, a stream cuts
     /// the oldest.
     pub fn max_messages(mut self, messages: u64) -> Self {
         self.settings.max_messages = Some(messages);
         self
     }
 
-    /// The capacity in bytes: at least 1; by default no limit. A stream keeps so many, and cuts the oldest messages.
+    /// The capacity in bytes: at least 1; by default no limit. Above it, a stream cuts the oldest messages.
     pub fn max_bytes(mut self, bytes: u64) -> Self {
         self.settings.max_bytes = Some(bytes);
         self
     }
 
-    /// A stream keeps each message for so long: 1 s to 100 years; by default no limit.
+    /// How long a stream keeps each message: 1 s to 100 years; by default no limit.
     pub fn max_age(mut self, age: Duration) -> Self {
         self.settings.max_age = Some(to_proto(age));
         self
@@ -188,7 +188,7 @@ impl QueueOptions {
         self
     }
 
-    /// All consumers together get at most so many messages a second: 0.001 to 1,000,000; by default no limit.
+    /// The maximum deliveries per second to all consumers together: 0.001 to 1,000,000; by default no limit.
     pub fn messages_per_second(mut self, rate: f64) -> Self {
         self.settings.messages_per_second = Some(rate);
         self
@@ -200,7 +200,7 @@ impl QueueOptions {
         self
     }
 
-    /// The queue is deleted, with its messages, when it has been unused for so long: 1 s to 366 days; by default never.
+    /// How long the queue may be unused before it is deleted with its messages: 1 s to 366 days; by default no limit.
     pub fn idle_expiry(mut self, unused: Duration) -> Self {
         self.settings.idle_expiry = Some(to_proto(unused));
         self

@@ -10,7 +10,7 @@ use crate::error::Result;
 impl Client {
     /// Creates a queue; one that exists with the same settings is answered as it is, with
     /// `already_existed`, and one with other settings is refused with `ALREADY_EXISTS`.
-    /// What an operator has changed since is no difference: that value stays, is listed in `tuned`, and is logged once.
+    /// A setting that an operator has changed since is no conflict: its value stays, is listed in `tuned`, and is logged once.
     /// [`declare_queue`](Client::declare_queue) takes the settings by name.
     ///
     /// # Errors
@@ -26,7 +26,7 @@ impl Client {
             .await
     }
 
-    /// The same, and sets these labels in the same command, also on a queue that exists. Its other labels stay.
+    /// As `create_queue`, and sets these labels in the same command, also on a queue that exists. Its other labels stay.
     ///
     /// # Errors
     ///
@@ -78,7 +78,7 @@ impl Client {
         self.queues_page(page_token.into(), false, "").await
     }
 
-    /// The same with the counts of each queue, as `stats`. A cluster of release 0.1.0 leaves them out.
+    /// As `list_queues_page`, with the counts of each queue in `stats`. A cluster of release 0.1.0 leaves them out.
     ///
     /// # Errors
     ///
@@ -159,7 +159,7 @@ impl Client {
         self.delete(name.into(), false).await
     }
 
-    /// Deletes a queue that holds nothing, in whatever state.
+    /// Deletes a queue only if it holds no messages in any state.
     ///
     /// # Errors
     ///

@@ -20,7 +20,7 @@ use ticketrail_api::v1;
 pub struct Target(v1::DeadLetterTarget);
 
 impl Target {
-    /// This queue.
+    /// Targets the queue of this name.
     pub fn queue(name: impl Into<String>) -> Self {
         Self(v1::DeadLetterTarget {
             exchange: String::new(),
@@ -28,7 +28,7 @@ impl Target {
         })
     }
 
-    /// Each queue that the bindings of this exchange lead to.
+    /// Targets each queue that the bindings of this exchange lead to.
     pub fn exchange(name: impl Into<String>) -> Self {
         Self(v1::DeadLetterTarget {
             exchange: name.into(),

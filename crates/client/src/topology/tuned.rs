@@ -1,4 +1,4 @@
-//! Tells the log where an operator's setting is in force instead of the declared one.
+//! Logs where an operator's setting is in force instead of the declared one.
 
 use std::collections::HashSet;
 use std::hash::BuildHasher;
@@ -8,7 +8,7 @@ use ticketrail_api::v1::SettingChange;
 
 use crate::client::Client;
 
-/// After so many differences, a client forgets which ones it has logged.
+/// How many logged differences a client remembers before it forgets them.
 const LOGGED_MAX: usize = 10_000;
 
 /// The hashes of the differences that were logged.

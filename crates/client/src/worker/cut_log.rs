@@ -1,4 +1,4 @@
-//! The warning of a worker whose group has lost messages. No delivery tells of them, so the group's counts are asked for.
+//! The warning of a worker whose group has lost messages. No delivery reports them, so the group's counts are polled.
 
 use std::time::Duration;
 
@@ -6,9 +6,9 @@ use tokio::time::{sleep, timeout};
 
 use crate::streams::ConsumerGroup;
 
-/// The time between two looks at the group, and so between two lines.
+/// The time between two polls of the group, and so between two log lines.
 const LOOK_PAUSE: Duration = Duration::from_secs(30);
-/// How long a look waits for its answer.
+/// How long a poll waits for its answer.
 const LOOK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Logs until it is dropped. The first line has all losses, since most happen while no worker runs.

@@ -18,7 +18,7 @@ use crate::consumer::{Consumer, Leased};
 use crate::delivery::Delivery;
 use crate::error::Result;
 
-/// How long a handler that is dropped may take to come to a point where it waits.
+/// How long an aborted handler may take to reach an await point.
 const DROP_MAX: Duration = Duration::from_secs(1);
 
 pub(super) struct Dispatcher<H> {
@@ -54,7 +54,7 @@ where
         }
     }
 
-    /// Works until it is told to stop or the consumer ends, and drains. The error that ended the consumer.
+    /// Works until it is told to stop or the consumer ends, and drains. Returns the error that ended the consumer.
     pub(super) async fn run(mut self, stop: CancellationToken) -> Result<()> {
         let taken = self.take_until(stop).await;
         self.consumer.shared().stop();
@@ -75,7 +75,7 @@ where
             tokio::select! {
                 biased;
                 () = &mut stopped => return Ok(()),
-                // Also while all are busy; `close` says why.
+                // Notice the consumer's end even while all handlers are busy; `close` returns the cause.
                 () = &mut consumer_ended => return Ok(()),
                 Some(_) = self.running.join_next() => {}
                 delivery = self.consumer.next_where(is_free), if takes_more => match delivery {
@@ -90,7 +90,7 @@ where
         let about = About::new(self.log.clone(), self.consumer.shared().queue(), &leased);
         let turn = self.keys.as_ref().and_then(|keys| keys.take_turn(&leased));
         let span = about.span();
-        // Here, since a task that is dropped before it ran still has to give its message back.
+        // Split before spawning: a task that is dropped before it ran still has to give its message back.
         let (delivery, worked) = leased.split();
         let work = self.handler.clone().work(delivery, worked, about, turn);
         self.running.spawn(work.instrument(span));
@@ -140,7 +140,7 @@ mod tests {
         Client::connect_lazy(["127.0.0.1:1"]).unwrap()
     }
 
-    /// Nothing writes it later, so each line is written at once.
+    /// A log without a writer task, so each line is written at once.
     fn log() -> FailureLog {
         FailureLog::new(client(), None).0
     }

@@ -41,20 +41,20 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// To be tried again after the queue's backoff.
+    /// A failure that is retried after the queue's backoff.
     #[track_caller]
     pub fn new(cause: impl Into<Box<dyn StdError + Send + Sync>>) -> Self {
         Self::at_caller(cause.into(), Settlement::Nack(None))
     }
 
-    /// To be tried again after this time (whole milliseconds; a year where it is longer) instead of the queue's backoff.
+    /// A failure that is retried after this time (whole milliseconds, capped at a year) instead of the queue's backoff.
     #[track_caller]
     pub fn retry_after(cause: impl Into<Box<dyn StdError + Send + Sync>>, delay: Duration) -> Self {
         Self::at_caller(cause.into(), Settlement::Nack(Some(delay.min(DELAY_MAX))))
     }
 
-    /// Not now: the message comes again after this time (a year where it is longer), and nothing is counted, since nothing failed. For
-    /// what cannot be begun yet: its customer has another job that runs, say.
+    /// Postpones the message by this time (capped at a year). The delivery is not counted, since nothing failed. Use it for
+    /// work that cannot begin yet, for example because its customer has another job running.
     ///
     /// While the cluster is being upgraded from release 0.1.0 it comes again at once.
     #[track_caller]
@@ -62,7 +62,7 @@ impl Failure {
         Self::at_caller(why.into(), Settlement::ReleaseAfter(delay.min(DELAY_MAX)))
     }
 
-    /// Hopeless: to the dead letters at once; dropped, and counted, where the queue has none.
+    /// A permanent failure: the message goes to the dead letters at once. Without a target for them it is by default dropped, and counted.
     #[track_caller]
     pub fn reject(cause: impl Into<Box<dyn StdError + Send + Sync>>) -> Self {
         Self::at_caller(cause.into(), Settlement::Reject)
@@ -71,7 +71,7 @@ impl Failure {
     #[track_caller]
     fn at_caller(cause: Cause, settlement: Settlement) -> Self {
         let caller = Location::caller();
-        // The caller of `map_err(Failure::reject)` is in the standard library, which tells nobody anything.
+        // The caller of `map_err(Failure::reject)` is in the standard library, which is a useless location.
         let is_known = !Path::new(caller.file()).ends_with("core/src/ops/function.rs");
         Self {
             cause,

@@ -23,7 +23,7 @@ const ASK_TIMEOUT: Duration = Duration::from_secs(2);
 /// How many lines may wait. Further ones are written at once, without the settings.
 const WAITING_MAX: usize = 1_024;
 
-/// A call of a handler that did not end well.
+/// A failed call of a handler.
 #[derive(Debug)]
 pub(super) struct Failed {
     pub(super) queue: Arc<str>,
@@ -87,7 +87,7 @@ async fn write_all(
             return;
         };
         if asked.is_none_or(|asked| asked.elapsed() >= SETTINGS_AGE_MAX) {
-            // Without an answer, the settings from before have to do.
+            // Without an answer, the previous settings are used.
             let asking = settings_of(&client, &failed.queue, group.as_deref());
             if let Ok(Ok(told)) = timeout(ASK_TIMEOUT, asking).await {
                 settings = told;
@@ -122,7 +122,7 @@ impl Failed {
             None => "lease lost".to_owned(),
         };
         if self.panicked {
-            // The panic hook has said where.
+            // The panic hook has already printed the location.
             tracing::error!(
                 queue,
                 group,

@@ -44,7 +44,7 @@ pub(super) fn then(
     }
 }
 
-/// Whether a message with a key now holds it.
+/// Whether this failure makes a message with a key hold up that key.
 pub(super) fn holds_key(
     settings: Option<&QueueSettings>,
     settlement: Settlement,

@@ -31,7 +31,7 @@ pub(super) struct Handler<H> {
     job_timeout: Duration,
 }
 
-/// Which delivery, for the log.
+/// Identifies a delivery in the log.
 pub(super) struct About {
     log: FailureLog,
     queue: Arc<str>,
@@ -72,15 +72,15 @@ where
         let answered = worked.answered();
         match self.call(delivery, worked, about).await {
             true => turn.acknowledged(),
-            // Only after this answer does the cluster tell the truth about the leases behind it.
+            // Only after this answer does the cluster report the followers' leases correctly.
             false => drop(answered.await),
         }
     }
 
-    /// Whether the handler ended well while it had the lease.
+    /// Calls the handler. Returns whether it succeeded while it had the lease.
     async fn call(&self, delivery: Delivery, worked: Worked, about: About) -> bool {
         let job = Job::new(delivery, worked.shared().clone());
-        // Also where it panics before it has made its future.
+        // The async block also covers a handler that panics before it returns its future.
         let called = async { (self.function)(job).await.map(O::publications) };
         let called = AssertUnwindSafe(called).catch_unwind();
         let job_timeout = self.job_timeout;
@@ -117,7 +117,7 @@ where
         false
     }
 
-    /// Whether the output is published and the delivery acknowledged.
+    /// Publishes the output and acknowledges the delivery. Returns whether that succeeded.
     async fn commit(&self, output: Vec<Publication>, worked: Worked, about: About) -> bool {
         worked.begin_transaction();
         let committed = output::commit(&self.client, &about.queue, worked.receipt(), output).await;

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use crate::delivery::Delivery;
 
-/// How long a key stays in doubt at least. A stream on which a delivery takes so long has been given up.
+/// The minimum time that a key stays in doubt. A stream on which a delivery takes this long has been given up.
 const DOUBT_MIN: Duration = Duration::from_secs(120);
 
 /// The keys of one worker.
@@ -21,7 +21,7 @@ pub(super) struct KeyOrder(Arc<Mutex<Keys>>);
 
 struct Keys {
     busy: HashSet<Box<str>>,
-    /// Since when.
+    /// The keys in doubt, each with the time at which the doubt began.
     in_doubt: HashMap<Box<str>, Instant>,
     swept: Instant,
 }

@@ -28,7 +28,7 @@ use failure_log::FailureLog;
 pub use job::Job;
 pub(crate) use output::Output;
 
-/// Calls a handler with each delivery of a queue, so many at a time, and settles the delivery by what it returns.
+/// Calls a handler with each delivery of a queue, up to `concurrency` at a time, and settles the delivery by what it returns.
 ///
 /// ```no_run
 /// use std::time::Duration;
@@ -86,8 +86,8 @@ pub(crate) use output::Output;
 /// the same in the background, if the runtime lives long enough; one that dies leaves its leases to the grace of its
 /// session.
 ///
-/// A process is asked to end by Ctrl-C at a terminal, and by SIGTERM from Kubernetes, systemd or Docker; that one ends
-/// a process at once that does not watch for it. Drain at both, as the example `work` does.
+/// A process is asked to end by Ctrl-C at a terminal, and by SIGTERM from Kubernetes, systemd or Docker. SIGTERM immediately ends
+/// a process that does not handle it. Drain at both, as the example `work` does.
 pub struct Worker {
     stop: CancellationToken,
     shared: Arc<Shared>,
@@ -98,11 +98,11 @@ pub struct Worker {
 /// How handlers are called.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Handling {
-    /// So many at a time.
+    /// The maximum number of handlers that run at a time.
     pub(crate) concurrency: usize,
-    /// Each may take so long.
+    /// How long each handler may run.
     pub(crate) job_timeout: Duration,
-    /// All of them may take so long to end when the worker stops.
+    /// How long the running handlers may take to end when the worker stops.
     pub(crate) drain_timeout: Duration,
     /// The worker may hold several messages of a key, and must keep their order itself.
     pub(crate) orders_keys: bool,
@@ -167,7 +167,7 @@ impl Worker {
         self.shared.summary()
     }
 
-    /// Works until `stop` is over, whatever it says, or until nothing more can be consumed; then drains.
+    /// Works until `stop` resolves, whatever its output, or until nothing more can be consumed; then drains.
     ///
     /// Cancelling this future stops nothing: the worker goes on, and this may be called again.
     ///
@@ -176,7 +176,7 @@ impl Worker {
     /// What ended the worker before its time, after its handlers ended: `QUEUE_NOT_FOUND` where the queue was deleted,
     /// or that no node answered for [`give_up_after`](crate::ConsumerBuilder::give_up_after), if you set that. Or that the
     /// drain could not be finished; `CLOSED` where no node answered in time.
-    /// [`summary`](Worker::summary) tells of the work all the same.
+    /// [`summary`](Worker::summary) still reports the work that was done.
     pub async fn run_until(&mut self, stop: impl Future) -> Result<WorkSummary> {
         tokio::select! {
             _ = stop => {}
@@ -185,8 +185,7 @@ impl Worker {
         self.drain().await
     }
 
-    /// Stops, and returns when all is settled. It takes [`drain_timeout`](crate::ConsumerBuilder::drain_timeout) and
-    /// 11 s at most.
+    /// Stops, and returns when all is settled. It takes at most [`drain_timeout`](crate::ConsumerBuilder::drain_timeout) plus 11 s.
     ///
     /// Cancelling this future does not cancel the drain.
     ///

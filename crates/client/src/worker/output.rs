@@ -1,4 +1,4 @@
-//! What a handler returns when it ends well, and how a `transform` commits it together with the ack.
+//! What a handler returns on success, and how a `transform` commits it together with the ack.
 
 use ticketrail_api::Reason;
 use tonic::Code;

@@ -32,7 +32,7 @@ fn all_that_a_release_promised_still_holds() {
         tar.arg("-xzf").arg(&archive).arg("-C").arg(folder.path());
         assert!(tar.status().unwrap().success());
         let released = promises_in(folder.path());
-        // One of each way in which the sources are read.
+        // One sample item for each way in which the sources are read.
         for known in [
             "impl Client: fn from_env() -> Result<Client>",
             "path ticketrail_client::overview::Watcher = Watcher",

@@ -9,7 +9,7 @@ pub(crate) const CLIENT: &str = "ticketrail_client";
 const API: &str = "ticketrail_api";
 pub(crate) const GENERATED: &str = "ticketrail_api::v1::";
 
-/// Gives the text of a file, by its path in the repository.
+/// Returns the text of a file, by its path in the repository.
 pub(crate) type Sources<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 #[derive(Default)]
@@ -24,7 +24,7 @@ pub(crate) struct Modules {
 
 pub(crate) struct Import {
     pub(crate) is_public: bool,
-    /// As it is written.
+    /// The path as it is written in the source.
     path: Vec<String>,
 }
 

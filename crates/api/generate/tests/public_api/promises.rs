@@ -11,7 +11,7 @@ use syn::{Attribute, Fields, Generics, ImplItem, Item, ItemImpl, Token, TraitIte
 
 use crate::modules::{CLIENT, GENERATED, Modules, Sources, definition, has, is_public, parent};
 
-/// It gains a value with each new way to be refused, as a generated enum does.
+/// This enum gains a value with each new kind of refusal, as a generated enum does.
 pub(crate) const REASON: &str = "Reason";
 
 pub(crate) fn promises(sources: Sources) -> BTreeSet<String> {
@@ -254,7 +254,7 @@ impl VisitMut for Speller<'_> {
     fn visit_visibility_mut(&mut self, _: &mut syn::Visibility) {}
 }
 
-/// The name of a definition in the list. That of ours has no private module in it.
+/// The name of a definition in the list. For our own definitions, private modules are left out.
 fn short(modules: &Modules, path: &str) -> String {
     match path.strip_prefix(GENERATED) {
         Some(inside) => format!("proto::{inside}"),
@@ -284,7 +284,7 @@ fn derived(name: &str, attributes: &[Attribute]) -> Vec<String> {
         .collect()
 }
 
-/// Of a struct or a variant. If a program can write all of them, another one would break it, unless it was told to expect more.
+/// Lists the fields of a struct or variant. A new field breaks a program that names them all, unless it was told to expect more.
 fn fields(owner: &str, fields: &Fields, is_exhaustive: bool, may_grow: bool) -> Vec<String> {
     let named = fields.members().map(|name| text(&name)).zip(fields);
     let public: Vec<_> = named

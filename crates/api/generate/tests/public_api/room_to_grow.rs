@@ -9,7 +9,7 @@ use syn::{Expr, ExprMatch, ExprStruct, PatStruct, Token};
 
 use crate::promises::REASON;
 
-/// What is wrong in this code, where the library has these promises.
+/// Returns the faults of this code, given the library's promises.
 pub(crate) fn faults(code: &str, promises: &BTreeSet<String>) -> Vec<String> {
     let names = |kind: &str| {
         let paths = promises.iter().filter_map(|line| line.strip_prefix(kind));
@@ -77,7 +77,7 @@ impl VisitMut for Search<'_> {
         visit_mut::visit_expr_match_mut(self, choice);
     }
 
-    /// Such as `vec!`.
+    /// Also searches macro calls such as `vec!`.
     fn visit_macro_mut(&mut self, call: &mut syn::Macro) {
         let arguments = call.parse_body_with(Punctuated::<Expr, Token![,]>::parse_terminated);
         for mut argument in arguments.unwrap_or_default() {

@@ -19,7 +19,7 @@ use crate::convert;
 use crate::error::{Error, Result};
 use crate::pool::Pick;
 
-/// Frames between the driver and the connection.
+/// How many frames are buffered between the driver and the connection.
 const FRAMES_MAX: usize = 4;
 
 impl Driver {
@@ -27,7 +27,7 @@ impl Driver {
         self.tls_failures.note(pick.index, &error);
         let has_tried = std::mem::replace(&mut self.has_tried, true);
         if self.options.exclusive {
-            // Its queue ends with its session, and one that nobody came back to lasts for its grace.
+            // An exclusive queue ends with its session, and an abandoned one lasts until the session's grace is over.
             let has_ended = !self.session_id.is_empty() && error.is(Reason::QueueNotFound);
             let will_end = has_tried && error.is(Reason::AlreadyExists);
             if has_ended {
@@ -47,8 +47,8 @@ impl Driver {
         end
     }
 
-    /// What ended a stream: a session that is over is no end of the consumer, which begins another one. Nor is one that another stream took over:
-    /// nobody else knows it, so that was a node which had frozen when it was asked, and went on.
+    /// Classifies the error that ended a stream. If the session has ended, the consumer begins another. It also continues after a takeover:
+    /// no other client knows the session, so the cause was a node that froze during an earlier attempt and then resumed.
     pub(super) fn ended_by(&mut self, error: Error) -> End {
         if error.is(Reason::SessionNotFound) {
             self.session_id = Bytes::new();
@@ -75,7 +75,7 @@ impl Driver {
         self.opened.is_none() && adaptive.is_some_and(AdaptivePrefetch::stop_limiting_bytes)
     }
 
-    /// A stream breaks for what is wrong with its node, whatever the words.
+    /// Records a broken stream as a fault of its node, whatever the error says.
     pub(super) fn stream_failed(&self, pick: &Pick, error: &Error) {
         let pool = &self.options.client.shared.pool;
         match error.names_others() {
@@ -145,7 +145,7 @@ impl Driver {
         session.next_extension = Instant::now() + extend_after(self.lease);
         let mut state = self.shared.lock();
         state.ledger.stream_opened(opened.resumed);
-        // Nodes of release 0.1.0 let no release wait. They do not tell the name of the queue either.
+        // Nodes of release 0.1.0 cannot delay a release. They do not report the queue's name either.
         state.ledger.set_releases_at_once(opened.queue.is_empty());
         state.ledger.leases().set_duration(self.lease);
         drop(state);
@@ -155,7 +155,7 @@ impl Driver {
         }
     }
 
-    /// Tells the program where its queue is another one.
+    /// Notifies the program if its queue was replaced.
     fn note_queue(&self, opened: &v1::ConsumeOpened) {
         let is_another = self.options.exclusive && !opened.resumed;
         if !is_another {
@@ -173,7 +173,7 @@ impl Driver {
     }
 }
 
-/// A node of release 0.1.0 does not look at the wish, and gave out messages of a queue that others consume, too.
+/// The error for a node of release 0.1.0, which ignores `exclusive` and has delivered from a shared queue.
 fn knows_no_exclusive(pick: &Pick) -> Error {
     let message = format!(
         "{} runs a release without exclusive queues; upgrade it",

@@ -1,4 +1,4 @@
-//! While a consumer has no stream: for how long it tries, and what it tells the log and the health check.
+//! A consumer without a stream: how long it retries, and what it reports to the log and the health check.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::outage::Warning;
 
 impl Driver {
-    /// It has had no stream yet, and is to fail as a call would.
+    /// Whether the consumer has had no stream yet and should fail as a call would.
     pub(super) fn fails_fast(&self) -> bool {
         self.opened.is_some() && !self.options.wait_for_ready
     }
@@ -19,7 +19,7 @@ impl Driver {
     pub(super) fn patience(&self, error: &Error) -> Duration {
         let client = &self.options.client;
         let nodes = client.shared.pool.len();
-        // At the start that is a wrong option. Later it is a certificate that somebody will replace.
+        // At the start, TLS failures mean a wrong option. Later they mean a certificate that somebody will replace.
         if self.opened.is_some() && self.tls_failures.everywhere(nodes).is_some() {
             return Duration::ZERO;
         }
@@ -49,7 +49,7 @@ impl Driver {
     pub(super) fn note_stream(&mut self) {
         self.shared.lock().trouble = None;
         if let Some(time) = self.outage.ended(Instant::now()) {
-            // At the level of the beginning, so that whoever saw that sees the end.
+            // The end of an outage is logged at the same level as its start, so that readers see both.
             let (queue, group) = (&*self.shared.queue(), self.shared.group());
             tracing::warn!(queue, group, outage_ms = millis(time), "consuming again");
         }

@@ -9,7 +9,7 @@ use crate::delivery::Receipt;
 use crate::receive::Settlement;
 
 impl Ledger {
-    /// When the oldest delivery came that the user has not taken.
+    /// The arrival time of the oldest delivery that the user has not taken.
     pub(in crate::consumer) fn buffered_since(&self) -> Option<Instant> {
         self.buffer.front().map(|(.., arrived)| *arrived)
     }

@@ -43,7 +43,7 @@ impl Driver {
         tracing::warn!(queue, exchange, %error, reason, unconfirmed, "producer ended");
     }
 
-    /// The queue or the exchange. The routing key of an exchange is left out, since it may tell of a customer.
+    /// The queue or the exchange. The routing key of an exchange is left out, since it may identify a customer.
     fn destination(&self) -> (Option<&str>, Option<&str>) {
         match self.window.oldest() {
             Some(item) if item.exchange.is_empty() => (Some(&item.routing_key), None),

@@ -114,7 +114,7 @@ fn confirms_are_cumulative_and_find_their_ids() {
 fn a_message_that_the_node_does_not_take_is_refused_alone_and_in_its_turn() {
     let mut window = window(0);
     window.restart(100);
-    // Beside the body any node reads so much, and says what it does not take.
+    // Any node reads this much beyond the body, and reports itself what it refuses.
     let mut long = item(1);
     long.routing_key = "k".repeat(BESIDE_BODY_MAX);
     for (reply, item) in [item(100), item(101), item(99), long]
@@ -304,7 +304,7 @@ fn a_message_is_not_refused_for_what_others_of_its_frame_reach() {
     assert_eq!(got, [(0, Ok(70))]);
     let again = window.take_frame(2);
     assert_eq!((again.first_sequence, &again.items[0]), (2, &item(10)));
-    // It is too much by itself.
+    // This message exceeds the limit by itself.
     answers(
         &mut window,
         refusing(confirm(3, &[]), &[crowded(2), behind]),
@@ -442,11 +442,11 @@ fn a_fenced_producer_is_over() {
 /// What a cluster does with a producer's frames, from any stream in any order.
 #[derive(Default)]
 struct Log {
-    /// By sequence; empty for what no queue took.
+    /// The stored bodies by sequence; empty where no queue took the message.
     stored: Vec<Bytes>,
     /// The queue is not there.
     unroutable: bool,
-    /// It is full.
+    /// The queue is full.
     full: bool,
 }
 
@@ -613,7 +613,7 @@ impl Scene {
 }
 
 proptest! {
-    /// Also while frames of broken streams are still on their way, and queues come and go, and are full.
+    /// This also holds while frames of broken streams are in flight, and while queues come, go and fill up.
     #[test]
     fn each_message_is_stored_once_in_order_and_told_as_it_is(
         actions in prop::collection::vec((0..6_u8, 0..8_usize), 0..120),
