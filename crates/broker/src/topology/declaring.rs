@@ -138,7 +138,7 @@ impl OnBehalf {
         }
     }
 
-    /// Whether it is there for everybody, and not only as far as this node knows. Where it does not matter, none costs no wait.
+    /// Looks the resource up in the cluster's current state. Skips the wait if it seems new, has no labels, and the caller may create it.
     async fn look_for(
         &self,
         wanted: &mut Declaration,
