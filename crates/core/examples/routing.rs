@@ -22,7 +22,7 @@ fn main() {
     for &kind in ExchangeType::ALL {
         let name = format!("{kind:?}").to_lowercase();
         for bindings in [10, 1_000, 100_000] {
-            // A fanout has as many matches as bindings: with ten queues it stays what it is.
+            // A fanout matches all its bindings, so it is not measured with more bindings than queues.
             if kind == ExchangeType::Fanout && bindings > QUEUES {
                 continue;
             }

@@ -31,8 +31,7 @@ unsafe impl GlobalAlloc for Counting {
 #[global_allocator]
 static COUNTING: Counting = Counting;
 
-/// CPU time of this process, where the system tells it (in steps of 10 ms): on a busy machine it is the
-/// figure that holds still.
+/// CPU time of this process, where the system reports it (in steps of 10 ms). It stays stable on a busy machine.
 fn cpu() -> Duration {
     static SINCE: std::sync::OnceLock<Instant> = std::sync::OnceLock::new();
     let told = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
@@ -50,7 +49,7 @@ struct Bench {
     index: u64,
     before: usize,
     began: Duration,
-    /// By the last entry.
+    /// How long the last entry took.
     took: Duration,
 }
 
@@ -80,7 +79,7 @@ impl Bench {
         bench
     }
 
-    /// With one stream, which keeps so many messages at most.
+    /// A bench with one stream, which keeps at most `max_messages`.
     fn with_stream(max_messages: u64) -> Self {
         let mut bench = Self::new(0);
         let settings = QueueSettings {
@@ -119,7 +118,7 @@ impl Bench {
         applied.expect("the benchmark breaks no invariant")
     }
 
-    /// Publishes `messages` in batches, of which an entry holds so many, to queues in turn.
+    /// Publishes `messages` in batches, `entry` batches per entry, to queues in turn.
     fn publish(&mut self, messages: u64, batch: u32, entry: u64, queues: u64) {
         let publishes = messages / u64::from(batch);
         let mut sent = 0;
@@ -131,7 +130,7 @@ impl Bench {
         }
     }
 
-    /// Leases all that is ready, so many at a time, and hands over what was granted.
+    /// Leases all ready messages, `at_once` at a time, and passes each grant to `granted`.
     fn lease_all(&mut self, at_once: u32, mut granted: impl FnMut(&mut Self, Grant)) {
         loop {
             let attempt = self.index.to_be_bytes().to_vec();
@@ -168,7 +167,7 @@ impl Bench {
         }
     }
 
-    /// Removes all that is ready or delayed in the first queue; the time of the slowest command.
+    /// Removes all ready or delayed messages of the first queue. Returns the time of the slowest command.
     fn purge(&mut self) -> Duration {
         let (mut rest, mut slowest) = (None, Duration::ZERO);
         loop {
@@ -198,7 +197,7 @@ impl Bench {
         slowest
     }
 
-    /// Writes the state as rows and reads it back; what that took.
+    /// Writes the state as rows and reads it back. Returns what that cost.
     fn to_rows_and_back(&self) -> String {
         let began = cpu();
         let rows = self.state.rows();
@@ -272,7 +271,7 @@ fn settle(grant: &Grant, skip: u32, count: u32, kind: SettleKind) -> SettleRange
 
 const PLAIN: u8 = limits::PRIORITY_DEFAULT;
 
-/// What a state takes that is not per message.
+/// The memory that a state takes regardless of its messages.
 const FIXED_BYTES: f64 = 64.0 * 1024.0;
 
 /// Rows are not packed: those of more messages may take gigabytes.

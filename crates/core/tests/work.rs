@@ -65,7 +65,7 @@ impl Node {
         node
     }
 
-    /// Applies an entry, and answers its grants.
+    /// Applies an entry, and returns its grants.
     fn apply(&mut self, commands: Vec<Command>) -> Vec<Grant> {
         self.index += 1;
         let stamps = Stamps {

@@ -16,7 +16,7 @@ use crate::state::State;
 /// The longest `idle_expiry` of a reply queue, 1 hour in ms.
 const REPLY_QUEUE_IDLE_MS_MAX: u64 = 3_600_000;
 
-/// What a command is about, as far as the audit log needs it and the outcome does not tell.
+/// What a command is about, where the audit log needs that and the outcome does not show it.
 #[derive(PartialEq)]
 pub(super) enum Subject {
     Revision(u64),

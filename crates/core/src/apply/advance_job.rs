@@ -34,7 +34,7 @@ pub(super) struct RouteHops(usize);
 /// What became of a letter.
 enum Done {
     Moved,
-    /// It is not there, somebody holds it, or it has nowhere to go.
+    /// The letter is missing, is leased, or has nowhere to go.
     Left,
     /// A queue of this name has no capacity.
     Waits(String),
@@ -43,7 +43,7 @@ enum Done {
 /// Where a letter goes.
 pub(super) enum Route {
     To(Vec<QueueId>),
-    /// Too many have gone through exchanges: it goes with the next command.
+    /// Too many letters have been routed through exchanges, so this one waits for the next command.
     Later,
 }
 
@@ -230,7 +230,7 @@ impl State {
                 hops.0 = hops.0.saturating_sub(routed.hops);
                 Route::To(routed.queues)
             }
-            // One that reaches too many by itself reaches none.
+            // A letter that exceeds the hop limit on its own is routed nowhere.
             None if hops.0 >= limits::ROUTE_HOPS_MAX => Route::To(Vec::new()),
             None => Route::Later,
         }
@@ -278,7 +278,7 @@ impl State {
         }
     }
 
-    /// Takes back what a job sent, unless somebody got it since.
+    /// Takes back a message that a job sent, unless it has been delivered since.
     fn take_back(&mut self, step: &Step, job: JobId, at: MessageAt) -> Done {
         let queue = self.queues.get(&at.queue);
         let sent = queue.filter(|queue| {
@@ -315,7 +315,7 @@ impl State {
         };
         let mut history = queue.take_history(&mut context.messages, offset);
         history.redriven_by = None;
-        // What was parked there is so again.
+        // A message that was parked there is parked again.
         let was_parked = history.deaths.last();
         let was_parked = was_parked.is_some_and(|death| death.queue == step.queue_name);
         let parked = was_parked.then(|| history.undo_last()).flatten();

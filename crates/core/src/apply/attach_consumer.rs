@@ -59,7 +59,7 @@ impl State {
         }
     }
 
-    /// Makes the queue that a new consumer has for itself.
+    /// Creates the exclusive queue of a new consumer.
     fn attach_with_queue(&mut self, command: &AttachConsumer) -> Answer {
         let is_short = command.queue.len() <= limits::NAME_BYTES_MAX;
         let own = command.queue.strip_prefix(limits::EXCLUSIVE_PREFIX);
@@ -148,7 +148,7 @@ impl State {
         let (id, priority) = (command.session, command.priority);
         if let Some((queue, context)) = self.change(queue) {
             if priority != there.priority {
-                // Its place in line is another one.
+                // The consumer's place in line changes.
                 queue.group.leave_line(id, context);
             }
             if let Some(session) = context.sessions.get_mut(&id) {
@@ -184,7 +184,7 @@ pub(super) fn check_key_prefetch(key_prefetch: u32) -> Result<(), Rejection> {
     )
 }
 
-/// What version 1 understood of it.
+/// The command as version 1 understood it.
 fn without_priorities(command: &AttachConsumer) -> AttachConsumer {
     AttachConsumer {
         prefetch_bytes: None,
@@ -287,7 +287,7 @@ mod tests {
         );
         let session = script.state.session(SessionId(1)).unwrap();
         assert_eq!((session.owner, session.held), (owner(2), 3));
-        // The same again is no move; a late word of the older connection changes nothing.
+        // A repeated attach is not a move, and a late command from the older connection changes nothing.
         assert!(held(script.run(on(2, 3))).0);
         assert_eq!(script.events, vec![""; 0]);
         assert_eq!(script.refused(on(1, 3)), Rejection::SessionNotFound);

@@ -52,7 +52,7 @@ impl State {
             let queue = queue.filter(|queue| &*queue.namespace == namespace);
             queue.is_some_and(|queue| queue.group.scheduled.len() > 0)
         };
-        // Whichever are fewer: all queues that are here, or all with delayed messages anywhere.
+        // Search the smaller set: this namespace's queues, or all queues that have delayed messages.
         let (all, waiting) = (&space.queues, &self.context.scheduled);
         let most = limits::CANCEL_QUEUES_MAX + 1;
         let mut here: Vec<QueueId> = if all.len() < waiting.len() {

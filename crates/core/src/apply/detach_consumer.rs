@@ -64,7 +64,7 @@ mod tests {
         script.run(detach(1, false));
         script.run(attach("q", 2, 9));
         assert_eq!(script.events, vec!["s2 gets 2@3 x1"]);
-        // Word of the same end again does not prolong the grace.
+        // A second report of the same disconnect does not extend the grace period.
         script.pass(limits::SESSION_GRACE_MS - 1);
         script.run(detach(1, false));
         let told = vec!["s1 loses 0-1", "s1 ends GraceOver", "s2 gets 0-1@4 x2"];

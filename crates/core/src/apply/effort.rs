@@ -1,5 +1,5 @@
-//! How much work a command is, so that a leader does not put many dear ones into one entry. It is an estimate, by a state that may be some
-//! entries old, and no answer depends on it.
+//! How much work a command is, so that a leader does not put many expensive ones into one entry. It is an estimate from a state
+//! that may be a few entries old, and no answer depends on it.
 
 use alloc::collections::BTreeSet;
 
@@ -13,9 +13,9 @@ use crate::exchanges::{Asked, route};
 use crate::queue::Queue;
 use crate::state::State;
 
-/// Nothing is counted further than to a whole entry.
+/// Counting stops at the effort of a whole entry.
 const COUNTED_MAX: usize = ENTRY_EFFORT_MAX as usize;
-/// A delayed message is sought by halving its queue.
+/// A delayed message is found by binary search in its queue.
 const SEARCH: u64 = 5;
 /// All labels of a thing are packed anew when one of them changes.
 const LABELS: u64 = 100;
@@ -160,7 +160,7 @@ impl State {
         each.sum()
     }
 
-    /// Its messages, the leases that their failures may recall, and all leases of holders whose renewal is made anew.
+    /// Counts the settled messages, the leases that their failures may recall, and all leases of holders whose renewal is rebuilt.
     fn effort_to_settle(&self, settle: &Settle, now: LeaseTime) -> u64 {
         let mut seen = BTreeSet::new();
         let renewed = settle.ranges.iter().filter_map(|range| {

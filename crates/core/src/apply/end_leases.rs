@@ -23,14 +23,14 @@ impl State {
             let end = first.plus(left.min(count.into()));
             messages += self.take_from_holder(id, first, end, left) as u64;
         }
-        // Asked anew: recalls may have ended all that was listed, and others may be left.
+        // Check again: recalls may have ended all listed leases, and others may remain.
         let has_more = |queue: &Queue| !queue.held_by(holder, &self.context).is_empty();
         let more = self.queues.get(&id).is_some_and(|queue| has_more(queue));
         Ok(Outcome::LeasesEnded { messages, more })
     }
 
-    /// Ends the leases that are left of `first..end`, and recalls what is behind them, until these are `enough`; how many they were. The
-    /// messages go back, not counted.
+    /// Ends the remaining leases of `first..end` and recalls their followers, until `enough` have ended. Returns how many ended.
+    /// The messages go back, and their deliveries are not counted.
     fn take_from_holder(&mut self, id: QueueId, first: Offset, end: Offset, enough: u64) -> usize {
         let (mut at, mut ended) = (first, 0);
         while (ended as u64) < enough

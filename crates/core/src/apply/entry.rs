@@ -20,7 +20,7 @@ use crate::state::State;
 pub struct EntryEffects {
     /// One per command, in order.
     pub outcomes: Vec<Outcome>,
-    /// In the order in which they happened.
+    /// The events, in the order in which they happened.
     pub events: Vec<Event>,
     /// What happened to messages, in that order. The digest does not cover it.
     pub trace: Vec<Traced>,
@@ -148,7 +148,7 @@ impl State {
         }
     }
 
-    /// Sets how much may happen by itself, and takes up what the last entry left over.
+    /// Resets the entry's budgets for automatic work, and resumes the work that the last entry left over.
     fn begin_entry(&mut self) {
         let context = &mut self.context;
         context.deduplication.forget_due(context.lease_now);
@@ -186,7 +186,7 @@ impl State {
         }
     }
 
-    /// Checks a queue that the entry changed, and tells that there is something left over in it.
+    /// Checks a queue that the entry changed, and reports if something is left over in it.
     fn end_queue(&mut self, id: QueueId) {
         self.context.dirty.insert(id);
         let Some(queue) = self.queues.get_mut(&id) else {

@@ -147,7 +147,7 @@ fn check(good: bool, field: &'static str, must: &'static str) -> Result<(), Reje
     Err(Rejection::InvalidField { field, must })
 }
 
-/// Whether messages can be sent there, if it is there.
+/// Checks the exchange name and routing key of a dead-letter target, but not that the target exists.
 fn check_target(
     target: &DeadLetter,
     exchange: &'static str,

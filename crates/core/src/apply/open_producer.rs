@@ -69,7 +69,7 @@ impl State {
         Err(Rejection::ProducerOfOtherUser { name })
     }
 
-    /// Whether what the caller knows of the name is so.
+    /// Checks what the caller claims about the past of this producer name.
     fn check_past(
         &self,
         command: &OpenProducer,
@@ -86,7 +86,7 @@ impl State {
         let producer = named.and_then(|id| self.producers.get(&id));
         let was_opened = |producer: &Producer| producer.opened_by(command.fresh_id).is_some();
         if named == Some(command.fresh_id) || producer.is_some_and(was_opened) {
-            // It was so when the same call came first.
+            // The claim was true when the same call first arrived.
             return Ok(());
         }
         let last_sequence = producer.map_or(0, |producer| producer.row.last_sequence);

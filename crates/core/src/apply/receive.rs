@@ -17,7 +17,7 @@ use crate::queue::credit::Credit;
 use crate::state::State;
 
 impl State {
-    /// `place` is that of the command in its entry.
+    /// `place` is the command's index in its entry.
     pub(super) fn receive(&mut self, place: u32, command: &Receive) -> Answer {
         check_receive(command)?;
         let id = self.find_consumed(&command.namespace, &command.queue)?;
@@ -184,7 +184,7 @@ mod tests {
         script.run(publish_of_size(3, 5 << 20));
         script.run(publish_of_size(1_000, 20_000));
         let mut received = |n: &str| in_words(&script.receive("q", 1_000, n));
-        // Larger than an answer: alone.
+        // A message that is larger than an answer is returned alone.
         for n in 0..3 {
             let told = std::format!("{n}@{} x1", n + 1);
             assert_eq!(received(&std::format!("{n}")), vec![told]);

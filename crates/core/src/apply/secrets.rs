@@ -92,7 +92,7 @@ impl State {
         }
     }
 
-    /// A new secret as it is kept, for a user who has dropped those that ended.
+    /// Builds the stored form of a new secret. The user's ended secrets have been dropped already.
     pub(super) fn secret_for(&self, user: &UserRow, new: &NewSecret) -> Result<Secret, Rejection> {
         check_bounds(new)?;
         let is_others = |owner: Option<UserId>| owner.is_some_and(|owner| owner != user.id);

@@ -20,7 +20,7 @@ use crate::queue::retry::LastLease;
 use crate::state::State;
 
 impl State {
-    /// `place` is that of the command in its entry.
+    /// `place` is the command's index in its entry.
     pub(super) fn settle(&mut self, place: u32, command: &Settle) -> Answer {
         check(
             (1..=limits::SETTLE_RANGES_MAX).contains(&command.ranges.len()),
@@ -39,14 +39,14 @@ impl State {
             let place = saturating_u32(place as u64);
             self.settle_range(place, range, &mut by, &mut exceptions);
         }
-        // Not before: what they let lapse tells whose the late settlements are.
+        // This comes last, because the sessions' lapses identify who sent the late settlements.
         for id in by.session.into_iter().chain(by.heard_of) {
             self.hear_of(id);
         }
         Ok(Outcome::Settled { exceptions })
     }
 
-    /// Word of a consumer: whatever it let lapse, it works.
+    /// Records a sign of life from a consumer: it is working, even if it let leases lapse.
     fn hear_of(&mut self, id: SessionId) {
         let session = self.context.sessions.get(&id);
         let has_lapsed = session.filter(|session| session.row.lapse.is_some());
@@ -115,7 +115,7 @@ impl State {
         }
     }
 
-    /// Settles up to `max` neighbours from `at` on whose lease is not current: how many, or what is wrong up to where.
+    /// Settles up to `max` neighbours from `at` on whose lease is not current. Returns how many, or the error and where it ends.
     fn settle_stale(
         &mut self,
         range: &SettleRange,
@@ -132,13 +132,13 @@ impl State {
         {
             let fence = Fence(claimed.wrapping_add(at.0));
             let (had_it, together) = queue.group.who_let_lapse(fence);
-            // No lease ever had fence 0, and what is true of it is not of its neighbours.
+            // No lease ever had fence 0, so its result does not apply to its neighbours.
             max = if fence == Fence(0) {
                 1
             } else {
                 max.min(together)
             };
-            // So many are of leases from before a seek.
+            // The number of fences that belong to leases from before a seek.
             let void = queue.group.first_fence().0.saturating_sub(fence.0);
             by.heard_of.extend(had_it);
             let settler;
@@ -238,12 +238,12 @@ impl State {
 
 /// Who settles, as far as it is known, and by which command.
 struct Settler<'a> {
-    /// On whose stream it came.
+    /// The session on whose stream the command arrived.
     session: Option<SessionId>,
-    /// Who works, since it settles what it has or had.
+    /// Sessions that are known to be working, because they settled current or former leases.
     heard_of: Vec<SessionId>,
     command: &'a Settle,
-    /// The place of that in its entry.
+    /// The command's index in its entry.
     place: u32,
 }
 

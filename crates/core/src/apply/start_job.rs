@@ -39,7 +39,7 @@ impl State {
         }
         self.forget_a_job_if_too_many()?;
         if let JobTask::Undo { job } = command.task {
-            // It would go on sending what is taken back behind it.
+            // Otherwise the job would keep sending letters while they are being taken back.
             self.set_job_state(job, JobState::Cancelled);
         }
         let id = self.next_job;
@@ -97,7 +97,7 @@ impl State {
         is_there.ok_or(Rejection::JobNotFound { job: id })
     }
 
-    /// Forgets the oldest job that has ended, where there are as many as may be.
+    /// Forgets the oldest ended job if the number of jobs is at its maximum.
     fn forget_a_job_if_too_many(&mut self) -> Result<(), Rejection> {
         if self.jobs.len() < limits::JOBS_MAX {
             return Ok(());

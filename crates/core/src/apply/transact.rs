@@ -64,7 +64,7 @@ impl State {
         })
     }
 
-    /// What the settlements that are right will leave, and those that are wrong.
+    /// Returns the predicted effect of the valid settlements, and the invalid settlements.
     fn judge_settlements(
         &self,
         namespace: &Namespace,

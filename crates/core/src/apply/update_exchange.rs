@@ -15,7 +15,7 @@ impl State {
         if alternate == before {
             return Ok(Outcome::Done);
         }
-        // The way that it has now must not count.
+        // The edge to its current alternate exchange must not count.
         self.edges.remove_alternate(id, before);
         let checked = alternate.map_or(Ok(()), |alternate| self.check_way(id, alternate));
         if checked.is_err() {

@@ -92,14 +92,14 @@ impl State {
         self.user(name).ok_or_else(missing)
     }
 
-    /// What every change of a user begins with.
+    /// Copies a user without its ended secrets. Every change of a user begins with this.
     pub(super) fn without_ended_secrets(&self, user: &UserRow) -> UserRow {
         let (mut user, now) = (user.clone(), self.context.wall_now);
         user.secrets.retain(|secret| !secret.has_ended(now));
         user
     }
 
-    /// What every change of a user ends with.
+    /// Stores a user. Every change of a user ends with this.
     pub(super) fn put_user(&mut self, user: UserRow) -> Answer {
         if self.users.is_last_admin(user.id) && !user.is_lasting_admin() {
             return Err(Rejection::LastAdmin);
@@ -120,7 +120,7 @@ pub(super) fn unchanged(user: &Arc<UserRow>) -> Outcome {
     }
 }
 
-/// Whether it has 1 to so many bytes, and no control character.
+/// Whether `text` has 1 to `bytes_max` bytes and no control character.
 pub(super) fn is_line(text: &str, bytes_max: usize) -> bool {
     (1..=bytes_max).contains(&text.len()) && !text.chars().any(char::is_control)
 }
@@ -141,7 +141,7 @@ fn check_description(description: &str) -> Result<(), Rejection> {
     check(fits, "description", "be up to 1,024 bytes")
 }
 
-/// Some permissions and more of them, as a row has them.
+/// Merges two lists of permissions into the form that a row stores.
 fn joined(mut all: Vec<Permission>, more: &[Permission]) -> Result<Vec<Permission>, Rejection> {
     more.iter().try_for_each(check_permission)?;
     all.extend_from_slice(more);

@@ -10,7 +10,7 @@ use crate::state::State;
 /// How many messages have outlived their time to live. Parked ones do not expire, and are not counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Overdue {
-    /// In all queues.
+    /// Overdue messages in all queues.
     pub messages: u64,
     /// Of these, those in queues without a dead-letter target: they are dropped when they expire.
     pub without_target: u64,
@@ -137,7 +137,7 @@ mod tests {
         script
     }
 
-    /// Restores it, and lets so much time pass.
+    /// Restores the state, and lets `ms` pass.
     fn go_on(script: Script, ms: u64) -> State {
         let mut state = script.state;
         state.take_over(77, 1).unwrap();

@@ -22,7 +22,7 @@ use crate::state::State;
 use crate::state::namespace::Namespace;
 use crate::state::producer::Producer;
 
-/// Rows that are no state: damaged, or of different states.
+/// The rows do not form a state: they are damaged, or come from different states.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RestoreError {
     /// What is wrong.
@@ -39,7 +39,7 @@ impl core::error::Error for RestoreError {}
 
 impl State {
     /// The state that gave these rows: same digest, same answers from now on. They may come in any
-    /// order. Its first [`State::drain_changes`] tells only what changed after.
+    /// order. Its first [`State::drain_changes`] reports only later changes.
     ///
     /// # Errors
     /// [`RestoreError`] if they are not the rows of one state.
@@ -51,7 +51,7 @@ impl State {
         restoring.finish()
     }
 
-    /// Counts what consumers hold, for a state out of its rows.
+    /// Recomputes the bytes that consumers hold, after a restore.
     fn count_held_bytes(&mut self) {
         let sessions = self.context.sessions.iter();
         let bound = sessions.filter(|(_, session)| session.row.prefetch_bytes.is_some());
@@ -91,7 +91,7 @@ pub struct Restoring {
 /// A row of a queue's messages.
 enum Part {
     Runs(Offset, Vec<RunSeries>),
-    /// Whether they are granted alone, too.
+    /// The flag says whether the messages are granted alone.
     Ready(Offset, Vec<StoredSpan>, bool),
     Level(u64, Offset, Vec<StoredSpan>),
     Priorities(Offset, Vec<StoredSpan>),
@@ -102,7 +102,7 @@ enum Part {
     Scheduled(Offset, Vec<StoredSpan>),
     Expiries(Offset, Vec<StoredSpan>),
     Failures(Offset, Vec<StoredSpan>),
-    /// Whether it is held, too.
+    /// The flag says whether the message is held.
     Parked(Offset, ParkedRow, bool),
     Keys(Offset, Vec<StoredSpan>),
     KeptKeys(Offset, Vec<StoredSpan>),
@@ -223,7 +223,7 @@ impl Restoring {
             }
             _ => return false,
         };
-        // Put in at once, since there may be many: their queue mostly came before them. Only a lease needs its session.
+        // Insert the row now, since there may be many and their queue usually came first. Only a lease needs its session.
         if !matches!(part, Part::Lease(..)) && self.state.queues.contains_key(&queue) {
             return put_part(&mut self.state, queue, part);
         }
@@ -231,7 +231,7 @@ impl Restoring {
         true
     }
 
-    /// The state of all rows.
+    /// Builds the state from all rows added.
     ///
     /// # Errors
     /// If they are not the rows of one state.
@@ -437,7 +437,7 @@ fn index_producer(state: &mut State, id: ProducerId) -> bool {
     }
 }
 
-/// The timer of a queue whose rate allowed nothing when it was stored.
+/// Restores the timer of a queue whose allowance was empty when it was stored.
 fn put_allowance(state: &mut State, id: QueueId) {
     let queue = state.queues.get(&id);
     let allowance = queue.and_then(|queue| queue.group.allowance.as_deref());
@@ -446,7 +446,7 @@ fn put_allowance(state: &mut State, id: QueueId) {
     }
 }
 
-/// The time of a queue that ends by itself.
+/// Restores the end time of a queue that ends by itself.
 fn put_ending(state: &mut State, id: QueueId) {
     let queue = state.queues.get(&id);
     if let Some(unused_at) = queue.and_then(|queue| queue.unused_at()) {

@@ -1,4 +1,4 @@
-//! The state to its rows: all of them, or those that changed. `restore` reads them back.
+//! Converts the state to rows: all of them, or those that changed. `restore` reads them back.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -72,20 +72,20 @@ impl State {
         self.context.dirty.len()
     }
 
-    /// Tells the rows that are different from those at the last call (`None` = gone), each once, in any
-    /// order. What came and went in between does not appear.
+    /// Reports the rows that changed since the last call (`None` = deleted), each once, in any
+    /// order. A row that was created and deleted in between does not appear.
     pub fn drain_changes(&mut self, tell: impl FnMut(RowKey, Option<Row>)) {
         self.drain_some_changes(usize::MAX, tell);
     }
 
-    /// The same for up to `rows_max` of them, and fewer of long ones; whether these were all. Entries may be applied between two calls, and
-    /// a row may then be told again. What was told adds up to a state only when a call answers true.
+    /// Reports up to `rows_max` changed rows, fewer if they are long, and returns whether that was all. Entries may be applied between
+    /// calls, and a row may then be reported again. The reported rows add up to a state only when a call returns true.
     pub fn drain_some_changes(
         &mut self,
         rows_max: usize,
         mut tell: impl FnMut(RowKey, Option<Row>),
     ) -> bool {
-        // What is gone may have come again, so nothing else is told before all of that.
+        // A deleted row may have been created again, so all these deletions are reported first.
         let all_gone = &mut self.context.gone;
         let gone = match all_gone.len().saturating_sub(rows_max) {
             0 => core::mem::take(all_gone),
@@ -158,7 +158,7 @@ impl State {
         is_all
     }
 
-    /// Chunks are found by their producer, so that stays changed until they are told.
+    /// Chunks are found through their producer, so it stays marked as changed until they are reported.
     fn drain_producers(
         &mut self,
         rows_left: &mut usize,
@@ -182,7 +182,7 @@ impl State {
         }
     }
 
-    /// The same with bindings and their exchange.
+    /// Bindings are found through their exchange, so it stays marked as changed until they are reported.
     fn drain_exchanges(
         &mut self,
         rows_left: &mut usize,

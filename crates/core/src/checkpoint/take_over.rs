@@ -61,7 +61,7 @@ impl State {
     }
 
     fn end_all_leases(&mut self) {
-        // Whoever is still in line must not be granted what another one loses.
+        // A consumer that is still in line must not be granted the messages that another one loses.
         self.disconnect_all(|_| true);
         let timers = self.context.timers.iter();
         let leases: Vec<(QueueId, Offset, u32)> = timers

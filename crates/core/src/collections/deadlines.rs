@@ -1,7 +1,7 @@
 //! Wall times of messages: when they are ready, or when they expire.
 //!
-//! There may be millions of them, and all different. So they are not sorted one by one: of each chunk of
-//! neighbours the earliest time is known, or an earlier one, and whoever looks for what is due looks through that chunk. Among
+//! There may be millions of times, all different, so they are not sorted individually. Each chunk of neighbours has a lower
+//! bound of its times, and a search for due messages scans that chunk. Among
 //! all queues the first time of each is sorted ([`QueueTimes`]).
 
 use alloc::boxed::Box;
@@ -12,10 +12,10 @@ use crate::collections::spans::{Spans, chunk_of};
 use crate::data::id::{Offset, QueueId, WallTime};
 use crate::data::row::StoredSpan;
 
-/// When each queue is to be looked at, at the latest. Exact: a time goes with its cause.
+/// The latest time at which each queue must be checked. A time is removed with its cause, so none is stale.
 pub(crate) type QueueTimes = BTreeSet<(WallTime, QueueId)>;
 
-/// See the top of the file. A pointer, since most queues have none.
+/// The deadlines of one queue's messages. Boxed, since most queues have none.
 #[derive(Default)]
 pub(crate) struct Deadlines(Option<Box<Inner>>);
 
@@ -24,12 +24,12 @@ struct Inner {
     spans: Spans<WallTime>,
     /// Chunks that are to be looked at, and when.
     chunks: BTreeMap<Offset, WallTime>,
-    /// The same by time.
+    /// `chunks`, ordered by time.
     by_time: BTreeSet<(WallTime, Offset)>,
 }
 
 impl Deadlines {
-    /// How many messages have one.
+    /// How many messages have a deadline.
     pub(crate) fn len(&self) -> u64 {
         self.0.as_ref().map_or(0, |inner| inner.spans.len())
     }
@@ -45,7 +45,7 @@ impl Deadlines {
         Some((first, span.count, span.value))
     }
 
-    /// All of them: neighbours of equal time.
+    /// All ranges of neighbours with equal deadlines.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Offset, u64)> {
         let inner = self.0.iter();
         let spans = inner.flat_map(|inner| inner.spans.iter());
@@ -80,7 +80,7 @@ impl Deadlines {
         }
     }
 
-    /// Messages of `first..end` are to be found from now on, also those whose time is over.
+    /// Makes searches consider the messages of `first..end` again, including overdue ones.
     pub(crate) fn look_again(
         &mut self,
         first: Offset,
@@ -104,8 +104,7 @@ impl Deadlines {
         });
     }
 
-    /// The first message that is due, by time and offset, among those that count. `find` tells the first one that does, at or after an
-    /// offset.
+    /// The first eligible message that is due, by time and offset. `find` returns the first eligible message at or after an offset.
     pub(crate) fn first_due(
         &mut self,
         now: WallTime,
@@ -119,7 +118,7 @@ impl Deadlines {
         self.change(queue, times, |inner| inner.first_due(now, &find))
     }
 
-    /// Changes what is there, and keeps `times` true.
+    /// Changes the deadlines, and keeps `times` in sync.
     fn change<T: Default>(
         &mut self,
         queue: QueueId,
@@ -148,7 +147,7 @@ impl Deadlines {
         }
     }
 
-    /// As rows, by the first offset of their chunks.
+    /// The deadlines as rows, keyed by the first offset of each chunk.
     pub(crate) fn rows(&self) -> impl Iterator<Item = (Offset, Vec<StoredSpan>)> {
         let inner = self.0.iter();
         inner.flat_map(|inner| inner.spans.chunks.rows())
@@ -175,7 +174,7 @@ impl Deadlines {
         }
     }
 
-    /// Puts in a stored row. False if it cannot be.
+    /// Loads a stored row. Returns false if it is invalid.
     pub(crate) fn load(
         &mut self,
         start: Offset,
@@ -199,7 +198,7 @@ impl Inner {
         self.by_time.first().map(|(at, _)| *at)
     }
 
-    /// The span that holds an offset is to be looked at then, if not before.
+    /// Schedules a check of the span that contains `held`, no later than `at`.
     fn watch(&mut self, held: Offset, at: WallTime) {
         if let Some(start) = self.spans.start_of(held) {
             self.watch_chunk(chunk_of(start), at);
@@ -264,7 +263,7 @@ impl Inner {
                     later = Some(later.map_or(time, |later| later.min(time)));
                     continue;
                 }
-                // `find` is dear. What is due before the chunk was passed over at an earlier look.
+                // `find` is expensive. Messages that are due before the chunk's time were skipped by an earlier scan.
                 if time < at || end <= counts_from || due.is_some_and(|due| due <= time) {
                     continue;
                 }
@@ -276,7 +275,7 @@ impl Inner {
                     due = Some(time);
                 }
             }
-            // It was looked at too early. What is due and was not found is looked at again when somebody says so.
+            // The chunk was scanned too early. Due messages that were not found are only checked again on request.
             self.set_time(chunk, due.or(later));
         }
         None

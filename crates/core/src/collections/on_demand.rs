@@ -17,7 +17,7 @@ impl<T: 'static> Empty for BTreeSet<T> {
     const EMPTY: &'static Self = &Self::new();
 }
 
-/// See the top of the file.
+/// A collection that is allocated on its first change.
 #[derive(Default)]
 pub(crate) struct OnDemand<T>(Option<Box<T>>);
 

@@ -6,7 +6,7 @@ use core::borrow::Borrow;
 use core::ops::RangeBounds;
 use core::{iter, option};
 
-/// See the top of the file. One that had two entries stays a tree.
+/// An ordered map that stores a single entry inline. Once it has had two entries, it stays a tree.
 #[derive(Default)]
 pub(crate) enum SmallMap<K, V> {
     #[default]
@@ -97,7 +97,7 @@ impl<K: Ord, V> SmallMap<K, V> {
         }
     }
 
-    /// Tells what was there under this key.
+    /// Returns the key's previous value.
     pub(crate) fn insert(&mut self, key: K, value: V) -> Option<V> {
         match self {
             Self::None => {
@@ -157,7 +157,7 @@ mod tests {
     use super::*;
     use std::vec::Vec;
 
-    /// Against a tree, whatever comes and goes.
+    /// Compares it with a tree under inserts and removals.
     #[test]
     fn it_is_an_ordered_map() {
         let (mut map, mut tree) = (SmallMap::default(), BTreeMap::new());

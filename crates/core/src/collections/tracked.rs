@@ -140,14 +140,14 @@ impl<K: Ord + Clone, V> Tracked<K, V> {
         Some(old)
     }
 
-    /// Leaves it to the caller to tell that a key was removed just now; whether anybody must be told.
+    /// Makes the caller responsible for reporting a key that was just removed. Returns whether it must be reported.
     pub(crate) fn hand_over_removal(&mut self, key: &K) -> bool {
         self.0
             .as_mut()
             .is_some_and(|inner| inner.dirty.remove(key).is_some())
     }
 
-    /// Puts in what is stored already. False if the key was taken.
+    /// Loads an entry that is already stored. Returns false if the key was taken.
     pub(crate) fn load(&mut self, key: K, value: V) -> bool {
         self.inner().map.insert(key, value).is_none()
     }
@@ -170,14 +170,14 @@ impl<K: Ord + Clone, V> Tracked<K, V> {
         clean.chain(changed).collect()
     }
 
-    /// The key that [`Tracked::drain_dirty`] tells next.
+    /// The key that [`Tracked::drain_dirty`] reports next.
     pub(crate) fn first_dirty(&self) -> Option<K> {
         let (key, _) = self.0.as_ref()?.dirty.first()?;
         Some(key.clone())
     }
 
-    /// Calls `each` with every changed key and its present value, and forgets these changes. Each takes 1 of `rows_left`: where some of that is
-    /// left, these were all.
+    /// Calls `each` with every changed key and its current value, and forgets these changes. Each key decrements `rows_left`. If that
+    /// stays above 0, all changes were drained.
     pub(crate) fn drain_dirty(
         &mut self,
         rows_left: &mut usize,

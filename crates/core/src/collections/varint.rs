@@ -11,7 +11,7 @@ pub(crate) fn put_varint(bytes: &mut Vec<u8>, mut value: u64) {
     bytes.push(value as u8);
 }
 
-/// Takes one off the front. None at the end.
+/// Reads one number from the front of `bytes`. Returns `None` at the end.
 #[inline]
 pub(crate) fn varint(bytes: &mut &[u8]) -> Option<u64> {
     let mut value = 0;

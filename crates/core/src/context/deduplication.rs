@@ -16,10 +16,10 @@ use crate::data::limits::{
 };
 use crate::data::row::{Row, RowKey, UntilDoneId, WindowId};
 
-/// See the top of the file.
+/// The deduplication ids of all queues, and when each is forgotten.
 #[derive(Default)]
 pub(crate) struct RememberedIds {
-    /// Those that have ids, or rows to tell.
+    /// The queues that have ids, or changed rows to report.
     queues: BTreeMap<QueueId, Box<QueueIds>>,
     /// Each chunk of window ids, by the time of its first one.
     due: BTreeSet<(LeaseTime, QueueId, u64)>,
@@ -40,7 +40,7 @@ struct QueueIds {
 #[derive(Default)]
 struct Counts {
     all: u64,
-    /// Those that have any.
+    /// The number of ids in each namespace that has any.
     by_namespace: BTreeMap<Arc<str>, u64>,
 }
 
@@ -57,7 +57,7 @@ impl RememberedIds {
         chunk.get(found).map(|id| id.hash)
     }
 
-    /// Of the cluster.
+    /// The number of ids in the cluster.
     pub(crate) fn count(&self) -> u64 {
         self.counts.all
     }
@@ -103,7 +103,7 @@ impl RememberedIds {
         self.due.insert((id.until, queue, number));
     }
 
-    /// The same until its message, which is behind all others that have one, is done.
+    /// Remembers a new id until its message is done. That message must come after all others that have such an id.
     pub(crate) fn add_until_done(&mut self, queue: QueueId, namespace: &str, id: UntilDoneId) {
         self.dirty.insert(queue);
         let ids = self.index(queue, namespace, id.hash, id.message_id);
@@ -136,7 +136,7 @@ impl RememberedIds {
                 && let Some(chunk) = ids.until_done.get_mut(&at)
             {
                 chunk.drain(done);
-                // One that stays for long must not keep the memory of all its neighbours.
+                // A long-lived id must not keep the memory of all its neighbours allocated.
                 if chunk.len() <= chunk.capacity() / 4 {
                     chunk.shrink_to_fit();
                 }
@@ -195,7 +195,7 @@ impl RememberedIds {
         }
     }
 
-    /// Forgets all ids of a queue that is deleted, and tells which of their rows are stored.
+    /// Forgets all ids of a deleted queue, and adds the keys of their stored rows to `gone`.
     pub(crate) fn remove_queue(&mut self, queue: QueueId, gone: &mut Vec<RowKey>) {
         let Some(ids) = self.queues.remove(&queue) else {
             return;
@@ -229,7 +229,7 @@ impl RememberedIds {
         }
     }
 
-    /// Tells the rows that changed, as [`Tracked::drain_dirty`] does.
+    /// Reports the rows that changed, as [`Tracked::drain_dirty`] does.
     pub(crate) fn drain_changes(
         &mut self,
         rows_left: &mut usize,
@@ -256,7 +256,7 @@ impl RememberedIds {
         }
     }
 
-    /// Puts in a chunk of window ids that is stored already. False if it cannot be one.
+    /// Loads a stored chunk of window ids. Returns false if it is invalid.
     pub(crate) fn load_window(
         &mut self,
         queue: QueueId,
@@ -274,7 +274,7 @@ impl RememberedIds {
             && ids.is_some_and(|ids| ids.windows.load(number, chunk))
     }
 
-    /// The same for ids that are remembered until done.
+    /// Loads a stored chunk of ids that are remembered until done. Returns false if it is invalid.
     pub(crate) fn load_until_done(
         &mut self,
         queue: QueueId,
@@ -312,7 +312,7 @@ impl RememberedIds {
         ids
     }
 
-    /// The same for many. None if one of them was known.
+    /// Counts and indexes many ids. Returns `None` if one of them was already known.
     fn index_all(
         &mut self,
         queue: QueueId,
@@ -327,7 +327,7 @@ impl RememberedIds {
         (self.counts.all == expected).then_some(ids)
     }
 
-    /// Forgets up to `max` of the ids of a chunk that have this time, which is that of its first one: how many.
+    /// Forgets up to `max` ids of a chunk that expire at `until`, the time of its first id. Returns how many.
     fn forget(&mut self, queue: QueueId, number: u64, until: LeaseTime, max: usize) -> usize {
         let Some(ids) = self.queues.get_mut(&queue) else {
             return 0;

@@ -25,34 +25,34 @@ use crate::data::row::RowKey;
 use crate::data::trace::{Happened, Recipient, Traced};
 use crate::messages::store::MessageStore;
 
-/// See the top of the file.
+/// The part of the state that all queues share while an entry is applied.
 #[derive(Default)]
 pub(crate) struct ApplyContext {
-    /// Of the state machine; 0 before bootstrap.
+    /// The state machine's version; 0 before bootstrap.
     pub(crate) version: u32,
     pub(crate) lease_now: LeaseTime,
     pub(crate) wall_now: WallTime,
     pub(crate) hash_seed: u64,
     pub(crate) sessions: Tracked<SessionId, Session>,
-    /// Exact: an entry goes with its cause.
+    /// A timer is removed with its cause, so none is stale.
     pub(crate) timers: BTreeSet<(LeaseTime, Timer)>,
-    /// When queues end unless somebody uses them; exact too.
+    /// When queues end unless they are used. No item is stale.
     pub(crate) ends: BTreeSet<(LeaseTime, QueueId)>,
-    /// Exact too.
+    /// When each cleanup is due. No item is stale.
     pub(crate) cleanups: BTreeSet<(LeaseTime, Cleanup)>,
     /// When messages that were published with a delay are ready.
     pub(crate) scheduled: QueueTimes,
-    /// How many more may expire in this entry.
+    /// How many more messages may expire in this entry.
     pub(crate) expired_left: usize,
-    /// How many more than these, in queues that have not had their share.
+    /// How many messages may expire beyond `expired_left`, in queues that have not had their share.
     pub(crate) expired_besides_left: usize,
     /// How many have expired in this entry, by queue.
     pub(crate) expired: BTreeMap<QueueId, usize>,
     /// Queues that go on handing out when the next entry begins.
     pub(crate) handing_out: BTreeSet<QueueId>,
-    /// How many more may be given up in this entry because queues hold too much.
+    /// How many more messages overfull queues may give up in this entry.
     pub(crate) shed_left: usize,
-    /// By how many publishes may still raise that.
+    /// How much publishes may still add to `shed_left`.
     pub(crate) shed_besides_left: usize,
     /// The messages of all queues.
     pub(crate) messages: MessageStore,
@@ -66,9 +66,9 @@ pub(crate) struct ApplyContext {
     pub(crate) reasons: Reasons,
     /// The deduplication ids of all queues.
     pub(crate) deduplication: RememberedIds,
-    /// Of the entry being applied.
+    /// The events of the entry being applied.
     pub(crate) events: Vec<Event>,
-    /// Of that entry, too.
+    /// The trace of the entry being applied.
     pub(crate) trace: Vec<Traced>,
     /// Queues that may have to hand out messages after the present command or timer.
     pub(crate) to_hand_out: Touched,
@@ -83,7 +83,7 @@ pub(crate) struct ApplyContext {
 }
 
 impl ApplyContext {
-    /// Whether the cluster decides by this version already.
+    /// Whether the cluster has reached this state machine version.
     pub(crate) fn has(&self, version: u32) -> bool {
         self.version >= version
     }
@@ -94,7 +94,7 @@ impl ApplyContext {
         self.touched.note(queue);
     }
 
-    /// Tells that a queue gave messages up.
+    /// Reports that a queue gave messages up.
     pub(crate) fn tell_given_up(
         &mut self,
         queue: QueueId,
@@ -194,7 +194,7 @@ impl Touched {
         }
     }
 
-    /// All of them, to be given back with [`Touched::reuse`]. It is empty now.
+    /// Takes all ids, leaving the set empty. Return the list with [`Touched::reuse`].
     pub(crate) fn take(&mut self) -> Vec<QueueId> {
         let mut ids = core::mem::take(&mut self.ids);
         ids.sort_unstable();

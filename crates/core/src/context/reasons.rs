@@ -9,7 +9,7 @@ use crate::data::id::{ReasonId, saturating_u32};
 use crate::data::limits::{ALL_REASONS_BYTES_MAX, REASON_ID_MAX, REASON_OVERHEAD_BYTES};
 use crate::data::row::{Row, RowKey};
 
-/// See the top of the file. A new text gets the lowest id that is free, so the rows alone decide which.
+/// The interned texts of failure reasons. A new text gets the lowest free id, so the rows alone determine that id.
 #[derive(Default)]
 pub(crate) struct Reasons {
     by_id: Tracked<ReasonId, Reason>,
@@ -27,7 +27,7 @@ struct Reason {
 }
 
 impl Reasons {
-    /// Empty for none.
+    /// The text of a reason; empty for `None`.
     pub(crate) fn text(&self, id: Option<ReasonId>) -> &str {
         let reason = id.and_then(|id| self.by_id.get(&id));
         reason.map_or("", |reason| &reason.text)
@@ -51,7 +51,7 @@ impl Reasons {
         Some(id)
     }
 
-    /// So many more messages have a reason. False if there is no such reason.
+    /// Adds `messages` to a reason's reference count. Returns false if there is no such reason.
     pub(crate) fn hold(&mut self, id: Option<ReasonId>, messages: u64) -> bool {
         let Some(id) = id else {
             return true;
@@ -63,7 +63,7 @@ impl Reasons {
         true
     }
 
-    /// So many messages no longer have a reason. It is forgotten with the last one.
+    /// Subtracts `messages` from a reason's reference count. The reason is forgotten at 0.
     pub(crate) fn release(&mut self, id: Option<ReasonId>, messages: u64) {
         let Some((id, reason)) = id.and_then(|id| Some((id, self.by_id.get_unmarked(&id)?))) else {
             return;
@@ -83,7 +83,7 @@ impl Reasons {
         reasons.map(|(id, reason)| (RowKey::Reason(*id), reason.row()))
     }
 
-    /// Tells every row that changed since the last time, and what it is now.
+    /// Reports every row that changed since the last call, with its current value.
     pub(crate) fn drain_changes(
         &mut self,
         rows_left: &mut usize,
@@ -94,7 +94,7 @@ impl Reasons {
         });
     }
 
-    /// Puts in a stored row. False if it cannot be, or if its id or its text is taken.
+    /// Loads a stored row. Returns false if it is invalid, or if its id or its text is taken.
     pub(crate) fn load(&mut self, id: ReasonId, text: String) -> bool {
         let is_new = !text.is_empty() && !self.by_text.contains_key(&*text);
         if !is_new || !(1..=REASON_ID_MAX).contains(&id.0) {
@@ -104,7 +104,7 @@ impl Reasons {
         self.by_id.load(id, reason)
     }
 
-    /// Finds the free ids, after all rows are loaded and all messages counted. False if no message has some reason.
+    /// Finds the free ids, after all rows are loaded and all messages counted. Returns false if a reason is unused.
     pub(crate) fn derive(&mut self) -> bool {
         let mut next = 1;
         for id in self.by_id.keys() {

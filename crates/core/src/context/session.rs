@@ -11,11 +11,11 @@ pub(crate) struct Session {
     pub(crate) row: SessionRow,
     /// Messages that it holds.
     pub(crate) held: u64,
-    /// Their bytes; 0 where it may hold any.
+    /// The bytes of those messages; 0 if the session has no byte limit.
     pub(crate) held_bytes: u128,
     /// Where its leases begin.
     pub(crate) leases: BTreeSet<Offset>,
-    /// The fence that it got last; exact while it holds that.
+    /// The fence of its latest lease; exact while it holds that lease.
     pub(crate) last_fence: Fence,
 }
 

@@ -2,7 +2,7 @@
 
 use crate::data::id::{Offset, QueueId, SessionId};
 
-/// What falls due by lease time. Due at once: in this order.
+/// A timer in lease time. Timers that are due together fire in the order of these variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Timer {
     /// The leases of the range that begins here end.
@@ -17,8 +17,8 @@ pub(crate) enum Timer {
     Allowance(QueueId),
 }
 
-/// What is forgotten by lease time. Nobody sees it happen, since whoever asks compares times; so
-/// it needs no ticks and is done when an entry comes by.
+/// Data that is forgotten by lease time. Readers compare times themselves, so a cleanup is not observable:
+/// it needs no ticks and runs with whichever entry comes next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Cleanup {
     /// A bucket of settled messages.

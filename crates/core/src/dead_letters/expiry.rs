@@ -9,7 +9,7 @@ use crate::data::limits;
 use crate::state::State;
 
 impl State {
-    /// Lets ready messages go whose time is over, the oldest time first and so many at most.
+    /// Gives up expired ready messages, earliest deadline first, up to the entry's limit.
     pub(crate) fn expire_due(&mut self) {
         while self.context.broken.is_none()
             && let Some((due, id)) = self.context.next_to_expire()
@@ -17,7 +17,7 @@ impl State {
             let Some(queue) = self.queues.get_mut(&id) else {
                 return self.context.halt("a time to live without its queue");
             };
-            // Another queue may be first now: that the time of this one had come was an estimate.
+            // Another queue may be first now: this queue's due time was only an estimate.
             if let Some((at, offset)) = queue.first_expired(&mut self.context)
                 && at == due
             {

@@ -1,9 +1,9 @@
-//! What becomes of a message that a queue gave up: it moves to the dead-letter target, or is parked: until
-//! that is there and has capacity, or where there is none until somebody decides (`apply/advance_job`). What a consumer rejected may be
-//! dropped and counted instead; so is what expired or was over the limit.
+//! What becomes of a message that a queue gave up: it moves to the dead-letter target, or is parked until the target exists and has
+//! capacity. Without a target it is parked until somebody decides (`apply/advance_job`). A message that a consumer rejected may be
+//! dropped and counted instead, like one that expired or was over the limit.
 //!
-//! Where the target is an exchange the message is parked, too: only who can read it knows its key and headers. Whoever leads does that at
-//! once, and says so by `ForwardDeadLetters`.
+//! If the target is an exchange, the message is parked too, because its key and headers are only known by reading it. The leader
+//! reads it at once, and proposes `ForwardDeadLetters`.
 
 use crate::context::ApplyContext;
 use crate::data::event::GivenUp;
@@ -42,16 +42,16 @@ impl From<Fate> for GivenUp {
 /// Who moves a message, which decides how it is counted, and what it is from then on.
 #[derive(Clone, Copy)]
 pub(crate) enum Move {
-    /// The queue, to its dead-letter target.
+    /// The queue moves it to its dead-letter target.
     DeadLetter,
-    /// Somebody who sends it back or elsewhere: by this job, or with [`JobId::NONE`] by none.
+    /// It is sent back or elsewhere by this job, or without a job if that is [`JobId::NONE`].
     Redrive(JobId),
-    /// Somebody who takes that back.
+    /// A redrive is undone.
     Undo,
 }
 
 impl Move {
-    /// What a message has of its failures after this.
+    /// The failure record that a message keeps after this move.
     pub(crate) fn failures_after(self, before: Record) -> Option<Record> {
         match self {
             Self::DeadLetter => Some(before.shown()?.with(Standing::Shown)),
@@ -63,12 +63,12 @@ impl Move {
 }
 
 impl State {
-    /// What becomes of a message that a queue gives up. Nothing but its owner's word removes one: a rejection, a time to live or a limit.
+    /// What becomes of a message that a queue gives up. It is only removed at its owner's request: a rejection, time to live or limit.
     fn fate(&self, queue: &Queue, offset: Offset, reason: DeathReason) -> Fate {
         self.fate_with(queue, offset, reason, |_| None)
     }
 
-    /// The same if the target holds what `held` says, where that says anything.
+    /// Like `fate`, but `held` overrides what the target holds, if it has a value for it.
     pub(crate) fn fate_with(
         &self,
         queue: &Queue,
@@ -195,7 +195,7 @@ impl State {
         history.note_move(by);
         let failures = queue.group.failed.records.get(offset);
         let failures = failures.and_then(|before| by.failures_after(before));
-        // Held on the way: this may be the only message that has the reason.
+        // Keep a reference to the reason during the move: this may be the only message that has it.
         let its_reason = failures.and_then(|failures| failures.reason);
         context.reasons.hold(its_reason, 1);
         queue.forget(offset, 1, context);
@@ -232,7 +232,7 @@ impl State {
         self.context.reasons.release(its_reason, 1);
     }
 
-    /// The first parked message of a queue that is not held, and what becomes of it now. None where those that are there stay.
+    /// The first parked message of a queue that is not held, and its fate now. `None` if the parked messages must stay.
     fn next_unparked(&self, id: QueueId) -> Option<(Offset, ParkedRow, Fate)> {
         let queue = self.queues.get(&id)?;
         let (offset, parked) = queue.group.parked.unheld.first()?;
@@ -300,7 +300,7 @@ impl State {
         }
     }
 
-    /// Parked messages of a queue went: another one may be the first now, or none.
+    /// Called after parked messages left a queue: another one may be the first now, or none.
     pub(crate) fn look_at_parking(&mut self, id: QueueId) {
         let queue = self.queues.get(&id);
         match queue.is_some_and(|queue| queue.group.parked.unheld.is_empty()) {
@@ -334,8 +334,8 @@ impl State {
         }
     }
 
-    /// If a queue takes dead letters, the first of those that wait for it goes on. Only that one: there may be very many, and capacity for a single
-    /// letter. The next one is called when the queue got a letter and takes more, or when who was called has none left.
+    /// If `target` accepts dead letters, wakes the first queue that waits for it. Only one, since many may wait for room for one letter.
+    /// The next is woken when the target has got a letter and accepts more, or when the woken queue has no letters left.
     pub(crate) fn call_next(&mut self, target: QueueId) {
         if let Some(queue) = self.queues.get(&target)
             && let Some(namespace) = self.namespaces.get_unmarked(&*queue.namespace)

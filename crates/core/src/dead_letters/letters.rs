@@ -13,9 +13,9 @@ use crate::state::State;
 /// How a dead letter waits.
 #[derive(Clone, Copy)]
 pub(crate) enum LetterState {
-    /// In the queue that gave it up.
+    /// Parked in the queue that gave it up.
     Parked(ParkedRow),
-    /// In another one, for whoever consumes that.
+    /// Moved to another queue, for that queue's consumers.
     Moved,
 }
 
@@ -29,12 +29,12 @@ impl Queue {
 
     /// Whether this message is at this place, in any state.
     pub(crate) fn contains(&self, store: &MessageStore, at: &MessageAt) -> bool {
-        // A run still tells of messages that have left.
+        // A run still lists messages that have left.
         let message = self.message(store, at.offset);
         self.has_offset(store, at.offset) && message.is_some_and(|message| message.id == at.message)
     }
 
-    /// How the dead letter at this place waits. None if it is not there, is none, or somebody holds it.
+    /// How the dead letter at this place waits. `None` if the message is missing, is not a dead letter, or is leased.
     pub(crate) fn letter(&self, store: &MessageStore, at: &MessageAt) -> Option<LetterState> {
         let is_it = self
             .message(store, at.offset)
@@ -100,7 +100,7 @@ impl State {
         self.delete_message(at);
     }
 
-    /// Removes a message that is there and not leased. Whoever is done with the queue looks at what is parked in it.
+    /// Removes a message that exists and is not leased. The caller rechecks the queue's parked messages when it is done.
     pub(crate) fn delete_message(&mut self, at: MessageAt) {
         if let Some((queue, context)) = self.change(at.queue) {
             context.trace_message(at.queue, at.offset, at.message, Happened::Deleted);

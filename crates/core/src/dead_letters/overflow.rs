@@ -27,7 +27,7 @@ impl State {
         self.call_next(id);
     }
 
-    /// Queues may give up as many more in this entry as were published, or they would not keep up with that.
+    /// Raises this entry's overflow budget by the number of messages published, so that queues keep up with publishes.
     pub(crate) fn shed_more_for(&mut self, accepted: &[AcceptedRange]) {
         let copies = accepted
             .iter()

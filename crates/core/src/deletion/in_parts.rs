@@ -97,7 +97,7 @@ impl State {
         }
         let (queue, _) = self.change(id)?;
         if queue.is_group() && !queue.settings.paused {
-            // Or its consumers would take the whole stream, a part for each command.
+            // Otherwise its consumers would take the whole stream, a part for each command.
             Arc::make_mut(&mut queue.settings).paused = true;
             queue.revision = queue.revision.saturating_add(1);
         }
@@ -122,7 +122,7 @@ impl State {
         Some(deleted(PART, 0))
     }
 
-    /// The first ones of too many.
+    /// The first part of `all`, if there are too many items for one command.
     fn part_of<T>(&self, mut all: impl Iterator<Item = T>) -> Option<Vec<T>> {
         let part = all.by_ref().take(DELETED_PER_COMMAND_MAX).collect();
         (self.has(SHORT_ENTRIES) && all.next().is_some()).then_some(part)

@@ -10,7 +10,7 @@ use crate::queue::Queue;
 use crate::state::State;
 
 impl State {
-    /// Removes a queue with its messages, its consumers and the bindings to it: how many these were. A stream has no groups by now.
+    /// Removes a queue with its messages, consumers and bindings. Returns the number of bindings. A stream has no groups by now.
     pub(crate) fn remove_with_all(&mut self, id: QueueId) -> u64 {
         self.stop_waiting(id);
         let bindings = self.remove_bindings_to(id);
@@ -64,7 +64,7 @@ impl State {
             namespace.queues.remove(&*queue.name);
             namespace.groups.remove(&*queue.name);
         }
-        // Those whose parked messages were on their way here wait again.
+        // Queues whose parked messages were on their way here wait again.
         let unparking: Vec<QueueId> = self.unparking.iter().copied().collect();
         for source in unparking {
             self.wait_for_target(source);

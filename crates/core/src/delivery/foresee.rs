@@ -1,7 +1,7 @@
 //! What the settlements of a transaction will do, found without changing anything.
 //!
-//! This is the twin of `apply/settle.rs`, for single leases and by the stricter rules of [`crate::command::Transact`]. What it calls right
-//! must be right there.
+//! This mirrors `apply/settle.rs`, for single leases and by the stricter rules of [`crate::command::Transact`]. A settlement that is
+//! accepted here must be accepted there.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;

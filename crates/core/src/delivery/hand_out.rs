@@ -24,7 +24,7 @@ impl State {
         }
     }
 
-    /// True if it is a group whose stream was cut out of turn for that, which may have touched others.
+    /// Returns true if the queue is a group whose stream was cut out of turn for the hand-out, which may have touched other groups.
     #[inline]
     fn hand_out_queue(&mut self, id: QueueId) -> bool {
         let mut has_cut = false;

@@ -17,7 +17,7 @@ use crate::queue::failures::{Cause, Delivery};
 use crate::queue::retry::LastLease;
 use crate::state::State;
 
-/// What a consumer says of leases.
+/// A consumer's settlement of leases.
 #[derive(Clone, Copy)]
 pub(crate) struct Settlement<'a> {
     pub(crate) kind: SettleKind,
@@ -26,7 +26,7 @@ pub(crate) struct Settlement<'a> {
 }
 
 impl<'a> Settlement<'a> {
-    /// As the cause of a failure of this kind.
+    /// Converts the settlement to the cause of a failure of this kind.
     pub(crate) fn cause(self, kind: FailureKind) -> Cause<'a> {
         let reason = self.reason;
         Cause { kind, reason }
@@ -37,15 +37,15 @@ impl<'a> Settlement<'a> {
 struct LastLeases {
     count: u64,
     fence_minus_offset: u64,
-    /// Who has them, or had them, as far as that is known.
+    /// Their current or last holder, if known.
     holder: Option<SessionId>,
     /// They are leased now.
     are_held: bool,
 }
 
 impl State {
-    /// Settles neighbouring messages from `at` on, up to `max`, that are not leased under the claimed fences: how many. None where
-    /// that changes nothing, for the receipt is not current. `settler` had the claimed leases, if it is known who that was.
+    /// Settles up to `max` neighbouring messages from `at` on that are not leased under the claimed fences. Returns how many, or `None`
+    /// if the stale receipt changes nothing. `settler` is the session that had the claimed leases, if known.
     pub(crate) fn settle_late(
         &mut self,
         id: QueueId,
@@ -62,7 +62,7 @@ impl State {
         let count = last.count.min(max);
         match settlement.kind {
             SettleKind::Extend { .. } => None,
-            // It is back already.
+            // The message is already back in the queue.
             SettleKind::Nack { .. } | SettleKind::Release { .. } => is_last.then_some(count),
             SettleKind::Ack | SettleKind::Reject if !counts => None,
             SettleKind::Reject if group.parked.get(at).is_some() => Some(1),
@@ -75,7 +75,7 @@ impl State {
         }
     }
 
-    /// Acknowledges or rejects messages that nobody holds; how many.
+    /// Acknowledges or rejects messages that nobody holds. Returns how many.
     fn remove_late(
         &mut self,
         id: QueueId,
@@ -167,7 +167,7 @@ impl Queue {
         context: &ApplyContext,
     ) -> (SettleStatus, Offset) {
         let (group, now) = (&self.group, context.lease_now);
-        // What was leased otherwise since may have neighbours that were not.
+        // A message that was leased again since may have neighbours that were not.
         let end = group.leased_alike(at, end);
         let stream_end = context.messages[self.source].next_offset;
         if !self.is_group() || at >= stream_end {
@@ -190,7 +190,7 @@ impl ConsumerGroup {
         is_current.then_some((*first, lease))
     }
 
-    /// Up to where neighbours from `at` on were leased last alike, or never.
+    /// The end of the neighbours from `at` on whose last leases were alike, or that were never leased.
     pub(crate) fn leased_alike(&self, at: Offset, end: Offset) -> Offset {
         let alike_until = match self.last_leases(at) {
             Some(last) => Some(at.plus(last.count)),

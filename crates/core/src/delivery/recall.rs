@@ -19,7 +19,7 @@ impl Unfollowed {
         self.first.plus(self.count.into())
     }
 
-    /// How many leases are over once these are.
+    /// The number of these leases plus those recalled for them.
     pub(crate) fn with_recalled(self) -> usize {
         self.count as usize + self.recalled
     }

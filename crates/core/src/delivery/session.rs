@@ -12,7 +12,7 @@ use crate::queue::failures::Cause;
 use crate::state::State;
 
 impl State {
-    /// Tells a consumer that it lost leases; together with the leases just before them.
+    /// Tells a consumer that it lost leases. The event is merged with that for the leases just before them.
     pub(crate) fn tell_lost(
         &mut self,
         session: SessionId,
@@ -58,8 +58,8 @@ impl State {
         }
     }
 
-    /// Takes up to `max` messages from a session whose grace is over, as failed deliveries. How many,
-    /// and whether it holds nothing any more.
+    /// Takes up to `max` messages from a session whose grace is over, as failed deliveries. Returns how many,
+    /// and whether the session now holds nothing.
     pub(crate) fn expire_held(&mut self, id: SessionId, max: usize) -> (usize, bool) {
         let mut taken = 0;
         while let Some(session) = self.context.sessions.get(&id)
@@ -89,7 +89,7 @@ impl State {
         session.is_some_and(|session| session.row.left_in_order)
     }
 
-    /// Takes the message from a session that it got first, as a failed delivery: it alone may have been begun.
+    /// Fails the delivery of the message that a session got first: the consumer can only have begun that one.
     pub(crate) fn fail_first_held(&mut self, id: SessionId) {
         let Some(session) = self.context.sessions.get(&id) else {
             return;
@@ -175,7 +175,7 @@ impl State {
             self.context.timers.remove(&(until, Timer::Grace(id)));
         }
         let (owner, queue_id) = (session.row.owner, session.row.queue);
-        // As they are now: a recall may split them.
+        // Read the lease ranges afresh: a recall may split them.
         let queue = self.queues.get(&queue_id);
         let range = |first: &Offset| Some((*first, queue?.group.leases.get(first)?.count));
         let ranges: alloc::vec::Vec<_> = session.leases.iter().filter_map(range).collect();
@@ -193,7 +193,7 @@ impl State {
         });
     }
 
-    /// Ends those of these leases that are left, and recalls what is behind them, until these are `enough`; how many they were.
+    /// Ends those of these leases that remain and recalls their followers, until `enough` have ended. Returns how many ended.
     fn take_from_ended(
         &mut self,
         session: SessionId,

@@ -7,10 +7,10 @@ use alloc::vec::Vec;
 use crate::data::id::ExchangeId;
 use crate::data::row::RouteTarget;
 
-/// Stands for the way to an alternate exchange where others have a binding's number.
+/// Used in place of a binding's number for the edge to an alternate exchange.
 const ALTERNATE: u64 = u64::MAX;
 
-/// All edges, by where they lead to.
+/// All edges, ordered by target.
 #[derive(Default)]
 pub(crate) struct Edges(BTreeSet<(RouteTarget, ExchangeId, u64)>);
 
@@ -35,7 +35,7 @@ impl Edges {
         }
     }
 
-    /// Bindings that lead to a target, by exchange and number, from one on.
+    /// The bindings that lead to a target, ordered by exchange and number, starting at a given one.
     pub(crate) fn bindings_to(
         &self,
         to: RouteTarget,
@@ -75,9 +75,9 @@ impl Edges {
         self.0.range(first..).take(max).count()
     }
 
-    /// The exchanges on a way from one to another, both included; none if there is no way.
+    /// The exchanges on a path from `from` to `to`, both included; `None` if there is no path.
     pub(crate) fn way(&self, from: ExchangeId, to: ExchangeId) -> Option<Vec<ExchangeId>> {
-        // Backwards, since exchanges are few beside the queues that they lead to.
+        // Search backwards, since there are far fewer exchanges than queues that they lead to.
         let mut leads_to: BTreeMap<ExchangeId, ExchangeId> = BTreeMap::from([(to, to)]);
         let mut open = Vec::from([to]);
         while !leads_to.contains_key(&from) {

@@ -1,5 +1,5 @@
-//! Bindings of a headers exchange, by what they ask for. One that wants all of its headers is kept under the list of them, and one
-//! that wants any under each. A message follows only lists that begin with what it has, so it does not matter how common a header is.
+//! The index of a headers exchange. A binding that needs all of its headers is kept under their list, and one that needs any of them
+//! under each. A lookup follows only lists that begin with the message's headers, so it does not matter how common a header is.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -10,7 +10,7 @@ use super::index::Numbers;
 use crate::data::digest;
 use crate::data::exchange::{BindingRule, HeaderMatch, Headers};
 
-/// See the top of the file.
+/// The bindings of a headers exchange, indexed by the headers that they require.
 #[derive(Default)]
 pub(super) struct HeaderIndex {
     wanted: BTreeMap<Box<[Wanted]>, Numbers>,
@@ -36,7 +36,7 @@ impl HeaderMatch {
         wanted(&self.name, self.value.as_deref())
     }
 
-    /// Whether a message with these headers has it.
+    /// Whether a message with these headers meets this condition.
     pub(super) fn is_in(&self, headers: &Headers) -> bool {
         let mut same = headers.iter().filter(|(name, _)| *name == self.name);
         same.any(|(_, value)| self.value.as_ref().is_none_or(|wanted| wanted == value))
@@ -62,7 +62,7 @@ impl HeaderIndex {
         }
     }
 
-    /// The bindings that may take a message with these headers, each once, also where it is found by many of them.
+    /// The bindings that may match a message with these headers. Each appears once, even if several headers lead to it.
     pub(super) fn candidates(&self, headers: &Headers) -> Vec<u64> {
         let has = headers
             .iter()
@@ -74,7 +74,7 @@ impl HeaderIndex {
         candidates
     }
 
-    /// Finds the bindings whose lists go on from `begun` with nothing but what a message `has`.
+    /// Finds the bindings whose lists start with `begun` and continue only with headers that the message `has`.
     fn follow(&self, begun: &mut Vec<Wanted>, mut has: &[Wanted], found: &mut Vec<u64>) {
         while let Some((next, rest)) = has.split_first() {
             has = rest;
@@ -98,7 +98,7 @@ impl HeaderIndex {
 }
 
 impl BindingRule {
-    /// What it is kept under.
+    /// The header lists under which the rule is indexed.
     fn lists(&self) -> Vec<Box<[Wanted]>> {
         let all = ascending(self.headers.iter().map(HeaderMatch::wanted));
         match self.any {
@@ -107,7 +107,7 @@ impl BindingRule {
         }
     }
 
-    /// Whether it takes a message with these headers.
+    /// Whether the rule matches a message with these headers.
     pub(super) fn fits(&self, headers: &Headers) -> bool {
         let mut wanted = self.headers.iter();
         match self.any {

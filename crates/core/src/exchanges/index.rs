@@ -1,5 +1,5 @@
-//! Which bindings of an exchange take a message, by their numbers: at the cost of the key and of those that do, however many
-//! others there are.
+//! Finds the numbers of an exchange's bindings that match a message. The cost depends on the key and on the matches, not on how many
+//! other bindings there are.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -16,10 +16,10 @@ use crate::data::row::BindingRow;
 /// Numbers of bindings.
 pub(super) type Numbers = SmallMap<u64, ()>;
 
-/// See the top of the file.
+/// The index of an exchange's bindings, by the type of the exchange.
 pub(super) enum BindingIndex {
     Direct(BTreeMap<Box<str>, Numbers>),
-    /// All of them.
+    /// Every binding matches.
     Fanout,
     Topic(PatternTree),
     Headers(HeaderIndex),
@@ -67,7 +67,7 @@ impl BindingIndex {
         }
     }
 
-    /// Tells the bindings that take a message, out of all of them, each once and the oldest first, until that is enough.
+    /// Visits the bindings that match a message, each once and the oldest first, until the callback stops it.
     pub(super) fn each(
         &self,
         all: &Tracked<u64, BindingRow>,

@@ -24,7 +24,7 @@ pub(crate) struct Exchange {
     pub(crate) row: ExchangeRow,
     pub(crate) bindings: Tracked<u64, BindingRow>,
     index: BindingIndex,
-    /// By a hash of what they are, so that one that is there is found among many.
+    /// The bindings by a hash of their content, to find an existing one among many.
     hashes: BTreeSet<(u64, u64)>,
 }
 
@@ -46,7 +46,7 @@ impl Exchange {
         numbers.find(|number| self.bindings.get(number) == Some(binding))
     }
 
-    /// Adds a binding that is not there, and tells its number.
+    /// Adds a new binding, and returns its number.
     pub(crate) fn add(&mut self, binding: BindingRow) -> u64 {
         let number = self.row.next_binding;
         self.row.next_binding = number.saturating_add(1);
@@ -67,7 +67,7 @@ impl Exchange {
         Some(binding)
     }
 
-    /// Puts in a stored binding. False if it cannot be.
+    /// Loads a stored binding. Returns false if it is invalid.
     pub(crate) fn load(&mut self, number: u64, binding: BindingRow) -> bool {
         if number >= self.row.next_binding || self.find(&binding).is_some() {
             return false;

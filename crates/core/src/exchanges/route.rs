@@ -1,4 +1,4 @@
-//! The way of a message from an exchange to queues.
+//! Routes a message from an exchange to queues.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -25,7 +25,7 @@ impl<'a> Asked<'a> {
         self.known.get_or_insert_with(self.read)
     }
 
-    /// The answer depends on them.
+    /// Whether the headers were read, so that the route depends on them.
     pub(crate) fn were_asked_for(&self) -> bool {
         self.known.is_some()
     }
@@ -34,14 +34,14 @@ impl<'a> Asked<'a> {
 /// Where a message goes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Routed {
-    /// Each once, ascending.
+    /// The queues reached, ascending and without duplicates.
     pub(crate) queues: Vec<QueueId>,
     /// Exchanges and queues that it passes, each as often as something leads there.
     pub(crate) hops: usize,
 }
 
 impl Exchange {
-    /// Tells which bindings take a message, by their numbers, each once, until that is enough.
+    /// Visits the numbers of the bindings that match a message, each once, until the callback stops it.
     fn each_match(
         &self,
         key: &str,
@@ -53,7 +53,7 @@ impl Exchange {
 }
 
 /// The queues that a message reaches from an exchange; none if it passes more than `hops_max` exchanges and queues, and then no
-/// more are looked at. `note` hears of each edge on the way: an exchange, and the number of its binding, or none for the way to
+/// more are looked at. `note` is called for each edge: with an exchange, and its binding's number or `None` for the edge to
 /// its alternate exchange.
 pub(crate) fn route(
     exchanges: &Tracked<ExchangeId, Exchange>,

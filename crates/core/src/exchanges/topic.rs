@@ -1,5 +1,5 @@
-//! Patterns of a topic exchange, as a tree of words: a key goes through it word by word, at all places at once where patterns
-//! may go on. So it costs its words and what fits, and no pattern can make it try the same twice.
+//! The patterns of a topic exchange, as a tree of words. A key is matched word by word, along all possible branches at once. So the
+//! cost depends on its words and its matches, and no pattern can cause backtracking.
 
 use alloc::boxed::Box;
 use alloc::vec;
@@ -12,9 +12,9 @@ const ONE_WORD: &str = "*";
 const ANY_WORDS: &str = "#";
 const ROOT: usize = 0;
 
-/// See the top of the file.
+/// A trie of topic patterns, with one word per edge.
 pub(super) struct PatternTree {
-    /// The first one is the root. Others are used again.
+    /// The first node is the root. The slots of the others are reused.
     nodes: Vec<Node>,
     unused: Vec<usize>,
 }
@@ -23,9 +23,9 @@ pub(super) struct PatternTree {
 struct Node {
     /// Where a pattern goes on with this word; `*` and `#` are words, too.
     next: SmallMap<Box<str>, usize>,
-    /// The same for `#`, which is asked for at each word.
+    /// The child for `#`, which is looked up at every word.
     any_words: Option<usize>,
-    /// It is reached by a `#`, which takes further words.
+    /// Whether the node is reached by a `#`, which can match further words.
     takes_more: bool,
     /// Bindings whose patterns end here.
     ends: Numbers,
@@ -75,7 +75,7 @@ impl PatternTree {
         }
     }
 
-    /// The node behind one by a word, made if it is not there.
+    /// The child of `from` for a word, created if it is missing.
     fn child_made(&mut self, from: usize, word: &str) -> usize {
         if let Some(there) = self.child(from, word) {
             return there;
@@ -121,7 +121,7 @@ impl PatternTree {
         if let Some(node) = self.nodes.get_mut(at) {
             node.ends.remove(&number);
         }
-        // What leads nowhere any more goes, from the end on.
+        // Remove nodes that lead nowhere any more, from the leaf upwards.
         for (from, word) in way.into_iter().rev() {
             let is_bare = |node: &Node| node.next.len() == 0 && node.ends.len() == 0;
             if !self.nodes.get(at).is_some_and(is_bare) {
@@ -138,8 +138,8 @@ impl PatternTree {
         }
     }
 
-    /// The bindings whose pattern fits a key, ascending: where nodes stand depends on what came and went, and is another place on a
-    /// replica that was restored.
+    /// The bindings whose pattern matches a key. They are sorted ascending, because node positions depend on past changes and differ
+    /// on a restored replica.
     pub(super) fn taking(&self, key: &str) -> Vec<u64> {
         let (mut here, mut next) = (Vec::new(), Vec::new());
         self.enter(ROOT, &mut here);
@@ -158,7 +158,7 @@ impl PatternTree {
                     self.enter(*behind, &mut next);
                 }
             }
-            // Only behind a `#` there are two ways to one place.
+            // Only after a `#` can two paths reach the same node.
             if next.len() > 1 {
                 next.sort_unstable();
                 next.dedup();
@@ -172,7 +172,7 @@ impl PatternTree {
         taking
     }
 
-    /// A key is at a node now, and behind each `#` that follows, which may take no word.
+    /// Adds a node to `places`, and also each `#` node that follows it, since `#` may match zero words.
     fn enter(&self, at: usize, places: &mut Vec<usize>) {
         let mut entered = Some(at);
         while let Some(at) = entered {

@@ -11,13 +11,13 @@ use core::ops::{Bound, Range};
 use crate::collections::varint::{put_varint, varint};
 use crate::data::id::{KeyHash, Offset};
 
-/// A change unpacks so many ranges at most. In this crate's own tests few enough to have several chunks.
+/// The maximum number of ranges that a change unpacks. Small in this crate's tests, so that they get several chunks.
 const CHUNK_RANGES: usize = if cfg!(test) { 3 } else { 48 };
 
 /// Ranges of offsets for each key. No two ranges of a key touch, so no answer depends on where its chunks end.
 #[derive(Default)]
 pub(super) struct Aside {
-    /// By their first offset.
+    /// The chunks, by key and first offset.
     chunks: BTreeMap<(KeyHash, Offset), Chunk>,
 }
 
@@ -52,7 +52,7 @@ impl Aside {
         found.is_some_and(|(start, chunk)| chunk.contains(start, at))
     }
 
-    /// Adds offsets of which none is in it.
+    /// Adds offsets. None of them may be present already.
     pub(super) fn insert(&mut self, key: KeyHash, first: Offset, end: Offset) {
         let mut ranges = Vec::new();
         let before = self.chunk_upto(key, first).map(|(start, _)| start);
@@ -71,7 +71,7 @@ impl Aside {
         self.pack(key, &ranges);
     }
 
-    /// Removes neighbours of which all are in it, or none. False if none is.
+    /// Removes neighbours that are either all present or all absent. Returns false if they are absent.
     pub(super) fn remove(&mut self, key: KeyHash, first: Offset, end: Offset) -> bool {
         let found = self.chunk_upto(key, first);
         let Some((start, _)) = found.filter(|(start, chunk)| chunk.contains(*start, first)) else {
@@ -88,7 +88,7 @@ impl Aside {
         true
     }
 
-    /// The next key that has any.
+    /// The next key that has messages aside.
     pub(super) fn next_key(&self, after: Option<KeyHash>) -> Option<KeyHash> {
         let last_of = |key| Bound::Excluded((key, Offset(u64::MAX)));
         let after = after.map_or(Bound::Unbounded, last_of);

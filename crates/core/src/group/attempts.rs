@@ -13,7 +13,7 @@ use crate::data::version::DEAD_LETTERS;
 use crate::group::ConsumerGroup;
 use crate::group::settled::fence_minus_offset;
 
-/// When an attempt is forgotten, unless something is held then that it got.
+/// When an attempt is forgotten, unless one of its leases is still held then.
 pub(crate) fn forgotten_at(attempt: &AttemptRow) -> LeaseTime {
     answered_until(attempt).max(attempt.held_until)
 }
@@ -73,7 +73,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Tells those of an attempt's leases that are still held under the same fence, as parts of the lease ranges that they are in.
+    /// Visits the leases of an attempt that are still held under the same fence, as parts of their lease ranges.
     pub(crate) fn each_held(&self, attempt: &AttemptRow, mut each: impl FnMut(Offset, &LeaseRow)) {
         for range in &attempt.leases {
             let end = range.first_offset.plus(u64::from(range.count));
@@ -96,8 +96,8 @@ impl ConsumerGroup {
         }
     }
 
-    /// Remembers an attempt, which is about to be forgotten, for as long as something is held that it got: an operator may want to know who has it.
-    /// False if that is not so.
+    /// Keeps an attempt that is about to be forgotten while any of its leases is held: an operator may want to know the holder.
+    /// Returns false if the attempt is not kept.
     pub(crate) fn keep_attempt(&mut self, number: u64, context: &mut ApplyContext) -> bool {
         let Some(attempt) = self.attempts.get(&number) else {
             return false;
@@ -134,7 +134,7 @@ fn part_of(first: Offset, lease: &LeaseRow, (from, end): (Offset, Offset)) -> (O
     (from, part)
 }
 
-/// Adds a grant, together with those right before it.
+/// Adds a grant, merging it with the range right before it.
 fn add_range(ranges: &mut Vec<AttemptRange>, grant: &Grant) {
     let first = grant.first_offset;
     if let Some(last) = ranges.last_mut()

@@ -9,14 +9,14 @@ use crate::data::id::{Fence, Offset};
 use crate::data::row::{CursorRow, Run};
 use crate::group::ConsumerGroup;
 
-/// See the top of the file.
+/// The state that only a group of a stream has, such as its position.
 pub(crate) struct Cursor {
     pub(crate) row: CursorRow,
     /// The histories of messages that were sent back to this group. They hide those that the stream has of them.
     pub(crate) histories: Tracked<Offset, History>,
     /// The messages that were corrected for this group, each a run of one: see `queue/corrections.rs`.
     pub(crate) corrections: Tracked<Offset, Run>,
-    /// Under which keys the indexes of its stream have it.
+    /// The keys under which the stream's indexes list this group.
     pub(crate) listed: Listed,
 }
 
@@ -25,7 +25,7 @@ pub(crate) struct Cursor {
 pub(crate) struct Listed {
     /// A consumer has credit: wake the group when the stream's end is beyond this offset.
     pub(crate) waits_at: Option<Offset>,
-    /// Its first exception that no cut has come to: sweep the group when this offset is cut.
+    /// The group's first exception that is not cut yet: sweep the group when this offset is cut.
     pub(crate) exception: Option<Offset>,
     /// A seek is not finished.
     pub(crate) seeks: bool,
@@ -43,12 +43,12 @@ impl Cursor {
 }
 
 impl ConsumerGroup {
-    /// Where it stands; none for the group of a work queue.
+    /// The group's cursor; `None` for the group of a work queue.
     pub(crate) fn cursor_row(&self) -> Option<CursorRow> {
         self.cursor.as_ref().map(|cursor| cursor.row)
     }
 
-    /// Where a seek that is not finished goes to.
+    /// The target of an unfinished seek.
     pub(crate) fn seeking(&self) -> Option<Offset> {
         self.cursor.as_ref()?.row.seeking
     }
@@ -73,7 +73,7 @@ impl ConsumerGroup {
         (first < position).then(|| (first, count.min(position.0 - first.0)))
     }
 
-    /// The first message at or after an offset of whose earlier deliveries it knows something.
+    /// The first message at or after an offset for which the group has a record of earlier deliveries.
     pub(crate) fn first_known(&self, at: Offset) -> Option<Offset> {
         let cursor = self.cursor.as_ref();
         let history = cursor.and_then(|cursor| cursor.histories.first_in(at..));

@@ -9,11 +9,11 @@ use crate::data::failure::{FailureKind, Failures};
 use crate::data::id::{Offset, ReasonId};
 use crate::data::limits::REASON_ID_MAX;
 
-/// See the top of the file.
+/// The failure records of a group's messages, by offset range.
 #[derive(Default)]
 pub(crate) struct Failed {
     pub(crate) records: Spans<Record>,
-    /// Those of them that are [`Standing::Failing`]. They are in no row.
+    /// The messages that are [`Standing::Failing`]. This set is not stored.
     failing: Spans<()>,
 }
 
@@ -31,11 +31,11 @@ pub(crate) struct Record {
 /// What its failures mean for a message.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Standing {
-    /// They are shown.
+    /// The failures are shown.
     Shown,
-    /// They are shown, and the queue counts the message as failing.
+    /// The failures are shown, and the queue counts the message as failing.
     Failing,
-    /// The message was redriven. They are kept for the undo alone.
+    /// The message was redriven. Its failures are kept only for an undo.
     SetAside,
 }
 
@@ -84,7 +84,7 @@ impl Failed {
             let (old, stop) = self.alike(at, end);
             let (new, count) = (change(old), stop.0 - at.0);
             if new != old {
-                // Held first: both may have one reason, and these may be its only messages.
+                // Hold the new reason before releasing the old one: they may be the same, and these may be its only messages.
                 reasons.hold(new.and_then(|new| new.reason), count);
                 if let Some(old) = old {
                     self.remove(at, stop, old);
@@ -109,7 +109,7 @@ impl Failed {
         count
     }
 
-    /// Gives up the reasons of all messages, for the queue's deletion.
+    /// Releases the reasons of all messages, when the queue is deleted.
     pub(crate) fn cancel(&self, reasons: &mut Reasons) {
         for (_, span) in self.records.iter() {
             reasons.release(span.value.reason, span.count);
@@ -126,7 +126,7 @@ impl Failed {
         })
     }
 
-    /// The record of the message at `at`, and up to where before `end` its neighbours have the same.
+    /// The record of the message at `at`, and the end (at most `end`) of the neighbours that share it.
     pub(crate) fn alike(&self, at: Offset, end: Offset) -> (Option<Record>, Offset) {
         match self.records.at_or_after(at) {
             Some((first, span)) if first == at => (Some(span.value), at.plus(span.count).min(end)),
@@ -167,7 +167,7 @@ impl Record {
     }
 }
 
-/// Where the parts of a record begin in its word, as [`crate::RowKey::FailureSpans`] tells. The kind has the lowest bits.
+/// The bit positions of a record's parts in its word, as [`crate::RowKey::FailureSpans`] describes. The kind has the lowest bits.
 const STANDING_SHIFT: u32 = 2;
 const REASON_SHIFT: u32 = 4;
 const COUNT_SHIFT: u32 = 24;

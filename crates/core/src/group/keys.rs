@@ -62,7 +62,7 @@ pub(crate) struct Keys {
     /// The followers of all lines. Offset plus value, modulo 2^64, ascends within a line: it is the fence of the first grant.
     pub(crate) places: Spans<u64>,
     lines: BTreeMap<KeyHash, Line>,
-    /// Of the lines that have any.
+    /// The followers of each line that has any.
     followers: BTreeMap<KeyHash, VecDeque<Offset>>,
     /// How many followers are leased.
     pub(crate) leased_followers: u64,
@@ -76,7 +76,7 @@ pub(crate) struct Keys {
     pub(crate) to_serve: BTreeSet<SessionId>,
 }
 
-/// What every busy key has.
+/// The state of one busy key.
 #[derive(Clone, Copy)]
 pub(crate) struct Line {
     pub(crate) head: Offset,
@@ -121,7 +121,7 @@ impl Keys {
         self.lines.entry(key).or_insert(line).head
     }
 
-    /// The head of a key has left. Answers the next one, which may still be noted as aside; none if the key is free now.
+    /// Called after a key's head has left. Returns the next head, which may still be noted as aside; `None` if the key is free now.
     pub(crate) fn advance(&mut self, key: KeyHash) -> Option<Offset> {
         self.held.remove(&key);
         let follower = self.followers_of(key).front().copied();
@@ -171,7 +171,7 @@ impl Keys {
         self.places.get(at).is_some()
     }
 
-    /// Puts a message behind the followers of its line. The caller sees to its place.
+    /// Puts a message behind the followers of its line. The caller updates `places`.
     pub(crate) fn push_follower(&mut self, key: KeyHash, at: Offset) {
         self.followers.entry(key).or_default().push_back(at);
     }
@@ -242,7 +242,7 @@ impl Keys {
         (*holder == id).then_some(*head)
     }
 
-    /// The lines of the heads among `first..end` are not open for a consumer.
+    /// Marks the lines of the heads among `first..end` as not open for a consumer.
     pub(crate) fn close(&mut self, id: SessionId, first: Offset, end: Offset) {
         while let Some(head) = self.first_open(id, first).filter(|head| *head < end) {
             self.open.remove(&(id, head));

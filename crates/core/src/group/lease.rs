@@ -80,7 +80,7 @@ impl ConsumerGroup {
         true
     }
 
-    /// Where the range begins that a lease would go on with, and how many they are together.
+    /// The start of the range that `next` can be merged into, and their combined count.
     fn lease_to_join(&self, first: Offset, next: &LeaseRow) -> Option<(Offset, u32)> {
         let (start, before) = self.leases.last_in(..first)?;
         let alike = start.plus(u64::from(before.count)) == first
@@ -130,7 +130,7 @@ impl ConsumerGroup {
         Some(shifted(skip, count))
     }
 
-    /// Ends `count` leases from `from` on, all in the range that begins at `start`; `bytes` tells their size. The messages
+    /// Ends `count` leases from `from` on, all in the range that begins at `start`; `bytes` supplies their size. The messages
     /// are in no state now: the caller moves them on.
     pub(crate) fn end_leases(
         &mut self,
@@ -163,7 +163,7 @@ impl ConsumerGroup {
         deadline: LeaseTime,
         context: &mut ApplyContext,
     ) {
-        // A whole range that stays by itself is changed in its place: a renewal may meet very many.
+        // A whole range that merges with no other is updated in place: a renewal may touch very many.
         if let Some(whole) = self.leases.get(&start).copied()
             && (start, whole.count) == (from, count)
             && self
@@ -183,9 +183,9 @@ impl ConsumerGroup {
         }
     }
 
-    /// A consumer settled or extended a lease: those that it got later it has not begun, and they last as long from now on. That
-    /// is noted with the session, a little longer than it must be, so that most settlements change nothing;
-    /// a lease finds it there when its own time is over.
+    /// Called when a consumer settles or extends a lease. It has not begun its newer leases, so they are renewed from now on.
+    /// The renewal is stored in the session, with some slack, so that most settlements change nothing.
+    /// It is looked up when a lease reaches its own deadline.
     pub(crate) fn renew_after(
         &mut self,
         id: SessionId,
@@ -226,8 +226,8 @@ impl ConsumerGroup {
         }
     }
 
-    /// Leases that a renewal covered and the next one does not, since they are older than the message that was settled: a worker
-    /// that does several things at a time still has them.
+    /// Preserves the last renewal for leases that the next one does not cover, since they are older than the settled message: a worker
+    /// that handles several messages at a time still has them.
     fn keep_renewal(
         &mut self,
         id: SessionId,

@@ -1,7 +1,7 @@
 //! The consumers of a queue that have credit, in the order in which they get messages.
 //!
-//! Who let leases lapse stands behind all others, and who holds a message that was granted alone between them. Among these those of a
-//! higher priority come first, and among equals the one that waits for the longest time.
+//! Consumers that let leases lapse come last. Just before them are those that hold a message which was granted alone. Within each
+//! part, a higher priority comes first, and among equals the consumer that has waited longest.
 
 use core::cmp::Reverse;
 use core::ops::RangeInclusive;
@@ -12,7 +12,7 @@ use crate::data::id::SessionId;
 use crate::data::row::{Alone, SessionRow};
 use crate::group::ConsumerGroup;
 
-/// Whose turn it may be.
+/// Consumers that may get a turn.
 const TAKERS: u8 = 0;
 /// Consumers that hold a message which was granted alone, and get nothing for now.
 const RESTING: u8 = 1;
@@ -75,7 +75,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Takes a consumer out of the line, and gives it. If it was kept free, another one must be.
+    /// Takes a consumer out of the line, and returns its session. If it was kept free, another one must be.
     pub(crate) fn leave_line<'a>(
         &mut self,
         id: SessionId,
@@ -92,14 +92,14 @@ impl ConsumerGroup {
         Some(session)
     }
 
-    /// Those in line from the first to the last, but for who gets nothing for now.
+    /// The consumers in line, in order, except those that get nothing for now.
     pub(crate) fn in_line(&self) -> impl Iterator<Item = SessionId> {
         let parts = [TAKERS, LATE].into_iter();
         let places = parts.flat_map(|part| self.line.range(Place::all_of(part)));
         places.map(|(_, id)| *id)
     }
 
-    /// Those in line whose turn it may be.
+    /// The consumers in line that may get a turn.
     pub(crate) fn takers(&self, context: &ApplyContext) -> impl Iterator<Item = SessionId> {
         let places = match self.active.as_deref() {
             Some(active) => {

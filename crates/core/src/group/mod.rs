@@ -39,25 +39,24 @@ use crate::group::line::Place;
 use crate::group::parked::Parked;
 use crate::group::ready::Ready;
 
-/// See the top of the file.
+/// The delivery state of one queue: its consumers, and the state of each message.
 #[derive(Default)]
 pub(crate) struct ConsumerGroup {
-    /// Whose messages they are.
+    /// The queue that the group belongs to.
     pub(crate) queue: QueueId,
     pub(crate) next_fence: Fence,
     pub(crate) next_turn: u64,
     pub(crate) next_attempt: u64,
     pub(crate) ready: Ready,
     pub(crate) keys: OnDemand<Keys>,
-    /// Where it stands, if it reads a stream.
+    /// The group's cursor, if it reads a stream.
     pub(crate) cursor: Option<Box<Cursor>>,
     pub(crate) leases: Tracked<Offset, LeaseRow>,
-    /// Messages under the leases.
+    /// The number of leased messages.
     pub(crate) in_flight: u64,
-    /// Deliveries of messages that are not in flight, where there were any.
+    /// The delivery counts of messages that were delivered before and are not in flight.
     pub(crate) returned: OnDemand<Spans<u32>>,
-    /// What the last fences of messages that are not in flight are beyond their offsets, where there were any: by them
-    /// late settlements are known.
+    /// Last fence minus offset, for messages that were leased before and are not in flight. Late settlements are recognised by it.
     pub(crate) left: OnDemand<Spans<u64>>,
     /// Messages that wait for a retry.
     pub(crate) delayed: OnDemand<Spans<LeaseTime>>,
@@ -74,11 +73,11 @@ pub(crate) struct ConsumerGroup {
     pub(crate) line: OnDemand<BTreeMap<Place, SessionId>>,
     /// The next turn is that of messages which are granted alone: see `turns`.
     pub(crate) alone_next: bool,
-    /// Boxed, as are the next ones: few of many queues have them.
+    /// Boxed, like the next fields, because few queues have them.
     pub(crate) kept_free: Option<Box<KeptFree>>,
     /// Deliveries that the queue's rate allows: see `allowance`.
     pub(crate) allowance: Option<Box<Allowance>>,
-    /// Who alone gets messages, in a queue with a single active consumer.
+    /// The active consumer, in a queue with a single active consumer.
     pub(crate) active: Option<Box<SessionId>>,
     /// Consumers that let leases lapse and were not heard of since, by the last fence of these.
     pub(crate) lapsed: OnDemand<BTreeMap<Fence, (SessionId, Lapse)>>,
@@ -95,9 +94,9 @@ pub(crate) struct ConsumerGroup {
 /// A consumer in line that takes nothing more, to be free for a message that is granted alone: see `turns`.
 #[derive(Clone, Copy)]
 pub(crate) struct KeptFree {
-    /// It holds something. None where somebody was kept free in vain the last time.
+    /// The consumer, which still holds messages. `None` if the last attempt to keep one free was in vain.
     pub(crate) consumer: Option<SessionId>,
-    /// Until when it is, or was.
+    /// Until when the consumer is, or was, kept free.
     pub(crate) until: LeaseTime,
 }
 
@@ -130,7 +129,7 @@ impl ConsumerGroup {
             .saturating_add(self.parked.len())
     }
 
-    /// Messages that are ready later, by themselves.
+    /// How many messages will become ready by themselves later.
     pub(crate) fn waiting(&self) -> u64 {
         self.delayed.len().saturating_add(self.scheduled.len())
     }
@@ -169,7 +168,7 @@ impl ConsumerGroup {
         Some(count)
     }
 
-    /// Takes messages from `at` on that are not leased out of the state that they are in, up to `max` neighbours; how many. They
+    /// Takes up to `max` neighbouring messages that are not leased out of their state, from `at` on. Returns how many. They
     /// are in no state now.
     pub(crate) fn take_out(&mut self, at: Offset, max: u64, context: &mut ApplyContext) -> u64 {
         let here = |found: Option<(Offset, u64)>| match found {
@@ -233,13 +232,13 @@ impl ConsumerGroup {
         self.state_range(at).is_some_and(|(first, _)| first == at)
     }
 
-    /// Whether nobody has or had a message that is here.
+    /// Whether a message of this group is not leased and never was.
     pub(crate) fn is_untouched(&self, at: Offset) -> bool {
         let was_leased = self.returned.get(at).is_some() || self.left.get(at).is_some();
         !was_leased && self.lease_of(at).is_none()
     }
 
-    /// Tells all messages in any state, as ranges in no order.
+    /// Visits all messages in any state, as ranges in no order.
     pub(crate) fn each_live(&self, mut each: impl FnMut(Offset, u64)) {
         for (_, first, count) in self.ready.iter() {
             each(first, count);
@@ -258,7 +257,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// The same for those that are heads or followers if they have a key, and do not wait aside. The tail of a group is among them.
+    /// Visits the messages that are heads or followers if they have a key, and do not wait aside. This includes a group's tail.
     pub(crate) fn each_begun(&self, mut each: impl FnMut(Offset, u64)) {
         for (first, count) in self.ready.grantable() {
             each(first, count);
@@ -274,7 +273,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Takes its timers, cleanups and reasons back, for the queue's deletion.
+    /// Cancels the group's timers and cleanups and releases its reasons, when the queue is deleted.
     pub(crate) fn cancel(&self, context: &mut ApplyContext) {
         let queue = self.queue;
         for (first, lease) in self.leases.iter() {

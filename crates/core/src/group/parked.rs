@@ -7,13 +7,13 @@ use crate::collections::tracked::Tracked;
 use crate::data::id::Offset;
 use crate::data::row::ParkedRow;
 
-/// See the top of the file.
+/// The parked messages of a group, held and unheld.
 #[derive(Default)]
 pub(crate) struct Parked {
-    /// Those that go on when their dead-letter target takes them.
+    /// The messages that move on when their dead-letter target accepts them.
     pub(crate) unheld: Tracked<Offset, ParkedMessage>,
     pub(crate) held: Tracked<Offset, ParkedMessage>,
-    /// Of all of them.
+    /// The total size of all parked messages.
     pub(crate) bytes: u128,
 }
 
@@ -82,14 +82,14 @@ impl Parked {
         Some(parked.row)
     }
 
-    /// Lets a message that is held be parked as any other.
+    /// Turns a held message into an ordinary parked one.
     pub(crate) fn unhold(&mut self, at: Offset) {
         if let Some(parked) = self.held.remove(&at) {
             self.unheld.insert(at, parked);
         }
     }
 
-    /// Puts in a stored row. False if the offset was taken.
+    /// Loads a stored row. Returns false if the offset was taken.
     pub(crate) fn load(&mut self, at: Offset, row: ParkedRow, is_held: bool) -> bool {
         self.of(is_held).load(at, ParkedMessage { row, bytes: 0 })
     }

@@ -15,12 +15,12 @@ use crate::data::id::{Offset, QueueId};
 use crate::data::limits::{PRIORITY_DEFAULT, PRIORITY_MAX};
 use crate::data::row::{Row, RowKey, StoredSpan};
 
-/// See the top of the file. Neighbours are told as the first of them and how many they are.
+/// The ready messages of a group, by priority. Neighbours are reported as a first offset and a count.
 #[derive(Default)]
 pub(crate) struct Ready {
-    /// Those of the usual priority.
+    /// The messages of the default priority.
     usual: Level,
-    /// The others, by priority; none where all is usual. An empty level stays until its rows are drained.
+    /// The other messages, by priority; `None` if there are no other levels. An empty level stays until its rows are drained.
     #[expect(
         clippy::box_collection,
         reason = "there may be a million queues, and most have none"
@@ -51,24 +51,24 @@ impl Ready {
         levels.fold(0, u64::saturating_add)
     }
 
-    /// How many of them are below an offset.
+    /// How many ready messages are below an offset.
     pub(crate) fn len_below(&self, end: Offset) -> u64 {
         let kinds = self.levels().flat_map(|(_, level)| level.kinds());
         kinds.map(|spans| spans.len_below(end)).sum()
     }
 
-    /// How many of them wait aside.
+    /// How many ready messages wait aside.
     pub(crate) fn aside_len(&self) -> u64 {
         self.levels().map(|(_, level)| level.aside.len()).sum()
     }
 
-    /// Those that wait aside, in any order.
+    /// The messages that wait aside, in any order.
     pub(crate) fn aside(&self) -> impl Iterator<Item = (Offset, u64)> {
         let aside = self.levels().flat_map(|(_, level)| level.aside.iter());
         aside.map(|(first, span)| (first, span.count))
     }
 
-    /// All others, in any order.
+    /// The ready messages that do not wait aside, in any order.
     pub(crate) fn grantable(&self) -> impl Iterator<Item = (Offset, u64)> {
         let levels = self.levels();
         let all = levels.flat_map(|(_, level)| level.together.iter().chain(level.alone.iter()));
@@ -94,13 +94,13 @@ impl Ready {
         Some(first)
     }
 
-    /// Puts messages in that are not in it, at their old places.
+    /// Inserts messages at their old places. They must not be present already.
     pub(crate) fn put(&mut self, first: Offset, count: u64, priority: u8, alone: bool) {
         let level = self.level_mut(priority);
         level.of_mut(alone).insert(first, count, ());
     }
 
-    /// The same for messages that wait aside.
+    /// Like `put`, for messages that wait aside.
     pub(crate) fn put_aside(&mut self, first: Offset, count: u64, priority: u8) {
         self.level_mut(priority).aside.insert(first, count, ());
     }
@@ -124,7 +124,7 @@ impl Ready {
         }
     }
 
-    /// Takes out those of `first..end` that are in it.
+    /// Removes the ready messages among `first..end`.
     pub(crate) fn remove(&mut self, first: Offset, end: Offset) {
         self.usual.remove(first, end);
         for level in self
@@ -142,12 +142,12 @@ impl Ready {
         found.min_by_key(|(first, _)| *first)
     }
 
-    /// The same among those of one priority.
+    /// The first neighbours of one priority at or after an offset.
     pub(crate) fn of_priority(&self, priority: u8, at: Offset) -> Option<(Offset, u64)> {
         self.level(priority)?.at_or_after(at)
     }
 
-    /// All of them and their priorities, in any order.
+    /// All ready messages and their priorities, in any order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (u8, Offset, u64)> {
         self.levels().flat_map(|(priority, level)| {
             let all = level.kinds().into_iter().flat_map(Spans::iter);
@@ -203,7 +203,7 @@ impl Ready {
         }
     }
 
-    /// Tells every row that changed since the last time, and what it is now.
+    /// Reports every row that changed since the last call, with its current value.
     pub(crate) fn drain_changes(
         &mut self,
         rows_left: &mut usize,
@@ -224,12 +224,12 @@ impl Ready {
         }
     }
 
-    /// Puts in a stored row of the usual priority. False if it cannot be.
+    /// Loads a stored row of the default priority. Returns false if it is invalid.
     pub(crate) fn load(&mut self, at: Offset, row: &[StoredSpan], alone: bool) -> bool {
         self.usual.of_mut(alone).load(at, row)
     }
 
-    /// The same for another priority; `number` is that of [`RowKey::LevelSpans`].
+    /// Like `load`, for another priority; `number` is that of [`RowKey::LevelSpans`].
     pub(crate) fn load_level(&mut self, number: u64, at: Offset, row: &[StoredSpan]) -> bool {
         let priority = u8::try_from(number / 2).ok();
         let priority = priority.filter(|p| *p <= PRIORITY_MAX && *p != PRIORITY_DEFAULT);
@@ -239,7 +239,7 @@ impl Ready {
         })
     }
 
-    /// The same for messages that wait aside.
+    /// Like `load`, for messages that wait aside.
     pub(crate) fn load_aside(&mut self, priority: u64, at: Offset, row: &[StoredSpan]) -> bool {
         let priority = u8::try_from(priority).ok().filter(|p| *p <= PRIORITY_MAX);
         priority.is_some_and(|priority| self.level_mut(priority).aside.load(at, row))

@@ -99,7 +99,7 @@ impl ConsumerGroup {
         keys.extend(attempts.map(|number| RowKey::Attempt(queue, number)));
     }
 
-    /// Tells every row that changed since the last time, and what it is now.
+    /// Reports every row that changed since the last call, with its current value.
     pub(crate) fn drain_changes(
         &mut self,
         rows_left: &mut usize,

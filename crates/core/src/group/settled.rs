@@ -14,7 +14,7 @@ pub(crate) fn forgotten_at(bucket: u64) -> LeaseTime {
     LeaseTime(end).plus_ms(SETTLED_MEMORY_MS)
 }
 
-/// What offset and fence of neighbours have in common.
+/// The difference of fence and offset, which neighbours share.
 pub(crate) fn fence_minus_offset(fence: Fence, offset: Offset) -> u64 {
     fence.0.wrapping_sub(offset.0)
 }
@@ -41,7 +41,7 @@ impl ConsumerGroup {
         settled.insert(first, count, fence_minus_offset(first_fence, first));
     }
 
-    /// The same for messages that were given up, but for those that are parked (in version 1 for these, too).
+    /// Remembers given-up messages as settled, except parked ones (version 1 includes those).
     pub(crate) fn remember_given_up(
         &mut self,
         first: Offset,
@@ -114,7 +114,7 @@ impl ConsumerGroup {
         (status, end)
     }
 
-    /// Removes up to `max` spans of a bucket; how many, and whether nothing of it is left.
+    /// Removes up to `max` spans of a bucket. Returns how many, and whether the bucket is now empty.
     pub(crate) fn forget_settled(&mut self, bucket: u64, max: usize) -> (usize, bool) {
         let Some(settled) = self.settled.get_mut(&bucket) else {
             return (0, true);

@@ -12,25 +12,25 @@ use crate::data::id::SessionId;
 use crate::group::ConsumerGroup;
 
 impl ConsumerGroup {
-    /// Sees to it that somebody gets messages, if anybody can.
+    /// Makes sure that a consumer is active, if any can take messages.
     pub(crate) fn see_to_active(&mut self, context: &mut ApplyContext) {
         let first = self.in_line().next();
         match (&self.active, first) {
             (None, Some(first)) => self.active = Some(Box::new(first)),
-            // Whoever is active and in line has a connection.
+            // An active consumer that is in line has a connection.
             (Some(active), Some(_)) => end_grace(**active, context),
             (_, None) => {}
         }
     }
 
-    /// Whether somebody else holds messages than the active consumer.
+    /// Whether anybody other than the active consumer holds messages.
     pub(crate) fn others_hold(&self, context: &ApplyContext) -> bool {
         let active = self.active.as_deref();
         let active = active.and_then(|id| context.sessions.get(id));
         self.in_flight > active.map_or(0, |session| session.held)
     }
 
-    /// A consumer let a lease end: if it is the active one, somebody else is from now on, if anybody can.
+    /// Called when a consumer lets a lease lapse. If it is the active one, another consumer takes over if possible.
     pub(crate) fn pass_on(&mut self, id: SessionId) {
         let other = self.in_line().find(|other| *other != id);
         if let (Some(active), Some(other)) = (self.active.as_deref_mut(), other)
@@ -41,7 +41,7 @@ impl ConsumerGroup {
     }
 }
 
-/// A consumer has no time left to come back, if it lost its connection: its session ends in this entry, or as soon as its messages
+/// Ends a consumer's grace period, if it lost its connection: its session ends in this entry, or as soon as its messages
 /// can go back.
 fn end_grace(id: SessionId, context: &mut ApplyContext) {
     let now = context.lease_now;

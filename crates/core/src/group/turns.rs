@@ -1,13 +1,13 @@
 //! Whose turn it is to get messages, and of which kind.
 //!
-//! Consumers that have credit stand in line. Who let leases lapse stands behind all others, with credit for one message, until it
-//! is heard of again. While anybody else has credit it gets nothing, though that one may get nothing either for now.
+//! Consumers that have credit stand in line. One that let leases lapse stands last, with credit for one message, until it is heard
+//! from again. It gets nothing while another consumer has credit, even if that one gets nothing for now either.
 //!
 //! A message that is granted *alone* goes to a consumer that holds nothing. Where all of them are busy, the first one in
 //! line is kept free for it: it gets nothing else. A job may last for hours, so this ends after a moment. Then that consumer
 //! gets the message beside what it holds, and so does the first in line for a while, without a wait: many such messages cost
-//! little. Who has one gets nothing more until it settles it, or extends it, which is a sign that it works. The higher priority comes
-//! first among them and the others, and equal ones have their turns by turns, so that neither waits for ever.
+//! little. A consumer that has one gets nothing more until it settles it, or extends it, which shows that it works. Between these
+//! messages and the others the higher priority comes first. At equal priority the two kinds alternate, so that neither starves.
 
 use alloc::boxed::Box;
 
@@ -22,14 +22,14 @@ use crate::group::{ConsumerGroup, KeptFree};
 /// Which messages somebody gets in a turn.
 #[derive(Clone, Copy)]
 pub(crate) struct Turn {
-    /// One that is granted alone, or others.
+    /// Whether the turn is for one message that is granted alone.
     pub(crate) alone: bool,
-    /// Down to this priority: before lower ones, one that is granted alone is next.
+    /// The lowest priority of this turn. A message that is granted alone comes before lower ones.
     pub(crate) least_priority: u8,
 }
 
 impl Turn {
-    /// Of the messages behind those that a consumer holds of their keys.
+    /// The turn for followers: the messages behind those that a consumer holds of their keys.
     pub(crate) const OF_FOLLOWERS: Self = Self {
         alone: false,
         least_priority: 0,
@@ -37,7 +37,7 @@ impl Turn {
 }
 
 impl ConsumerGroup {
-    /// A consumer does not hold leases any more that it held.
+    /// Notes that some of a consumer's leases have ended.
     pub(crate) fn note_end(
         &mut self,
         id: SessionId,
@@ -97,7 +97,7 @@ impl ConsumerGroup {
     pub(crate) fn next_turn(&mut self, context: &mut ApplyContext) -> Option<(SessionId, bool)> {
         let (alone, others) = (self.ready.highest(true), self.ready.highest(false));
         if alone.is_none() {
-            // What a consumer was kept free for is gone.
+            // The message that a consumer was kept free for is gone.
             self.keep_none_free(context);
         } else if self.alone_is_first()
             && let Some(id) = self.next_for_alone(context)
@@ -107,12 +107,12 @@ impl ConsumerGroup {
         others?;
         let mut takers = self.takers(context);
         let id = takers.find(|id| Some(*id) != self.kept_free());
-        // Nobody is kept free from what has a higher priority.
+        // A consumer that is kept free still gets messages of a higher priority.
         let kept_free = self.kept_free().filter(|_| others > alone);
         Some((id.or(kept_free)?, false))
     }
 
-    /// Whether a message that is granted alone is next: the higher priority is, and of equal ones each kind in its turn.
+    /// Whether a message that is granted alone is next. The higher priority wins, and at equal priority the kinds alternate.
     fn alone_is_first(&self) -> bool {
         match (self.ready.highest(true), self.ready.highest(false)) {
             (Some(alone), Some(others)) if alone == others => self.alone_next,
@@ -143,7 +143,7 @@ impl ConsumerGroup {
         self.turn(self.alone_is_first())
     }
 
-    /// A turn of one kind. Among equal ones the other kind is next.
+    /// Begins a turn of one kind. At equal priority the other kind is next.
     fn turn(&mut self, alone: bool) -> Turn {
         let waiting = self.ready.highest(true);
         let has_to_wait = alone || self.alone_is_first();
@@ -173,7 +173,7 @@ impl ConsumerGroup {
         None
     }
 
-    /// The first one whose turn it may be that holds nothing.
+    /// The first consumer that may get a turn and holds nothing.
     fn idle_in_line(&self, context: &ApplyContext) -> Option<SessionId> {
         let is_idle = |id: &SessionId| {
             let session = context.sessions.get(id);
@@ -183,7 +183,7 @@ impl ConsumerGroup {
         sought.find(is_idle)
     }
 
-    /// Lets a consumer in line take nothing more until it holds nothing, for so long at most.
+    /// Withholds messages from a consumer in line until it holds nothing, for a limited time.
     fn keep_free(&mut self, id: SessionId, context: &mut ApplyContext) {
         if let Some(session) = context.sessions.get_mut(&id) {
             session.row.alone = Alone::Waits;
@@ -198,7 +198,7 @@ impl ConsumerGroup {
         self.kept_free.as_ref()?.consumer
     }
 
-    /// Whoever is kept free takes messages again, in its old place in line. What it was kept free for is next.
+    /// Lets the consumer that is kept free take messages again, in its old place in line. The message it was kept free for is next.
     pub(crate) fn keep_none_free(&mut self, context: &mut ApplyContext) {
         let Some(id) = self.kept_free() else {
             return;
@@ -253,7 +253,7 @@ impl ConsumerGroup {
         self.pass_on(id);
     }
 
-    /// A consumer settles or extends something: whatever it let lapse, it works.
+    /// Notes that a consumer settled or extended a lease: it is working, even if it let others lapse.
     pub(crate) fn hear_of(&mut self, id: SessionId, context: &mut ApplyContext) {
         let session = context.sessions.get(&id);
         let Some(lapse) = session.and_then(|session| session.row.lapse) else {

@@ -25,7 +25,7 @@ impl FreeBudget {
         self.messages == 0 || self.runs == 0
     }
 
-    /// Takes what the first of the messages `first..end` cost, as many as it can; where these end.
+    /// Charges the budget for as many of the messages `first..end` as it covers. Returns where these end.
     fn take(&mut self, messages: &Messages, first: Offset, end: Offset) -> Offset {
         let (end, mut stop) = (end.min(first.plus(self.messages)), first);
         // Neighbours with one key cost as much as a run.
@@ -65,7 +65,7 @@ impl Messages {
 }
 
 impl MessageStore {
-    /// A group has leased the cut messages `first..end`, which are not freed yet.
+    /// Notes that a group has leased the cut messages `first..end`, which are not freed yet.
     pub(crate) fn hold(&mut self, source: Source, first: Offset, end: Offset) {
         let Some(stream) = self[source].stream.as_deref_mut() else {
             return;
@@ -80,7 +80,7 @@ impl MessageStore {
         }
     }
 
-    /// That lease has ended, and the group does not read these messages again.
+    /// Undoes `hold`: the lease has ended, and the group does not read these messages again.
     ///
     /// # Errors
     /// A broken invariant: they are not held.
@@ -180,7 +180,7 @@ impl MessageStore {
     }
 }
 
-/// How many groups hold the message at `at`, and up to where those before `end` are held by as many.
+/// How many groups hold the message at `at`, and the end (at most `end`) of the neighbours with the same count.
 fn held_alike(held: &Spans<u32>, at: Offset, end: Offset) -> (u32, Offset) {
     match held.at_or_after(at) {
         Some((first, span)) if first == at => (span.value, end.min(at.plus(span.count))),

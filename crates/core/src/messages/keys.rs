@@ -29,7 +29,7 @@ impl Messages {
         })
     }
 
-    /// All of them.
+    /// All ranges of neighbours with a key among `first..end`.
     pub(crate) fn key_parts(&self, first: Offset, end: Offset) -> impl Iterator<Item = KeyPart> {
         let start = self.key_part(first, end);
         core::iter::successors(start, move |part| self.key_part(part.end, end))

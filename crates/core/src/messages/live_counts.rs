@@ -11,7 +11,7 @@ use crate::data::row::share;
 use crate::data::view::LiveBodies;
 use crate::messages::runs::EntryPart;
 
-/// See the top of the file.
+/// The number and bytes of live messages for each bucket of log indexes.
 #[derive(Default)]
 pub(crate) struct LiveCounts {
     buckets: BTreeMap<u64, LiveBodies>,
@@ -38,7 +38,7 @@ impl LiveCounts {
         }
     }
 
-    /// Notes how many queues have messages now, and counts those that the first one got or the last one left.
+    /// Updates how many queues have these messages. The live counts change only with the first copy and the last.
     fn change_copies(&mut self, part: &EntryPart, first: MessageId, change: fn(u32) -> u32) {
         let first = first.0;
         let end = first.saturating_add(part.messages);
@@ -96,7 +96,7 @@ impl LiveCounts {
         }
     }
 
-    /// Live messages in at most so many buckets of an index range, and where to go on.
+    /// Counts the live messages in a limited number of buckets of an index range. Also returns where to continue.
     pub(crate) fn live_in(
         &self,
         first_index: u64,
@@ -134,7 +134,7 @@ impl LiveCounts {
         }
     }
 
-    /// What moved; none if it was not watched all the time.
+    /// Takes the bodies of the messages that moved; `None` if moves were not watched the whole time.
     pub(crate) fn take_moves(&mut self) -> Option<Vec<BodyRef>> {
         self.moved.take()
     }
@@ -145,7 +145,7 @@ impl LiveCounts {
         first_index <= last_index && self.buckets.range(first..=last).next().is_some()
     }
 
-    /// Where the live ones are, first and last index of each run of buckets, ascending.
+    /// The first and last index of each run of buckets with live messages, ascending.
     pub(crate) fn live_runs(&self) -> Vec<(u64, u64)> {
         let mut runs: Vec<(u64, u64)> = Vec::new();
         for bucket in self.buckets.keys() {

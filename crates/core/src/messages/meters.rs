@@ -12,7 +12,7 @@ use crate::data::id::saturating_u32;
 #[derive(Clone, Copy)]
 pub(crate) struct Meter(u32);
 
-/// See the top of the file.
+/// The byte counters of all namespaces.
 #[derive(Default)]
 pub(crate) struct Meters {
     /// Never shrinks, so every meter that was given out is in bounds.
@@ -29,7 +29,7 @@ impl Meters {
         })
     }
 
-    /// Nothing is connected to it any more.
+    /// Frees a meter to which nothing is connected any more.
     pub(crate) fn close(&mut self, meter: Option<Meter>) {
         self.free.extend(meter);
     }
@@ -48,7 +48,7 @@ impl Meters {
 }
 
 impl Messages {
-    /// What its meter counts. What a stream has cut does not count, though it is freed later.
+    /// The bytes that the meter counts for these messages. Cut messages do not count, though they are freed later.
     #[inline]
     pub(super) fn weight(&self) -> u128 {
         let stream = self.stream.as_deref();

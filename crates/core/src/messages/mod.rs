@@ -28,7 +28,7 @@ use crate::messages::meters::Meter;
 use crate::messages::runs::Runs;
 use crate::messages::stream::Stream;
 
-/// One message as its run tells it.
+/// One message, as its run describes it.
 #[derive(Clone, Copy)]
 pub(crate) struct Message {
     pub(crate) id: MessageId,
@@ -69,17 +69,17 @@ pub(crate) struct Messages {
     pub(crate) runs: Runs,
     /// Histories of dead letters.
     pub(crate) deaths: Tracked<Offset, History>,
-    /// The priorities of messages that have another one than the usual.
+    /// The priorities that differ from the default.
     pub(crate) priorities: Spans<u8>,
-    /// The keys of those that have one.
+    /// The keys of the messages that have one.
     pub(crate) keys: OnDemand<Spans<KeyHash>>,
-    /// When those expire that do, in whatever state they are.
+    /// The expiry times of the messages that have one, in any state.
     pub(crate) expiries: Deadlines,
     /// Bytes of all messages; wide, so that no claim of a publish can overflow the sum.
     pub(crate) bytes: u128,
-    /// Where they are counted with those of their namespace.
+    /// The meter of their namespace.
     meter: Option<Meter>,
-    /// What is known besides, if they are the kept messages of a stream.
+    /// Extra state, if these are the kept messages of a stream.
     pub(crate) stream: Option<Box<Stream>>,
 }
 
@@ -116,7 +116,7 @@ impl Messages {
         bytes
     }
 
-    /// What a message went through; nothing but for dead letters.
+    /// A message's history, which is empty except for dead letters.
     pub(crate) fn history(&self, at: Offset) -> History {
         self.deaths.get(&at).cloned().unwrap_or_default()
     }
@@ -125,7 +125,7 @@ impl Messages {
         self.priorities.get(at).unwrap_or(PRIORITY_DEFAULT)
     }
 
-    /// Tells neighbours in parts of equal priority.
+    /// Visits neighbours in parts of equal priority.
     pub(crate) fn each_priority(
         &self,
         first: Offset,
@@ -146,12 +146,12 @@ impl Messages {
         }
     }
 
-    /// How many of `max` messages from `first` on can be told together.
+    /// Up to `max` messages from `first` on that can be reported as one part.
     pub(crate) fn run_part(&self, first: Offset, max: u64) -> Option<RunPart> {
         self.part_of(self.runs.at(first)?, first, max)
     }
 
-    /// The same, where their run is known, and where that begins.
+    /// Like `run_part`, for a caller that already knows the run and its start.
     pub(crate) fn part_of(
         &self,
         (start, run): (Offset, Run),

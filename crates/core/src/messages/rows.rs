@@ -18,7 +18,7 @@ impl Messages {
         }
     }
 
-    /// The same for the rows that say which message has which [`crate::KeyHash`].
+    /// The key of the rows that say which message has which [`crate::KeyHash`]. The kept messages of a stream have their own.
     fn key_spans_key(&self) -> Key {
         match self.stream {
             Some(_) => RowKey::KeptKeySpans,
@@ -63,7 +63,7 @@ impl Messages {
         add(RowKey::KeptExpirySpans, kept_expiries);
     }
 
-    /// Tells every row that changed since the last time, and what it is now.
+    /// Reports every row that changed since the last call, with its current value.
     pub(crate) fn drain_changes(
         &mut self,
         rows_left: &mut usize,

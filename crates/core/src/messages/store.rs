@@ -1,4 +1,4 @@
-//! The messages of all queues, apart from those who read them.
+//! The messages of all queues, stored separately from their readers.
 //!
 //! A queue owns no messages. It has a [`Source`], by which it finds them here. So several readers can have the same source, as the
 //! groups of a stream do, and each reads it by the same code as a work queue.
@@ -27,7 +27,7 @@ impl Source {
     }
 }
 
-/// See the top of the file.
+/// Owns the messages of all queues, indexed by `Source`.
 #[derive(Default)]
 pub(crate) struct MessageStore {
     /// Never shrinks, so every source that was given out is in bounds.
@@ -53,7 +53,7 @@ pub(crate) struct MessageStore {
 }
 
 impl MessageStore {
-    /// Begins the messages of a queue; there are none yet.
+    /// Opens an empty source for a queue's messages.
     pub(crate) fn open(&mut self, owner: QueueId, next_offset: Offset) -> Source {
         let source = self.free.pop().unwrap_or_else(|| {
             self.slots.push(Box::default());
@@ -65,7 +65,7 @@ impl MessageStore {
         source
     }
 
-    /// Ends them. The caller has released their bodies, and nobody uses the source again.
+    /// Closes a source. The caller has released its bodies, and nobody uses it again.
     pub(crate) fn close(&mut self, source: Source) {
         let messages = core::mem::take(&mut self[source]);
         messages.expiries.cancel(messages.owner, &mut self.expiries);
@@ -73,7 +73,7 @@ impl MessageStore {
         self.free.push(source);
     }
 
-    /// Adds messages at the end, and answers the offset of the first. With `keeps_sizes` no message before them changes its size.
+    /// Adds messages at the end, and returns the offset of the first. With `keeps_sizes` no earlier message changes its size.
     pub(crate) fn append(
         &mut self,
         source: Source,
@@ -116,7 +116,7 @@ impl MessageStore {
         self.slots[source.slot()].revive(first, end, &mut self.live)
     }
 
-    /// Gives neighbours that do not expire a time at which they do.
+    /// Sets an expiry time for neighbours that have none.
     pub(crate) fn set_expiry(&mut self, source: Source, first: Offset, count: u64, at: WallTime) {
         let Messages {
             owner, expiries, ..
@@ -132,7 +132,7 @@ impl MessageStore {
         expiries.remove(first, end, *owner, &mut self.expiries);
     }
 
-    /// Puts in a stored row of such times. False if it cannot be.
+    /// Loads a stored row of expiry times. Returns false if it is invalid.
     pub(crate) fn load_expiries(&mut self, source: Source, at: Offset, row: &[StoredSpan]) -> bool {
         let Messages {
             owner, expiries, ..

@@ -15,17 +15,17 @@ use crate::data::row::{Run, StreamRow};
 use crate::data::settings::QueueSettings;
 use crate::data::view::{QueueView, StreamView};
 
-/// A stream has a [`Mark`] for every so many runs. A search unpacks no more than these.
+/// The number of runs per [`Mark`] of a stream, and so the most that a search unpacks.
 const RUNS_PER_MARK: u32 = 256;
 
-/// What the [`Messages`] of a stream know besides.
+/// The extra state that the [`Messages`] of a stream have.
 #[derive(Default)]
 pub(crate) struct Stream {
     /// See [`StreamRow::freed_below`].
     pub(super) freed_below: Offset,
     /// See [`StreamRow::last_cut_time`].
     last_cut_time: Option<WallTime>,
-    /// When those expire that have a time to live of their own. Nothing happens at that time: a group passes them over.
+    /// The expiry times of messages with their own time to live. Nothing happens at that time: a group skips them.
     pub(crate) expiries: Spans<WallTime>,
     /// How many groups it has.
     pub(crate) groups: u64,
@@ -154,7 +154,7 @@ impl Messages {
         limits.fold(self.first_offset, Offset::max)
     }
 
-    /// The first message that has at least so many bytes before it, or else the newest one. The oldest kept one has fewer.
+    /// The first message with at least `bytes` bytes before it, or else the newest one. The oldest kept one has fewer.
     fn offset_after(&self, stream: &Stream, bytes: u128) -> Offset {
         let from = stream.last_mark(self.first_offset, |mark| mark.bytes_before < bytes);
         let mut missing = bytes - from.bytes_before;
@@ -203,7 +203,7 @@ impl Messages {
         }
     }
 
-    /// Adds what a stream keeps to its view, which tells of its delayed messages so far.
+    /// Adds a stream's kept messages to its view, which so far covers only its delayed ones.
     pub(crate) fn stream_view<'a>(&self, view: QueueView<'a>) -> QueueView<'a> {
         let stream = self.stream.as_deref().filter(|_| self.kept() > 0);
         let bytes = u64::try_from(stream.map_or(0, Stream::kept_bytes)).unwrap_or(u64::MAX);
@@ -253,7 +253,7 @@ impl Messages {
 }
 
 impl MessageStore {
-    /// Begins the kept messages of a stream. [`MessageStore::close_stream`] ends them.
+    /// Opens a source for the kept messages of a stream. [`MessageStore::close_stream`] closes it.
     pub(crate) fn open_stream(&mut self, owner: QueueId, row: &StreamRow) -> Source {
         let source = self.open(owner, row.end_offset);
         self[source].first_offset = row.first_offset;
@@ -281,7 +281,7 @@ impl MessageStore {
         }
     }
 
-    /// Cuts the kept messages below an offset; how many.
+    /// Cuts the kept messages below an offset. Returns how many.
     pub(crate) fn cut(&mut self, source: Source, below: Offset) -> u64 {
         let messages = &mut self.slots[source.slot()];
         let count = below.0.saturating_sub(messages.first_offset.0);

@@ -1,4 +1,4 @@
-//! Why a message goes where it goes, told without publishing it.
+//! Explains the route of a message without publishing it.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -12,7 +12,7 @@ use crate::exchanges::{Asked, route};
 use crate::state::State;
 
 impl State {
-    /// The way of a message with this key and these headers.
+    /// The route of a message with this key and these headers.
     ///
     /// # Errors
     /// No such namespace or exchange; too many hops for any publish.

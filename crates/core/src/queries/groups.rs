@@ -20,7 +20,7 @@ impl State {
         named.filter_map(|(_, id)| self.queue_by_id(id))
     }
 
-    /// The own names of a stream's groups, ascending, which costs much less.
+    /// The own names of a stream's groups, ascending. Much cheaper than `groups`.
     pub fn group_names<'a>(
         &'a self,
         namespace: &str,
@@ -40,7 +40,7 @@ impl State {
     /// the new position, and looks at no other message.
     ///
     /// # Errors
-    /// Those of the command.
+    /// The rejections that the command would get.
     pub fn preview_seek(
         &self,
         namespace: &str,

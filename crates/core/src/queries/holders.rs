@@ -14,11 +14,11 @@ use crate::state::State;
 /// Somebody who holds messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HolderView {
-    /// Who; none for attempts to receive that are not remembered any more.
+    /// The holder; `None` for receive attempts that are no longer remembered.
     pub holder: Option<Holder>,
-    /// Where it comes from, where that is known.
+    /// The client's address, if known.
     pub client: Option<SocketAddr>,
-    /// How many it holds.
+    /// How many messages it holds.
     pub messages: u64,
     /// When it got the first of them; none where that was not recorded.
     pub since: Option<LeaseTime>,
@@ -45,11 +45,11 @@ impl HolderView {
     }
 }
 
-/// Lease ranges of a queue that are looked at for the oldest: what is held for long lies at the front, since all around it moves on.
+/// How many lease ranges are searched for the oldest lease. Old leases are at the queue's front, since other messages move on.
 const OLDEST_AMONG: usize = 200;
 
 impl State {
-    /// When the lease began that is held for the longest time, among those at the front of a queue; none where nothing is leased.
+    /// When the oldest lease at the front of a queue began; `None` if nothing is leased.
     #[must_use]
     pub fn oldest_lease(&self, queue: QueueId) -> Option<LeaseTime> {
         let leases = self.queues.get(&queue)?.group.leases.values();
@@ -57,7 +57,7 @@ impl State {
         began.filter(|at| *at > LeaseTime(0)).min()
     }
 
-    /// Who holds messages of a queue, most of them first. Where apply waits meanwhile, use [`HolderCount`].
+    /// The holders of a queue's messages, the largest first. If the call would block apply, use [`HolderCount`].
     #[must_use]
     pub fn holders(&self, queue: QueueId) -> Vec<HolderView> {
         let mut count = HolderCount::new(queue);
@@ -77,7 +77,7 @@ pub struct HolderCount {
     end: Option<Offset>,
     /// Attempts before this number are known.
     next_attempt: u64,
-    /// An attempt got one fence after the other. They are kept by the last of these, with the first one.
+    /// The attempts by their last fence, each with its first one. An attempt's fences are consecutive.
     attempts: BTreeMap<Fence, (Fence, HolderView)>,
     /// Attempts that are not remembered.
     others: HolderView,
@@ -85,7 +85,7 @@ pub struct HolderCount {
 }
 
 impl HolderCount {
-    /// Before the first part.
+    /// Starts a count, with nothing counted yet.
     #[must_use]
     pub fn new(queue: QueueId) -> Self {
         Self {
@@ -99,7 +99,7 @@ impl HolderCount {
         }
     }
 
-    /// Counts the next part; whether it was the last one.
+    /// Counts the next part. Returns whether it was the last one.
     pub fn go_on(&mut self, state: &State) -> bool {
         let Some(queue) = state.queues.get(&self.queue) else {
             return true;
@@ -123,7 +123,7 @@ impl HolderCount {
         leases.next().is_none()
     }
 
-    /// Who holds most comes first.
+    /// The holders, those with the most messages first.
     #[must_use]
     pub fn holders(self) -> Vec<HolderView> {
         let attempts = self.attempts.into_values().map(|(_, attempt)| attempt);
@@ -161,7 +161,7 @@ impl HolderCount {
             .add(lease, until);
     }
 
-    /// One range may be of several attempts.
+    /// One lease range may span several attempts.
     fn add_to_attempts(&mut self, lease: &LeaseRow) {
         let (from, to) = (lease.first_fence, lease.last_fence());
         let mut rest = *lease;

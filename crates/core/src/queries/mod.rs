@@ -80,7 +80,7 @@ impl State {
         named.filter_map(|(_, id)| self.queue_by_id(*id))
     }
 
-    /// Their names alone, which costs much less.
+    /// The names of a namespace's work queues and streams. Much cheaper than `queues`.
     pub fn queue_names<'a>(
         &'a self,
         namespace: &str,
@@ -195,7 +195,7 @@ impl State {
         })
     }
 
-    /// What the owner of an exchange chose.
+    /// The settings of an exchange.
     pub(crate) fn exchange_settings(&self, id: ExchangeId) -> ExchangeSettings {
         let view = self.exchange_by_id(id);
         view.map_or_else(ExchangeSettings::default, |view| ExchangeSettings {
@@ -241,8 +241,8 @@ impl State {
         self.queues.get(&queue)?.failures(offset, &self.context)
     }
 
-    /// Dead letters of a queue from an offset on: those that came from other queues, and those that are parked in it. Up to
-    /// `limit` of them, among `looks_max` messages that are or were some, and where to go on; none where that was all.
+    /// The dead letters of a queue from an offset on, moved in or parked. Examines up to `looks_max` current or former dead letters.
+    /// Returns up to `limit` letters, and where to continue (`None` at the end).
     #[must_use]
     pub fn dead_letters(
         &self,
@@ -258,8 +258,8 @@ impl State {
         })
     }
 
-    /// Messages that a job sent to where they are, from a place on, also those that somebody holds or gave back. They are sought among `looks_max` queues
-    /// and messages that are or were dead letters; and where to go on, none where that was all.
+    /// The messages that a job sent to where they are, from a place on, including leased and returned ones. Examines up to `looks_max`
+    /// queues and current or former dead letters. Also returns where to continue (`None` at the end).
     #[must_use]
     pub fn redriven_by(
         &self,
@@ -307,7 +307,7 @@ impl State {
         self.forwarding.iter().copied()
     }
 
-    /// Work on dead letters, the oldest first.
+    /// All dead-letter jobs, the oldest first.
     pub fn jobs(&self) -> impl Iterator<Item = (JobId, &JobRow)> {
         self.jobs.iter().map(|(id, job)| (*id, &**job))
     }
@@ -335,8 +335,7 @@ impl State {
             .map(|(id, session)| session.view(*id))
     }
 
-    /// Whether a receive attempt was answered and is remembered, though of what it was granted
-    /// nothing may be left.
+    /// Whether a receive attempt was answered and is remembered, even if none of its leases is left.
     #[must_use]
     pub fn remembers_attempt(&self, queue: QueueId, attempt: &[u8]) -> bool {
         let queue = self.queues.get(&queue);
@@ -370,7 +369,7 @@ impl State {
         self.context.messages.live.live_runs()
     }
 
-    /// Named producers of a namespace whose names begin so, in name order, those after `after` if given.
+    /// The named producers of a namespace with a name prefix, in name order, those after `after` if given.
     pub fn named_producers<'a>(
         &'a self,
         namespace: &str,
@@ -414,13 +413,13 @@ impl State {
         })
     }
 
-    /// Producers remembered.
+    /// How many producers are remembered.
     #[must_use]
     pub fn producers(&self) -> usize {
         self.producers.len()
     }
 
-    /// Messages accepted, ever, that reached no queue.
+    /// The total number of accepted messages that reached no queue.
     #[must_use]
     pub fn unroutable(&self) -> u64 {
         self.unroutable

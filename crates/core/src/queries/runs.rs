@@ -9,13 +9,13 @@ use crate::state::State;
 /// `body.item + k`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MessageRun {
-    /// Offset of the first.
+    /// The offset of the first message.
     pub first_offset: Offset,
-    /// How many, at least 1.
+    /// The number of messages, at least 1.
     pub count: u32,
-    /// Id of the first.
+    /// The id of the first message.
     pub first_message_id: MessageId,
-    /// Bytes of the first.
+    /// Where the body of the first message is.
     pub body: BodyRef,
 }
 

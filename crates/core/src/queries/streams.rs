@@ -53,7 +53,7 @@ impl Messages {
         (first < self.next_offset).then(|| (first, self.next_offset.0 - first.0))
     }
 
-    /// The first `limit` of these.
+    /// The first `limit` kept messages at or after an offset.
     pub(super) fn peek_kept(&self, from: Offset, limit: usize) -> Vec<Peeked> {
         let from = from.max(self.first_offset);
         let end = from.plus(limit as u64).min(self.next_offset);

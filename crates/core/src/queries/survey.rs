@@ -1,9 +1,9 @@
-//! Which message bodies are still wanted: for those who store them. No part of the state: nothing here
+//! Finds the message bodies that are still needed, for the code that stores them. This is not part of the state: nothing here
 //! is in rows or digests, and no answer depends on it.
 //!
-//! A survey tells every live message of a state that goes on changing between its calls. Messages only
-//! ever leave (a body once dead stays dead), so what it tells is at least what is live at its end, but
-//! for messages that move between queues behind its back: those are noted while it runs, see
+//! A survey reports every live message of a state that keeps changing between its calls. A dead body stays
+//! dead, so the survey reports at least what is live at its end. The exceptions are messages that move
+//! between queues meanwhile: those are noted while it runs, see
 //! [`State::end_survey`].
 
 use crate::data::id::{BodyRef, MessageId, Offset, QueueId, saturating_u32};
@@ -15,13 +15,13 @@ use crate::state::State;
 /// Neighbouring messages of one publish that are all live, in equally many queues: items `body.item` and on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LiveRun {
-    /// Bytes of the first.
+    /// Where the body of the first message is.
     pub body: BodyRef,
-    /// How many, at least 1.
+    /// The number of messages, at least 1.
     pub count: u32,
     /// Their bytes together.
     pub bytes: u64,
-    /// How many queues have them. Each of these tells them.
+    /// How many queues have them. The survey reports them once for each queue.
     pub copies: u32,
 }
 
@@ -41,8 +41,8 @@ impl State {
         SurveyCursor::default()
     }
 
-    /// Tells the live messages from `from` on, with at most `looks_max` looks (at a run or a queue each).
-    /// Answers where to go on, or none when that was all.
+    /// Reports the live messages from `from` on, examining at most `looks_max` runs or queues.
+    /// Returns where to continue, or `None` at the end.
     pub fn survey(
         &self,
         from: SurveyCursor,
@@ -58,7 +58,7 @@ impl State {
                     ..SurveyCursor::default()
                 };
             }
-            // What else a group has is told by its stream.
+            // A group's other messages are reported with its stream.
             while left > 0
                 && let Some((offset, run)) = queue.next_correction(at.offset)
             {
@@ -88,7 +88,7 @@ impl State {
         None
     }
 
-    /// Tells the ranges of messages that `next` finds from an offset on, while looks are left. Answers where to go on.
+    /// Reports the ranges of messages that `next` finds from an offset on, while looks are left. Returns where to continue.
     fn survey_ranges(
         &self,
         messages: &Messages,
@@ -114,13 +114,13 @@ impl State {
             if *left == 0 {
                 break;
             }
-            // Without a run the messages would be told again and again; a broken state ends the node.
+            // Without a run the messages would be reported again and again; a broken state stops the node.
             at = at.max(end);
         }
         at
     }
 
-    /// The first of the messages `from..to` of a run that begins at `begins`, as many as equally many queues have.
+    /// The leading messages of `from..to` that have the same number of copies, in a run that starts at `begins`.
     fn live_part(&self, run: &Run, begins: Offset, from: Offset, to: Offset) -> LiveRun {
         let k = from.0.saturating_sub(begins.0);
         let count = saturating_u32(to.0.saturating_sub(from.0)).max(1);
@@ -142,16 +142,16 @@ impl State {
         }
     }
 
-    /// Ends a survey and tells the messages that moved from one queue to another since it began: they
-    /// may be live, too. None if the survey must be made anew: too many moved, or the state was
+    /// Ends a survey and returns the messages that moved from one queue to another since it began: they
+    /// may be live, too. `None` if the survey must be repeated: too many moved, or the state was
     /// replaced.
     pub fn end_survey(&mut self) -> Option<alloc::vec::Vec<BodyRef>> {
         self.context.messages.live.take_moves()
     }
 
     /// How much is live in the log entries `first_index..=last_index`, to whole buckets of
-    /// [`crate::data::limits::BODY_BUCKET_INDEXES`]; in at most `buckets_max` of them, so that nobody waits
-    /// long, and the first index that is left.
+    /// [`crate::data::limits::BODY_BUCKET_INDEXES`]. Counts at most `buckets_max` buckets, to keep the call
+    /// short, and also returns the first index that was not counted.
     #[must_use]
     pub fn live_in(
         &self,

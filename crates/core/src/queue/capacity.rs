@@ -33,14 +33,14 @@ impl Load {
 #[derive(Clone, Copy)]
 pub(crate) struct Held {
     all: Load,
-    /// Those of them that are parked.
+    /// The part of the load that is parked.
     parked: Load,
     /// How many are ready.
     ready: u64,
 }
 
 impl Held {
-    /// With a message more, which is not counted as ready.
+    /// Adds one message, which is not counted as ready.
     pub(crate) fn with(mut self, load: Load, is_parked: bool) -> Self {
         self.all = self.all.plus(load);
         if is_parked {
@@ -49,19 +49,19 @@ impl Held {
         self
     }
 
-    /// What counts where the queue gives messages up to keep its limit: parked ones have been given up before.
+    /// The load that counts if the queue evicts messages to keep its limit. Parked ones were already given up.
     fn unparked(self) -> Load {
         self.all.minus(self.parked)
     }
 }
 
 impl QueueSettings {
-    /// Whether it can be full. A stream cannot: its limits are its retention.
+    /// Whether the queue can be full. A stream cannot: its limits are its retention.
     pub(crate) fn has_limit(&self) -> bool {
         (self.max_messages.is_some() || self.max_bytes.is_some()) && self.kind == QueueKind::Work
     }
 
-    /// Whether a queue may hold so much.
+    /// Whether `load` is within the queue's limits.
     pub(crate) fn allows(&self, load: Load) -> bool {
         let max_bytes = self.max_bytes.map_or(u128::MAX, u128::from);
         load.messages <= self.max_messages.unwrap_or(u64::MAX) && load.bytes <= max_bytes
@@ -84,7 +84,7 @@ impl Queue {
         }
     }
 
-    /// The same without a message that is there and not leased.
+    /// What the queue holds without the message at `at`, which exists and is not leased.
     pub(crate) fn held_without(&self, store: &MessageStore, at: Offset) -> Held {
         self.take_from(self.held(store), store, at)
     }
@@ -103,18 +103,18 @@ impl Queue {
         held
     }
 
-    /// Whether it takes what is published, if it holds so much.
+    /// Whether the queue accepts the published load `coming` while it holds `held`.
     pub(crate) fn has_capacity(&self, held: Held, coming: Load, is_delayed: bool) -> bool {
         // Ready messages are evicted, but the last one stays.
         let may_push = !is_delayed || coming.messages < held.ready;
         self.settings.allows(self.counted(held).plus(coming)) || may_push && self.evicts(held)
     }
 
-    /// Whether it is no further over any limit than now, if what comes takes the place of a message. `held` is without that one.
+    /// Whether the queue is no further over any limit than now, if `coming` replaces a message. `held` excludes that message.
     pub(crate) fn is_no_fuller(&self, store: &MessageStore, held: Held, coming: Load) -> bool {
         let now = self.counted(self.held(store));
         let mut then = self.counted(held).plus(coming);
-        // What does not grow is not held against its limit.
+        // A quantity that does not grow is not checked against its limit.
         if then.messages <= now.messages {
             then.messages = 0;
         }
@@ -124,13 +124,13 @@ impl Queue {
         self.settings.allows(then)
     }
 
-    /// Whether it takes more without giving anything up.
+    /// Whether the queue can take `coming` without giving anything up.
     pub(crate) fn keeps_limits_with(&self, store: &MessageStore, coming: Load) -> bool {
         self.settings
             .allows(self.counted(self.held(store)).plus(coming))
     }
 
-    /// What its limits are about.
+    /// The part of `held` that counts against the limits.
     fn counted(&self, held: Held) -> Load {
         match self.settings.overflow {
             Overflow::RejectPublish => held.all,
@@ -138,7 +138,7 @@ impl Queue {
         }
     }
 
-    /// Whether it gives something up for what comes.
+    /// Whether the queue evicts messages to make room for new ones.
     fn evicts(&self, held: Held) -> bool {
         match self.settings.overflow {
             Overflow::RejectPublish => false,
@@ -147,14 +147,14 @@ impl Queue {
         }
     }
 
-    /// Whether it takes a dead letter of a queue. One of its own only changes its place. Of others it takes one while there is any capacity, however large
-    /// that letter is: if it waited for more, so did all behind it, and for ever if it is larger than the limit. Parked ones take no capacity here, or two
-    /// queues would wait for each other for ever.
+    /// Whether the queue accepts a dead letter of `from`. One of its own only changes its place. Others are accepted while there is any
+    /// capacity, whatever their size: a waiting letter would block all behind it, and for ever if it is larger than the limit.
+    /// Parked messages take no capacity here, or two queues would wait for each other for ever.
     pub(crate) fn takes_letter(&self, store: &MessageStore, from: QueueId) -> bool {
         self.takes_letter_with(self.held(store), from)
     }
 
-    /// The same if it holds so much.
+    /// Like `takes_letter`, assuming that the queue holds `held`.
     pub(crate) fn takes_letter_with(&self, held: Held, from: QueueId) -> bool {
         self.id == from || self.settings.allows(held.unparked().plus(LETTER)) || self.evicts(held)
     }
@@ -166,7 +166,7 @@ impl Queue {
             || settings.allows(self.held(store).unparked().plus(load))
     }
 
-    /// What it gives up next because it holds too much.
+    /// The message that the queue gives up next because it holds too much.
     pub(crate) fn surplus(&self, store: &MessageStore) -> Option<Offset> {
         let settings = &self.settings;
         let holds_too_much = settings.has_limit()
@@ -176,7 +176,7 @@ impl Queue {
         holds_too_much.then(|| self.group.ready.lowest()).flatten()
     }
 
-    /// The limits that it would not keep if it had these settings, with what it holds.
+    /// The limits of these settings that the queue's current contents would exceed.
     pub(crate) fn limit_too_low(
         &self,
         store: &MessageStore,

@@ -12,7 +12,7 @@ use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 
 impl Queue {
-    /// The message at an offset, as this queue has it. A run still tells of messages that have left.
+    /// The message at an offset, as this queue has it. A run still lists messages that have left.
     pub(crate) fn message(&self, store: &MessageStore, at: Offset) -> Option<Message> {
         let Some(run) = self.correction(at) else {
             return store[self.source].get(at);
@@ -76,7 +76,7 @@ impl Queue {
         }
     }
 
-    /// The bodies of its corrections are no longer needed, since it is deleted.
+    /// Releases the bodies of a deleted group's corrections.
     pub(super) fn release_corrections(&self, store: &mut MessageStore) {
         for run in self
             .group
@@ -88,7 +88,7 @@ impl Queue {
         }
     }
 
-    /// Counts these bodies as there, after a restore. False if a correction is of no message that the group has.
+    /// Counts the bodies of corrections as live, after a restore. Returns false if the group lacks the message of a correction.
     pub(super) fn revive_corrections(&self, store: &mut MessageStore) -> bool {
         let mut all = self
             .group

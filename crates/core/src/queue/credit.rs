@@ -6,10 +6,10 @@ use crate::data::limits;
 use crate::group::turns::Turn;
 use crate::messages::RunPart;
 
-/// See the top of the file.
+/// The messages and bytes that may still be granted in one turn.
 pub(crate) struct Credit {
     pub(crate) turn: Turn,
-    /// How many messages more.
+    /// How many more messages may be granted.
     pub(crate) messages: u64,
     bytes: Option<Bytes>,
 }
@@ -18,14 +18,14 @@ pub(crate) struct Credit {
 struct Bytes {
     held: u128,
     most: u64,
-    /// What each message takes besides its own.
+    /// The overhead that each message adds to its own size.
     besides: u64,
     /// Nothing is held yet: the first message may be larger than the bound.
     takes_any: bool,
 }
 
 impl Credit {
-    /// For so many messages.
+    /// Credit for a number of messages.
     pub(crate) fn of(turn: Turn, messages: u64) -> Self {
         let most = if turn.alone { 1 } else { u64::MAX };
         Self {
@@ -35,7 +35,7 @@ impl Credit {
         }
     }
 
-    /// For so many messages, but no more than fit into an answer; the first one always does.
+    /// Credit for a number of messages, limited to what fits into an answer. The first message always fits.
     pub(crate) fn in_an_answer(turn: Turn, messages: u64) -> Self {
         let bytes = Bytes {
             held: 0,
@@ -49,7 +49,7 @@ impl Credit {
         }
     }
 
-    /// For what a consumer may hold beside what it holds.
+    /// Credit for what a consumer may hold on top of its current leases.
     pub(crate) fn of_consumer(turn: Turn, session: &Session) -> Self {
         let bytes = session.row.prefetch_bytes.map(|most| Bytes {
             held: session.held_bytes,
@@ -63,7 +63,7 @@ impl Credit {
         }
     }
 
-    /// What is held by now, where that has a bound.
+    /// The bytes held so far, if there is a byte limit.
     pub(crate) fn held_bytes(&self) -> Option<u128> {
         self.bytes.as_ref().map(|bytes| bytes.held)
     }

@@ -31,7 +31,7 @@ impl Queue {
         }
     }
 
-    /// Counts neighbours in one state as cut, and answers how far it came.
+    /// Counts neighbours in one state as cut, and returns how far it got.
     fn drop_exceptions(
         &mut self,
         first: Offset,
@@ -50,7 +50,7 @@ impl Queue {
         end
     }
 
-    /// Counts those of these messages that are cut, and answers how many they are. They are the first ones, and in no state now.
+    /// Counts the cut messages among these, and returns their number. They are the first ones, and in no state now.
     pub(crate) fn drop_cut(
         &mut self,
         first: Offset,
@@ -125,7 +125,7 @@ impl Queue {
         max
     }
 
-    /// The first ready neighbours of a group at or after an offset that begin with one that has not expired. None also where it is far.
+    /// The first ready neighbours of a group at or after an offset that begin with an unexpired one. Also `None` if they are too far.
     pub(crate) fn first_unexpired(
         &self,
         from: Offset,
@@ -147,14 +147,14 @@ impl Queue {
         self.is_group() && self.pass_over(true, context) | self.pass_over(false, context)
     }
 
-    /// Whether somebody who asks once can be granted something of what is ready, when a group has passed over these.
+    /// Whether a `Receive` can be granted a ready message, after a group has skipped expired messages and busy keys.
     pub(crate) fn has_grantable(&mut self, context: &mut ApplyContext) -> bool {
         let has_passed = self.pass_over_all(context);
         !has_passed
             || self.group.ready.len() > self.group.ready.aside_len() && context.sweep_left > 0
     }
 
-    /// Lets a group pass over those of one kind. Where the entry has no work left, the group hands out again in the next one.
+    /// Like `pass_over_all`, for one kind of message. If the entry has no work left, the group hands out again in the next one.
     pub(crate) fn pass_over(&mut self, alone: bool, context: &mut ApplyContext) -> bool {
         let mut has_found = false;
         while let Some(next) = self.group.ready.next(alone) {
@@ -181,7 +181,7 @@ impl Queue {
             self.group.pass(end);
             self.counters.expired = self.counters.expired.saturating_add(count);
         }
-        // Who asked once may ask again.
+        // A caller of `Receive` may try again.
         self.group.became_ready |= has_found && context.sweep_left == 0;
         has_found
     }

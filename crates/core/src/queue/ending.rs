@@ -10,7 +10,7 @@ use crate::data::row::QueueRow;
 use crate::data::version::PENDING_IS_USE;
 use crate::queue::Queue;
 
-/// What a queue that ends by itself knows of that; few do.
+/// When a queue ends by itself. Few queues do.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Ending {
     /// See [`QueueRow::exclusive`].
@@ -20,7 +20,7 @@ pub(crate) struct Ending {
 }
 
 impl Ending {
-    /// What a row says; none for most queues.
+    /// Reads the ending from a queue's row; `None` for most queues.
     pub(crate) fn of(row: &QueueRow) -> Option<Box<Self>> {
         let ending = Self {
             exclusive: row.exclusive,
@@ -32,17 +32,17 @@ impl Ending {
 }
 
 impl Queue {
-    /// The session that it was made for.
+    /// The session that an exclusive queue was made for.
     pub(crate) fn exclusive(&self) -> Option<SessionId> {
         self.ending.as_deref()?.exclusive
     }
 
-    /// When it is deleted unless it is used.
+    /// When the queue is deleted unless it is used.
     pub(crate) fn unused_at(&self) -> Option<LeaseTime> {
         self.ending.as_deref()?.unused_at
     }
 
-    /// Only the consumer that it was made for gets messages from it.
+    /// Refuses an exclusive queue: only the consumer that it was made for gets its messages.
     pub(crate) fn check_shared(&self) -> Result<(), Rejection> {
         match self.exclusive() {
             None => Ok(()),
@@ -52,7 +52,7 @@ impl Queue {
         }
     }
 
-    /// Somebody uses it: its time begins anew, if it has one. One that was made for a consumer ends with that, whoever uses it.
+    /// Restarts the queue's idle time, if it has one. An exclusive queue ends with its consumer, regardless of use.
     pub(crate) fn note_use(&mut self, context: &mut ApplyContext) {
         let idle_ms = self.settings.idle_expiry_ms;
         let unused_at = idle_ms.map(|ms| context.lease_now.plus_ms(ms));
@@ -61,14 +61,14 @@ impl Queue {
         }
     }
 
-    /// What was still to come is there: a delay or a pause is over, or a dead letter arrives. Its consumers have the whole time to take it.
+    /// Called when a delay or a pause ends, or a dead letter arrives. Consumers get the full idle time to take the messages.
     pub(crate) fn note_arrival(&mut self, context: &mut ApplyContext) {
         if context.has(PENDING_IS_USE) {
             self.note_use(context);
         }
     }
 
-    /// A session on it has ended.
+    /// Notes that a session on the queue has ended.
     pub(crate) fn note_end_of_session(&mut self, context: &mut ApplyContext) {
         match self.exclusive() {
             Some(_) => self.end_at(Some(context.lease_now), context),

@@ -34,7 +34,7 @@ impl Queue {
                 && self.first_expired(context).is_some()
     }
 
-    /// A message that stays or comes here by somebody's decision lasts as long as those that come now.
+    /// Gives a message that stays or comes here by somebody's decision the time to live of a newly arrived one.
     pub(crate) fn renew_expiry(&mut self, at: Offset, context: &mut ApplyContext) {
         context.messages.remove_expiry(self.source, at, at.plus(1));
         if let Some(expires_at) = self.expires_at(None, context.wall_now) {

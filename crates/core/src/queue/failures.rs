@@ -21,18 +21,18 @@ pub(crate) struct Cause<'a> {
 /// Which delivery failed.
 #[derive(Clone, Copy)]
 pub(crate) enum Delivery {
-    /// The one with this delivery count, and the queue tries again.
+    /// The delivery with this count failed, and the queue retries.
     Retried(u32),
-    /// The one with this delivery count, and the queue gives the message up.
+    /// The delivery with this count failed, and the queue gives the message up.
     Last(u32),
-    /// The last one, with this delivery count. Another message may have crashed the consumer, so it is repeated alone.
+    /// The last delivery, with this count, failed. Another message may have crashed the consumer, so it is repeated alone.
     Spared(u32),
-    /// One that had ended before: a reject came late.
+    /// The delivery had already ended: a reject came late.
     Ended,
 }
 
 impl Cause<'_> {
-    /// Where no consumer said anything.
+    /// A cause without a reason from the consumer.
     pub(crate) fn silent(kind: FailureKind) -> Self {
         Self { kind, reason: None }
     }

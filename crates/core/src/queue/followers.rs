@@ -103,7 +103,7 @@ impl Queue {
             if context.sessions.get(&id).is_some_and(|s| s.credit() == 0) {
                 self.group.leave_line(id, context);
             }
-            // If the rate allows no more, somebody must look again.
+            // If the rate allows no more, this schedules another try.
             self.may_grant(context);
         }
         true

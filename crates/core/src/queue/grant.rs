@@ -1,8 +1,8 @@
-//! Handing out messages: what a consumer group leases, told with what the messages are.
+//! Hands out messages: turns the leases of a consumer group into grants, which also describe the messages.
 //!
 //! A grant covers neighbouring ready messages of one run with equal delivery counts, or one dead
 //! letter. A lease range may cover several grants that were made one after the other; what is held is
-//! told again as grants.
+//! reported again as grants.
 
 use alloc::vec::Vec;
 
@@ -110,7 +110,7 @@ impl Queue {
         }
         let grantable = (ready.len() - ready.aside_len()).min(self.allowed(context.lease_now));
         if *turns_left == 0 {
-            // No more are counted than can get a message in this entry, however long the line is.
+            // Count only as many consumers as can get a message in this entry, however long the line is.
             let served = grantable.min(self.left_to_hand_out(context));
             *turns_left = 1 + self.group.rivals(priority, served.saturating_sub(1));
         }
@@ -199,7 +199,7 @@ impl Queue {
         Some(grant)
     }
 
-    /// Takes the credit for those of `max` ready neighbours that go together, and answers their grant and its lease, which has not begun.
+    /// Takes credit for those of `max` ready neighbours that fit one grant. Returns the grant and its lease, which has not begun.
     #[inline]
     pub(super) fn next_grant(
         &self,
@@ -210,8 +210,8 @@ impl Queue {
         session: Option<SessionId>,
         context: &mut ApplyContext,
     ) -> Option<(Grant, LeaseRow)> {
-        // Whoever hands out goes on as long as something is ready: that nothing can be had of it
-        // must end the entry, not the loop's hope.
+        // The caller loops while anything is ready. So a ready message that cannot be granted
+        // must halt the entry, or the loop would never end.
         let Some(run_part) =
             context.messages[self.source].run_part(first, max.min(credit.messages))
         else {
@@ -291,7 +291,7 @@ impl Queue {
         Some(self.grant(store, first, &lease, &run_part))
     }
 
-    /// A lease of the first messages of a part of a run, told as a grant.
+    /// Builds the grant for a lease on the first messages of a run part.
     fn grant(
         &self,
         store: &MessageStore,
@@ -322,7 +322,7 @@ impl Queue {
         }
     }
 
-    /// A lease range told as grants.
+    /// Converts a lease range to grants.
     pub(crate) fn tell(
         &self,
         store: &MessageStore,
@@ -395,7 +395,7 @@ impl Queue {
         grants
     }
 
-    /// Whether somebody who asks once gets messages, if any are ready.
+    /// Whether a `Receive` gets messages, if any are ready.
     pub(crate) fn is_receivable(&self, context: &ApplyContext) -> bool {
         let aside = self.group.ready.aside_len();
         let is_taken = self.group.active.is_some() || self.group.in_flight > 0;

@@ -1,4 +1,4 @@
-//! How many bytes a consumer holds. They are counted only for those that may hold so many.
+//! How many bytes a consumer holds. They are counted only for consumers that have a byte limit.
 //!
 //! A consumer that has no credit for the next message leaves the line in its turn, so that it holds nobody up, and comes back when
 //! something that it holds ends.
@@ -37,7 +37,7 @@ impl Queue {
             .sum()
     }
 
-    /// Lets a connected consumer hold so much from now on.
+    /// Sets how much a connected consumer may hold from now on.
     pub(crate) fn set_prefetch(
         &mut self,
         id: SessionId,

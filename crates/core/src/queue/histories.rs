@@ -12,7 +12,7 @@ use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 
 impl Queue {
-    /// The histories that are its own.
+    /// The histories that belong to this queue or group itself.
     pub(crate) fn histories<'a>(&'a self, store: &'a MessageStore) -> &'a Tracked<Offset, History> {
         match &self.group.cursor {
             Some(cursor) => &cursor.histories,
@@ -41,13 +41,13 @@ impl Queue {
         own.or_else(|| store[self.source].deaths.get(&at))
     }
 
-    /// The same, for somebody who changes it or moves the message.
+    /// Takes a message's history, for a caller that changes it or moves the message.
     pub(crate) fn take_history(&mut self, store: &mut MessageStore, at: Offset) -> History {
         let own = self.histories_mut(store).remove(&at);
         own.unwrap_or_else(|| store[self.source].history(at))
     }
 
-    /// Adds to the history of a message that this queue gave it up. `in_order` from version 2 on.
+    /// Records in a message's history that this queue gave it up. `in_order` is true from version 2 on.
     pub(crate) fn note_death(
         &self,
         history: &mut History,

@@ -8,7 +8,7 @@ use crate::data::version::CAREFUL_DELIVERY;
 use crate::queue::Queue;
 
 impl Queue {
-    /// Whether the first of `first..end` is granted alone after so many deliveries, and up to where its neighbours are alike in that.
+    /// Whether the first of `first..end` is granted alone at this delivery count, and the end of the neighbours with the same answer.
     #[inline]
     pub(crate) fn isolation(
         &self,

@@ -20,7 +20,7 @@ use crate::queue::Queue;
 pub(crate) struct KeptPlace {
     key: KeyHash,
     held: Offset,
-    /// The offset that the next message got then.
+    /// The queue's next offset at the time of the deletion.
     next_offset: Offset,
 }
 
@@ -55,7 +55,7 @@ impl Queue {
             && line().is_some_and(|line| line.head == at || keys.is_follower(at))
     }
 
-    /// Makes messages ready that are in no state, of which some may have keys: heads and those without a key for anybody, the others aside.
+    /// Makes messages ready that are in no state and may have keys. Heads and messages without a key can be granted; others wait aside.
     pub(super) fn join_lines(
         &mut self,
         first: Offset,
@@ -177,7 +177,7 @@ impl Queue {
         })
     }
 
-    /// Gives such a place to the first message that has joined the line since, or lets the line go on without it.
+    /// Gives a kept place to the first message that has joined the line since, or lets the line go on without it.
     pub(crate) fn fill_place(&mut self, place: KeptPlace, context: &ApplyContext) {
         let (key, first, keys) = (place.key, place.held, &mut self.group.keys);
         if let Some((successor, _)) = keys.first_aside(key, place.next_offset) {
@@ -213,7 +213,7 @@ impl Queue {
         (first < end).then_some(KeyPart { end, ..part })
     }
 
-    /// Lets the position of a group pass such neighbours, which wait aside from now on.
+    /// Moves a group's position past neighbours whose key is busy. They wait aside from now on.
     pub(super) fn pass_busy(&mut self, part: KeyPart, context: &ApplyContext) {
         self.group.ready.take_next(part.end.0 - part.first.0, false);
         self.group.pass(part.end);

@@ -43,16 +43,16 @@ use crate::queue::ending::Ending;
 
 /// What is special about messages that come to a queue.
 pub(crate) struct Arrival<'a> {
-    /// One for each message, or none at all.
+    /// One key per message, or empty.
     pub(crate) keys: &'a [Option<KeyHash>],
     pub(crate) priority: u8,
-    /// When they are ready; none: at once.
+    /// When the messages become ready; `None` means at once.
     pub(crate) ready_at: Option<WallTime>,
     /// When they expire, if they do.
     pub(crate) expires_at: Option<WallTime>,
 }
 
-/// See the top of the file.
+/// A work queue, a stream, or a consumer group of a stream.
 pub(crate) struct Queue {
     pub(crate) id: QueueId,
     pub(crate) namespace: Box<str>,
@@ -137,7 +137,7 @@ impl Queue {
         }
     }
 
-    /// Conservation: what arrived is in the queue or left by a counted door.
+    /// Conservation: every message that arrived is still in the queue, or a counter says how it left.
     pub(crate) fn is_conserved(&self, store: &MessageStore) -> bool {
         if let Some(kept) = self.kept {
             return self.stream_is_conserved(&store[kept]);
@@ -252,7 +252,7 @@ impl Queue {
         self.change_failures(first, end, context, |_| None);
     }
 
-    /// Takes back what others know of it, and tells them which of its rows are stored, for its deletion.
+    /// Prepares the queue's deletion: removes it from the shared context, and reports its stored rows as gone.
     pub(crate) fn dismantle(&self, context: &mut ApplyContext) {
         self.group.cancel(context);
         let (ids, gone) = (&mut context.deduplication, &mut context.gone);

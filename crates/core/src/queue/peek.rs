@@ -34,8 +34,8 @@ impl Queue {
         peeked
     }
 
-    /// Dead letters from an offset on: those of other queues that were not sent back, and what is parked. Up to `limit` of them among `looks_max` messages
-    /// that are or were some, and where to go on.
+    /// The dead letters from an offset on: those of other queues that were not sent back, and parked ones. Examines up to `looks_max`
+    /// current or former dead letters. Returns up to `limit` letters, and where to continue.
     pub(crate) fn dead_letters(
         &self,
         from: Offset,
@@ -78,7 +78,7 @@ impl Queue {
         let history = self.history(&context.messages, offset);
         let mut history = history.cloned().unwrap_or_default();
         if let Some(parked) = self.group.parked.get(offset) {
-            // As it will say once the message goes on.
+            // Show the history as it will be once the message moves on.
             let in_order = context.has(DEAD_LETTERS);
             self.note_death(&mut history, offset, (parked.reason, parked.at), in_order);
         }
@@ -118,7 +118,7 @@ impl Queue {
         };
         let scheduled = || {
             let (first, _, at) = group.scheduled.at_or_after(at)?;
-            // As if both clocks went alike from now on.
+            // Assume that both clocks advance equally from now on.
             let left = at.0.saturating_sub(context.wall_now.0);
             let due = Some(context.lease_now.plus_ms(left));
             Some((first, MessageState::Delayed, due, 0))

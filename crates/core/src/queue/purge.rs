@@ -19,7 +19,7 @@ pub(crate) struct Wanted {
 }
 
 impl Queue {
-    /// Removes what one command may of all messages that are not in flight: how many, and whether that was all.
+    /// Removes messages that are not in flight, up to one command's limit. Returns how many, and whether that was all.
     pub(crate) fn purge_all(&mut self, context: &mut ApplyContext) -> (u64, bool) {
         let wanted = Wanted {
             delayed: true,
@@ -32,8 +32,7 @@ impl Queue {
         (messages, all)
     }
 
-    /// Removes what one command may of the messages below an offset: how many, and whether that was
-    /// all.
+    /// Removes messages below an offset, up to one command's limit. Returns how many, and whether that was all.
     pub(crate) fn purge(
         &mut self,
         below: Offset,

@@ -8,7 +8,7 @@ use crate::data::row::Allowance;
 use crate::data::settings::Rate;
 use crate::queue::Queue;
 
-/// A delivery takes so much: a rate of n in 1,000 s brings n of these each ms.
+/// The tokens that one delivery costs. A rate of n per 1,000 s adds n tokens each ms.
 const DELIVERY: u64 = 1_000_000;
 
 impl Rate {
@@ -32,8 +32,8 @@ impl Queue {
         allowance.map_or(rate.burst(), |allowance| allowance.left(rate, now))
     }
 
-    /// How many messages it may grant now: none while somebody waits for a delivery, so that all do until the timer fires, and nobody who
-    /// asks in that very entry is served before those who are in line.
+    /// How many messages the queue may grant now. It is 0 while anybody waits for the rate, until the timer fires, so that a request
+    /// in that very entry is not served before the consumers in line.
     pub(crate) fn allowed(&self, now: LeaseTime) -> u64 {
         let Some(rate) = self.settings.rate else {
             return u64::MAX;
@@ -45,7 +45,7 @@ impl Queue {
         }
     }
 
-    /// Messages were granted.
+    /// Charges granted messages to the allowance.
     pub(crate) fn spend(&mut self, messages: u64, now: LeaseTime) {
         let Some(rate) = self.settings.rate else {
             return;
@@ -56,7 +56,7 @@ impl Queue {
         allowance.left = left.saturating_sub(messages.saturating_mul(DELIVERY));
     }
 
-    /// Whether anybody may be granted anything. If not, somebody looks again when that is so.
+    /// Whether the rate allows a grant now. If not, a timer is set for a group, or for a queue that has ready messages.
     pub(crate) fn may_grant(&mut self, context: &mut ApplyContext) -> bool {
         let now = context.lease_now;
         let Some(rate) = self.settings.rate else {

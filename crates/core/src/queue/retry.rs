@@ -22,7 +22,7 @@ pub(crate) struct LastLease {
 }
 
 impl LastLease {
-    /// Of the messages of a lease range that begins at `first`.
+    /// The last lease of the messages in a lease range that begins at `first`.
     pub(crate) fn of(first: Offset, lease: &LeaseRow) -> Self {
         Self {
             deliveries: lease.delivery_count,
@@ -30,7 +30,7 @@ impl LastLease {
         }
     }
 
-    /// The same if this lease uses up no delivery.
+    /// This lease, without counting it as a delivery.
     pub(crate) fn uncounted(self) -> Self {
         let deliveries = self.deliveries.saturating_sub(1);
         Self { deliveries, ..self }
@@ -86,7 +86,7 @@ impl Queue {
         }
     }
 
-    /// What the jitter of a message is drawn by, and up to where its neighbours have the same. In version 1 each had its own.
+    /// The input from which a message's jitter is drawn, and the end of the neighbours that share it. In version 1 each had its own.
     fn jitter_of(&self, at: Offset, context: &ApplyContext) -> Option<(u64, Offset)> {
         if context.has(CAREFUL_DELIVERY) {
             let draw = at.0 / JITTER_OFFSETS;
@@ -133,7 +133,7 @@ impl Queue {
         self.put_back(first, count, last, delay_ms, context);
     }
 
-    /// Remembers of messages that stay in the queue how their last lease was.
+    /// Remembers the last lease of messages that stay in the queue.
     pub(crate) fn remember_lease(
         &mut self,
         first: Offset,
@@ -172,7 +172,7 @@ impl RetryBackoff {
         delay - hash % jitter.saturating_add(1)
     }
 
-    /// Grows with 32 bits behind the point, so that small delays grow by small factors too.
+    /// Uses fixed point with 32 fractional bits, so that small delays grow by small factors too.
     fn delay_before_jitter_ms(&self, delivery_count: u32) -> u64 {
         let max = u128::from(self.max_ms) << 32;
         let mut delay = (u128::from(self.base_ms) << 32).min(max);

@@ -54,7 +54,7 @@ impl Queue {
         self.group.rows(rows);
     }
 
-    /// Tells every row that changed since the last time, as it is now, and last its own. False if these were more than `rows_left`.
+    /// Reports every row that changed since the last call, the queue's own row last. Returns false if there were more than `rows_left`.
     pub(crate) fn drain_changes(
         &mut self,
         store: &mut MessageStore,
@@ -86,7 +86,7 @@ impl Queue {
         self.group
             .each_live(|first, count| here.push((first, count)));
         here.sort_unstable();
-        // Neighbours in different states, or of different priorities, together: finding them one by one takes long.
+        // Merge neighbours of different states or priorities, since looking them up one by one is slow.
         let mut here = here.into_iter().peekable();
         let mut failed_here = 0;
         while let Some((first, count)) = here.next() {

@@ -14,7 +14,7 @@ impl Queue {
     pub(crate) fn preview_seek(&self, to: Offset, context: &ApplyContext) -> Option<Outcome> {
         let (cursor, view) = (self.group.cursor_row()?, self.group_view(context)?);
         let (group, stream) = (&self.group, &context.messages[self.source]);
-        // What it has not seen of the tail counts as if it had.
+        // Count the tail as if the group had caught up.
         let below =
             |end: Offset| group.pending_below(end) + end.0.saturating_sub(cursor.seen_end.0);
         let before = below(to);
@@ -102,7 +102,7 @@ impl Queue {
         true
     }
 
-    /// Makes what is parked from the goal on, is granted alone or waits aside as ready as its neighbours.
+    /// Turns messages from the goal on that are parked, granted alone or aside into ordinary ready ones.
     fn ready_an_exception(&mut self, to: Offset, context: &mut ApplyContext) -> bool {
         let parked = self.group.parked.first_in(to..).map(|(at, _)| (at, 1));
         let alone = || {
@@ -139,7 +139,7 @@ impl Queue {
         true
     }
 
-    /// Lets messages from the goal on be as if they had never been granted.
+    /// Resets messages from the goal on, as if they had never been granted.
     fn forget_some_deliveries(&mut self, to: Offset, context: &mut ApplyContext) -> bool {
         let Some(first) = self.group.first_known(to) else {
             return false;

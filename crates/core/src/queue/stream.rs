@@ -102,7 +102,7 @@ impl Queue {
         }
     }
 
-    /// Cuts all that a stream keeps; how many.
+    /// Cuts all messages that a stream keeps. Returns how many.
     pub(crate) fn purge_kept(&mut self, context: &mut ApplyContext) -> u64 {
         let Some(kept) = self.kept else {
             return 0;

@@ -13,14 +13,14 @@ use crate::messages::Messages;
 use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 
-/// What it takes to remove a group that has nothing, counted in messages.
+/// The effort to remove an empty group, counted in messages.
 const EMPTY_GROUP_EFFORT: u64 = 5;
 
 /// What happened in a stream since a group caught up.
 #[derive(Clone, Copy, Default)]
 struct Unbooked {
     published: u64,
-    /// Of its tail, these messages included.
+    /// How many messages of the group's tail were cut, including new ones.
     cut: u64,
 }
 
@@ -194,7 +194,7 @@ impl Queue {
             + keyed
     }
 
-    /// Conservation in a group: what it was given is in it, or left by a counted door.
+    /// Conservation in a group: every message that it got is still in it, or a counter says how it left.
     pub(crate) fn is_conserved_as_group(&self) -> bool {
         let sum = |counts: &[u64]| counts.iter().copied().map(u128::from).sum::<u128>();
         let c = &self.counters;

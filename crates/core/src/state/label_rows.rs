@@ -6,7 +6,7 @@ use crate::data::outcome::Rejection;
 use crate::data::row::{LabelsOf, Row, RowKey};
 use crate::state::State;
 
-/// The labels of all that has any.
+/// The labels of every object that has any.
 #[derive(Default)]
 pub(crate) struct LabelRows {
     rows: Tracked<LabelsOf, Labels>,
@@ -35,7 +35,7 @@ impl LabelRows {
         self.weight -= self.rows.remove(of).map_or(0, |gone| gone.weight());
     }
 
-    /// Puts in a stored row. False if it cannot be.
+    /// Loads a stored row. Returns false if it is invalid.
     pub(crate) fn load(&mut self, of: LabelsOf, labels: Labels) -> bool {
         self.weight += labels.weight();
         !labels.is_empty() && self.rows.load(of, labels)
@@ -58,7 +58,7 @@ impl LabelRows {
 }
 
 impl State {
-    /// The labels of something; none where it is not there.
+    /// The labels of an object; empty if it does not exist.
     #[must_use]
     pub fn labels(&self, of: &LabelsOf) -> Labels {
         self.labels.rows.get(of).cloned().unwrap_or_default()

@@ -58,7 +58,7 @@ pub struct State {
     /// Groups of all streams.
     pub(crate) group_count: usize,
     pub(crate) exchanges: Tracked<ExchangeId, Exchange>,
-    /// What leads where.
+    /// The edges from exchanges to their targets.
     pub(crate) edges: Edges,
     /// Bindings of all exchanges.
     pub(crate) binding_count: u64,
@@ -75,11 +75,11 @@ pub struct State {
     pub(crate) producer_uses: BTreeSet<(WallTime, ProducerId)>,
     /// Producers with a name.
     pub(crate) named_producers: usize,
-    /// Those of them that nobody used for long, and that are not among the uses.
+    /// How many named producers are resting. They are not in `producer_uses`.
     pub(crate) resting_producers: usize,
     /// Publishes that are known by the ids of their requests.
     pub(crate) requests: Requests,
-    /// Transactions that are known so.
+    /// Transactions that are known by the ids of their requests.
     pub(crate) transactions: RequestLog<TransactionRow>,
     /// Queues whose parked dead letters can move or be dropped now.
     pub(crate) unparking: BTreeSet<QueueId>,
@@ -116,8 +116,8 @@ impl State {
         Some((queue, &mut self.context))
     }
 
-    /// Adds a queue. False if its id was taken. Who makes a million queues mostly makes them alike, so one shares equal settings with the
-    /// queue before it.
+    /// Adds a queue. Returns false if its id was taken. Queues that are created in bulk mostly have equal settings, so a queue shares
+    /// them with the one before it where it can.
     pub(crate) fn insert_queue(&mut self, mut queue: Box<Queue>) -> bool {
         if let Some((_, before)) = self.queues.range(..queue.id).next_back()
             && before.settings == queue.settings
@@ -127,7 +127,7 @@ impl State {
         self.queues.insert(queue.id, queue).is_none()
     }
 
-    /// What something that is made now remembers as its time.
+    /// The creation time to record for an object that is created now.
     pub(crate) fn creation_time(&self) -> Option<WallTime> {
         self.has(CREATION_TIMES).then_some(self.context.wall_now)
     }
@@ -180,12 +180,12 @@ impl State {
         self.context.deduplication.count()
     }
 
-    /// The same for each namespace that has any, by name.
+    /// How many deduplication ids each namespace remembers, by name. Namespaces without any are left out.
     pub fn deduplication_ids_by_namespace(&self) -> impl Iterator<Item = (&str, u64)> {
         self.context.deduplication.by_namespace()
     }
 
-    /// Whether the cluster decides by this version already.
+    /// Whether the cluster has reached this state machine version.
     pub(crate) fn has(&self, version: u32) -> bool {
         self.context.has(version)
     }

@@ -23,7 +23,7 @@ pub(crate) struct Namespace {
     /// The groups of its streams, by their joined names. They are apart, so that nothing is routed to one.
     pub(crate) groups: BTreeMap<String, QueueId>,
     pub(crate) exchanges: BTreeMap<String, ExchangeId>,
-    /// Bindings of these.
+    /// How many bindings its exchanges have.
     pub(crate) bindings: u64,
     /// Counts the bytes in its queues, once it has had any.
     pub(crate) meter: Option<Meter>,
@@ -34,7 +34,7 @@ pub(crate) struct Namespace {
 }
 
 impl State {
-    /// The queue, or the group of a joined name, or who is missing.
+    /// Finds a queue by its name, or a group by its joined name.
     ///
     /// # Errors
     /// `NamespaceNotFound`; `QueueNotFound`; for a group also `NotAStream` and `GroupNotFound`.
@@ -102,7 +102,7 @@ impl State {
         named.map(|(name, id)| (name.as_str(), *id))
     }
 
-    /// The work queue or stream, to which messages can be sent. A group is none.
+    /// Finds a work queue or stream, to which messages can be sent. A group is not a valid target.
     pub(crate) fn find_target(&self, namespace: &str, name: &str) -> Result<QueueId, Rejection> {
         let Some(space) = self.namespaces.get(namespace) else {
             return Err(Rejection::NamespaceNotFound {
@@ -116,7 +116,7 @@ impl State {
         })
     }
 
-    /// The exchange, or who is missing.
+    /// Finds an exchange by its name.
     ///
     /// # Errors
     /// `NamespaceNotFound`; `ExchangeNotFound`.
@@ -133,7 +133,7 @@ impl State {
         })
     }
 
-    /// The binding that is equal to this one, or who is missing.
+    /// Finds the binding that is equal to this one, or reports what is missing.
     pub(crate) fn find_binding(
         &self,
         namespace: &str,

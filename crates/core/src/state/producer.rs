@@ -9,7 +9,7 @@ use crate::data::row::{Landmark, ProducerRow, Remembered};
 
 const LANDMARKS: u64 = limits::PRODUCER_LANDMARKS as u64;
 
-/// In the place of a message that is not remembered.
+/// The placeholder for a message that is not remembered.
 const FORGOTTEN: Remembered = Remembered {
     digest: 0,
     message_id: MessageId(0),
@@ -27,7 +27,7 @@ pub(crate) fn rounded_use(now: WallTime) -> WallTime {
     WallTime(now.0 - now.0 % limits::PRODUCER_USE_STEP_MS)
 }
 
-/// When a producer used then is forgotten.
+/// When a producer that was last used at `used_at` is forgotten.
 pub(crate) fn forgotten_at(used_at: WallTime) -> WallTime {
     let step = used_at.0.saturating_add(limits::PRODUCER_USE_STEP_MS);
     WallTime(step.saturating_add(limits::PRODUCER_IDLE_MS))
@@ -68,7 +68,7 @@ impl Producer {
         }
     }
 
-    /// What is known of a stored message; of a landmark its digest alone.
+    /// What is remembered of a stored message. For a landmark that is only its digest.
     pub(crate) fn remembered(&self, sequence: u64) -> Option<Remembered> {
         if sequence >= self.row.first_remembered {
             let (chunk, entry) = place(sequence);
@@ -93,13 +93,13 @@ impl Producer {
         self.row.landmarks.extend(landmarks);
     }
 
-    /// Forgets what it stored but for landmarks, and who opened it.
+    /// Forgets the producer's openers and stored messages, except for landmarks.
     pub(crate) fn rest(&mut self) {
         let end = self.row.last_sequence.saturating_add(1);
         let last = end.saturating_sub(LANDMARKS).max(1);
         let landmarks = &mut self.row.landmarks;
         landmarks.retain(|landmark| landmark.sequence <= LANDMARKS || landmark.sequence >= last);
-        // Of those that were stored in version 1 there are none for the first ones yet.
+        // First messages that were stored in version 1 have no landmarks yet.
         let first = 1..last.min(LANDMARKS.saturating_add(1));
         for sequence in first.chain(last..end) {
             let landmarks = &self.row.landmarks;
@@ -134,7 +134,7 @@ impl Producer {
             match self.chunks.get_mut(&chunk) {
                 Some(entries) => entries.extend(remembered),
                 None => {
-                    // What stood before these was forgotten when the producer rested, but each has its place.
+                    // The chunk's earlier messages were forgotten when the producer rested, but each needs its slot.
                     let forgotten = core::iter::repeat_n(FORGOTTEN, entry);
                     let entries = forgotten.chain(remembered).collect();
                     self.chunks.insert(chunk, entries);
@@ -147,7 +147,7 @@ impl Producer {
         }
     }
 
-    /// Keeps the last `window` stored messages and what is in a row with them.
+    /// Keeps the last `window` stored messages, and those that share a row with them.
     pub(crate) fn trim(&mut self, window: u64) {
         let next = self.row.last_sequence.saturating_add(1);
         let first = next.saturating_sub(window).max(1);

@@ -103,7 +103,7 @@ impl State {
         Some((self.readers.get(&stream)?, &self.context.messages[kept]))
     }
 
-    /// From where on some group of a stream has exceptions that are not swept: the messages there must stay, though they may be cut.
+    /// The lowest offset of an unswept exception in any group of a stream. Messages from there on must stay, even if they are cut.
     pub(crate) fn needed_from(&self, stream: QueueId) -> Option<Offset> {
         let (first, _) = self.readers.get(&stream)?.exceptions.first()?;
         Some(*first)

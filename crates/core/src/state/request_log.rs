@@ -1,6 +1,6 @@
 //! What was answered to requests with an id, in the order of the answers. `requests` and `transactions` say for how long.
 //!
-//! Answers are kept in chunks, and forgotten chunk by chunk. The newest chunk stays: it tells which number the next request gets.
+//! Answers are kept in chunks, and forgotten chunk by chunk. The newest chunk stays: it determines the next request's number.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -17,13 +17,13 @@ pub(crate) trait Answered {
     fn request(&self) -> &RequestRow;
 }
 
-/// See the top of the file. Where a method asks whether a row `is_over`, no row is while one before it is not.
+/// The answers to requests with an id, oldest first. If `is_over` holds for a row, it must hold for all earlier rows.
 pub(crate) struct RequestLog<R> {
     /// Request `n` is entry `n % REQUEST_CHUNK` of chunk `n / REQUEST_CHUNK`.
     pub(crate) chunks: Tracked<u64, Vec<R>>,
-    /// Their numbers.
+    /// The number of each request, by its id.
     by_id: BTreeMap<u128, u64>,
-    /// Number that the next one gets.
+    /// The number that the next request gets.
     next: u64,
 }
 
@@ -42,8 +42,8 @@ impl<R: Answered> RequestLog<R> {
         self.get(self.next.checked_sub(1)?)
     }
 
-    /// What the same request was answered, if that is not over and was in this namespace: one that had the name before was `created_at`
-    /// another time. A new one is refused while `max` are known.
+    /// The earlier answer to the same request, if it has not expired and was given in this namespace. `created_at` distinguishes the
+    /// namespace from an earlier one of the same name. A new request is refused while `max` are known.
     pub(crate) fn answer(
         &self,
         request: PublishRequest,
@@ -75,7 +75,7 @@ impl<R: Answered> RequestLog<R> {
         self.next = self.next.saturating_add(1);
     }
 
-    /// Forgets those of the oldest chunk if they are all over: how many. None where there is nothing to forget.
+    /// Forgets the requests of the oldest chunk if all have expired. Returns how many, or `None` if there is nothing to forget.
     pub(crate) fn forget_some(&mut self, is_over: impl Fn(&R) -> bool) -> Option<usize> {
         let (chunk, rows) = self.chunks.first()?;
         let chunk = *chunk;
@@ -94,7 +94,7 @@ impl<R: Answered> RequestLog<R> {
         Some(rows.len())
     }
 
-    /// Puts in a chunk that is stored already. False if it cannot be one.
+    /// Loads a stored chunk. Returns false if it is invalid.
     pub(crate) fn load(&mut self, chunk: u64, rows: Vec<R>) -> bool {
         let first = chunk.saturating_mul(REQUEST_CHUNK);
         let count = rows.len() as u64;
@@ -114,7 +114,7 @@ impl<R: Answered> RequestLog<R> {
         rows.get((number % REQUEST_CHUNK) as usize)
     }
 
-    /// As many are remembered as may be. Those that are over do not count, forgotten or not.
+    /// Whether `max` requests are remembered. Expired ones do not count, forgotten or not.
     fn is_full(&self, max: u64, is_over: impl Fn(&R) -> bool) -> bool {
         let Some((first, _)) = self.chunks.first() else {
             return false;
@@ -161,7 +161,7 @@ impl RequestRow {
         }
     }
 
-    /// What it was answered the first time.
+    /// The original answer to the request.
     fn accepted(&self) -> Vec<AcceptedRange> {
         let (mut next_item, mut next_id) = (0_u32, self.first_message_id);
         let all = core::iter::once(&self.first).chain(&self.more);

@@ -1,4 +1,4 @@
-//! Publishes that are known again by the id of their request.
+//! Recognises repeated publishes by the id of their request.
 //!
 //! They are forgotten by wall time, since lease time stands still in a quiet cluster. Nobody can repeat a request during an outage, so whatever
 //! was known before one gets a [`Reprieve`]. An outage shows as a leap of wall time: while requests are known, a leader makes entries more often.
@@ -12,11 +12,11 @@ use crate::data::outcome::{AcceptedRange, Rejection};
 use crate::data::row::{Reprieve, RequestRow};
 use crate::state::request_log::{Answered, RequestLog};
 
-/// See the top of the file.
+/// The answers to recent publishes that had a request id.
 #[derive(Default)]
 pub(crate) struct Requests {
     pub(crate) log: RequestLog<RequestRow>,
-    /// Of the last outage.
+    /// The reprieve from the last outage.
     pub(crate) reprieve: Option<Reprieve>,
 }
 
@@ -33,7 +33,7 @@ impl Requests {
         newest.is_some_and(|newest| !is_over(newest, self.reprieve, now))
     }
 
-    /// Wall time goes from one entry to the next.
+    /// Notes the step of wall time from one entry to the next, to detect an outage.
     pub(crate) fn note_step(&mut self, before: WallTime, now: WallTime) {
         if now <= before.plus_ms(OUTAGE_MS) || !self.any_known(before) {
             return;
@@ -46,7 +46,7 @@ impl Requests {
         });
     }
 
-    /// What a request that is known is answered: as the first time, and all as duplicates. See [`RequestLog::answer`].
+    /// The answer to a known request: the original one, with all messages marked as duplicates. See [`RequestLog::answer`].
     pub(crate) fn answer(
         &self,
         request: PublishRequest,

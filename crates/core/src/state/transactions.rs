@@ -1,4 +1,4 @@
-//! Transactions that are known again by the id of their request.
+//! Recognises repeated transactions by the id of their request.
 //!
 //! They are forgotten by lease time, as settled leases are. So no outage makes the cluster forget one before its client can ask again.
 
@@ -41,7 +41,7 @@ impl State {
         });
     }
 
-    /// Forgets as many of those that are over as one entry may.
+    /// Forgets as many expired transactions as one entry may.
     pub(crate) fn forget_transactions(&mut self) {
         let (mut left, now) = (EXPIRIES_PER_ENTRY_MAX, self.context.lease_now);
         while left > 0

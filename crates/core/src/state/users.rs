@@ -17,12 +17,12 @@ pub(crate) struct Users {
     pub(crate) rows: Tracked<UserId, Arc<UserRow>>,
     /// The highest id that was given out.
     pub(crate) last_id: UserId,
-    /// `anonymous` until then.
+    /// The row of `anonymous` until it is first changed.
     unchanged_anonymous: Arc<UserRow>,
     names: BTreeMap<String, UserId>,
-    /// Who lists each secret.
+    /// The user that each secret belongs to.
     secrets: BTreeMap<SecretId, UserId>,
-    /// Who lists each name of a certificate.
+    /// The user that each certificate name belongs to.
     certificates: BTreeMap<Vec<u8>, UserId>,
     lasting_admins: BTreeSet<UserId>,
 }
@@ -60,7 +60,7 @@ impl State {
         self.users.rows.first_dirty().is_some()
     }
 
-    /// The users after a name, by name; all of them after the empty one. `anonymous` is always one of all.
+    /// The users after a name, in name order. The empty name returns all users, which always include `anonymous`.
     pub fn users<'a>(
         &'a self,
         after_name: &str,
@@ -72,7 +72,7 @@ impl State {
 }
 
 impl Users {
-    /// How many there are beside `anonymous`.
+    /// The number of users, not counting `anonymous`.
     pub(crate) fn count(&self) -> usize {
         self.names.len().saturating_sub(1)
     }
@@ -103,7 +103,7 @@ impl Users {
         self.rows.remove(&id);
     }
 
-    /// Puts in what is stored already. False if it cannot be beside the others.
+    /// Loads a stored user. Returns false if it conflicts with the others.
     pub(crate) fn load(&mut self, id: UserId, user: Arc<UserRow>) -> bool {
         self.unindex(id);
         let is_named_right = (id == UserId::ANONYMOUS) == (user.name == ANONYMOUS);

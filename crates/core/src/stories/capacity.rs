@@ -64,7 +64,7 @@ fn a_full_queue_refuses_messages_and_takes_them_when_there_is_capacity() {
     let some = refused(script.run(one_by_one("q", 5)));
     assert_eq!(some, vec![(3, full("q", false)), (4, full("q", false))]);
     script.receive("q", 1, "a");
-    // What somebody holds takes capacity, too.
+    // Leased messages take capacity, too.
     let all = refused(script.run(publish("q", 1)));
     assert_eq!(all, vec![(0, full("q", false))]);
     script.settle(vec![range(0, 1, 1, SettleKind::Ack)]);
@@ -121,7 +121,7 @@ fn the_oldest_of_the_lowest_priority_are_evicted() {
     script.run(at(4));
     assert_eq!(script.events[0], "q1 gives up 1: MaxLength, Dropped");
     assert_eq!(ready(&script, "q"), [1, 3, 4]);
-    // A less urgent one than all that are there does not stay.
+    // A message with a lower priority than all others does not stay.
     script.run(at(0));
     assert_eq!(ready(&script, "q"), [1, 3, 4]);
     assert_eq!(script.queue("q").counters.dropped, 2);
@@ -237,7 +237,7 @@ fn dead_letters_wait_until_their_queue_has_capacity() {
     assert_eq!(script.counts("dead"), [2, 0, 0, 0]);
 }
 
-/// Settings of a queue that holds so many bytes, and sends its dead letters to another one.
+/// Settings of a queue that holds up to `max_bytes`, and sends its dead letters to `target`.
 fn small(max_bytes: u64, target: &str) -> QueueSettings {
     QueueSettings {
         max_bytes: Some(max_bytes),
@@ -359,7 +359,7 @@ fn queues_whose_dead_letters_wait_for_the_same_capacity_have_their_turns() {
     }));
     // As many as one entry moves.
     assert_eq!(parked(&script), [1, 1, 1]);
-    // Who had its turn is gone: it is that of the next one.
+    // The queue whose turn it was is deleted, so the next one gets the turn.
     script.run(Command::DeleteQueue(DeleteQueue {
         namespace: "default".into(),
         queue: "a".into(),

@@ -93,14 +93,14 @@ fn who_takes_longer_than_two_leases_is_heard_of_on_its_stream() {
     assert_eq!(script.pass(2 * LEASE_MS), again);
     script.run(publish("q", 20));
     let done = || vec![range(0, 1, 1, ACK)];
-    // Of fence 1 nobody knows any more whose it was.
+    // The holder of fence 1 is no longer known.
     assert_eq!(script.settle(done()), vec!["0 LeaseLost"]);
     assert_eq!(script.events, vec![""; 0]);
     assert_eq!(script.settle_as(Some(1), done()), vec![""; 0]);
     assert_eq!(script.events, vec!["s1 loses 0", "s1 gets 2-17@5 x1"]);
 }
 
-/// A consumer got messages 0 and 1 and is alone with them; so much later it is done.
+/// The only consumer got messages 0 and 1, and finishes `done_after_ms` later.
 fn with_lone_worker(done_after_ms: u64) -> Script {
     let mut script = with_queue(dead_to("dead", 5));
     script.run(create("dead", QueueSettings::default()));
@@ -112,7 +112,7 @@ fn with_lone_worker(done_after_ms: u64) -> Script {
 
 #[test]
 fn a_job_that_outlasts_its_lease_is_done_once() {
-    // It holds message 0 again, not told of by which session it settles.
+    // The consumer holds message 0 again, and settles without naming its session.
     let mut script = with_lone_worker(LEASE_MS + 10_000);
     assert_eq!(script.counts("q"), [1, 0, 1, 0]);
     let done = || vec![range(0, 1, 1, ACK)];
@@ -174,7 +174,7 @@ fn a_message_of_many_deliveries_is_granted_alone_and_stops_nobody() {
         if script.queue("dead").ready > 0 {
             break;
         }
-        // What is not poisoned is done wherever it comes alone.
+        // A healthy message succeeds whenever it is delivered alone.
         let _ = n;
     }
     let alone = granted.iter().filter(|event| event.contains("gets 0@"));
@@ -245,7 +245,7 @@ fn many_messages_that_are_granted_alone_cost_little_beside_a_long_job() {
     script.run(prefetch(1, 16));
     script.run(publish("q", 300));
     script.events = script.pass(limits::KEPT_FREE_MS_MAX);
-    // Only for the first of them somebody was kept free. From now on they go at once, and others in between.
+    // A consumer was kept free only for the first of these messages. The rest are granted at once, with others in between.
     for n in 0..20 {
         let (alone, others, fence) = (1 + n, 21 + 15 * n, 82 + 16 * n);
         let told = std::format!("s1 gets {alone}@{fence} x5");

@@ -33,7 +33,7 @@ fn of_priority(id: u64, prefetch: u32, priority: i32) -> Command {
     Command::AttachConsumer(attach)
 }
 
-/// Consumer `id`, which holds at most so many messages and bytes.
+/// Consumer `id`, which holds at most `prefetch` messages and `bytes` bytes.
 fn for_bytes(id: u64, prefetch: u32, bytes: u64) -> Command {
     let Command::AttachConsumer(mut attach) = attach("q", id, prefetch) else {
         panic!("not an attach");
@@ -57,7 +57,7 @@ fn a_consumer_of_a_higher_priority_comes_first_while_it_has_credit() {
     script.settle(vec![range(1, 1, 2, ACK)]);
     script.run(publish("q", 1));
     assert_eq!(script.events, vec!["s3 gets 21@22 x1"]);
-    // Who has no equal gets all in one go.
+    // A consumer that is alone at its priority gets everything in one turn.
     script.run(of_priority(4, 50, 7));
     script.run(publish("q", 40));
     assert_eq!(script.events, vec!["s4 gets 22-61@23 x1"]);
@@ -94,7 +94,7 @@ fn who_let_a_lease_end_waits_behind_everybody_whatever_its_priority() {
     assert_eq!(script.events, vec!["s2 gets 1@3 x1"]);
 }
 
-/// A message of so many bytes.
+/// A publish of one message of this size.
 fn publish_of(bytes: u64) -> Command {
     let Command::Publish(mut publish) = publish("q", 1) else {
         panic!("not a publish");
@@ -119,7 +119,7 @@ fn a_consumer_holds_no_more_bytes_than_it_asked_for_but_always_one_message() {
         prefetch_bytes: Some(40),
     }));
     assert_eq!(script.events, vec!["s1 gets 4@5 x1"]);
-    // What is larger comes alone, and nothing comes beside it.
+    // A larger message is delivered alone, and nothing is added to it.
     script.run(publish_of(1_000));
     script.run(publish_of(0));
     script.settle(vec![range(0, 1, 1, ACK), range(2, 3, 3, ACK)]);
@@ -213,7 +213,7 @@ fn another_consumer_takes_over_in_the_entry_of_a_lost_connection() {
     assert_eq!(script.events, vec![""; 0]);
     script.run(detach(2, false));
     assert_eq!(script.events, vec![""; 0]);
-    // Until somebody comes that can take over.
+    // The grace ends when a consumer attaches that can take over.
     script.run(attach("q", 5, 9));
     let told = vec![
         "s2 loses 0-1",
@@ -245,14 +245,14 @@ fn who_lets_a_lease_lapse_hands_over_and_nobody_works_beside_it() {
     let mut script = with_active();
     script.run(publish("q", 2));
     script.run(publish("q", 1));
-    // Of message 1 it is not silent.
+    // The consumer does extend the lease of message 1.
     let lease_ms = 2 * limits::LEASE_MS_DEFAULT;
     script.settle(vec![range(1, 1, 2, SettleKind::Extend { lease_ms })]);
     let told = script.pass(limits::LEASE_MS_DEFAULT);
     assert_eq!(told, vec!["s1 loses 0"]);
     script.settle(vec![range(1, 1, 2, ACK)]);
     assert_eq!(script.events, vec!["s2 gets 0@3 x2", "s2 gets 2@4 x1"]);
-    // Alone it keeps its part, and gets one at a time until it is heard of.
+    // The only consumer stays active, and gets one message at a time until it is heard from.
     for id in [1, 3] {
         script.run(detach(id, true));
     }

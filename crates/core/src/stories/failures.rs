@@ -12,7 +12,7 @@ use crate::*;
 
 const NACK: SettleKind = SettleKind::Nack { delay_ms: None };
 
-/// Queue `q` with so many messages. Its dead letters go to `dead`.
+/// Queue `q` with `count` messages. Its dead letters go to `dead`.
 fn with_messages(count: u32) -> Script {
     let mut script = Script::newest();
     let settings = QueueSettings {
@@ -158,7 +158,7 @@ fn beyond_the_limit_of_all_reasons_only_count_and_kind_are_kept() {
     let expected = [told(fitting - 1), "1 Rejected ``".into(), told(0)];
     assert_eq!(failures(&script, "dead")[fitting - 1..], expected);
 
-    // The second letter had its text alone. The next text gets its place and its id.
+    // Only the second letter had its text. The next text gets its place and its id.
     script.work("dead", 2, SettleKind::Ack, "");
     script.work("q", 1, SettleKind::Reject, &reason(99));
     assert_eq!(
@@ -221,7 +221,7 @@ fn before_version_3_reasons_are_traced_and_change_no_row() {
     assert_eq!(script.state.rows(), play("").state.rows());
     assert_eq!(failures(&script, "q"), ["-"]);
 
-    // The delivery count tells of the failure that was not recorded.
+    // The delivery count reveals the failure that was not recorded.
     script.run(Command::SetVersion(SetVersion { version: 3 }));
     script.work("q", 1, NACK, "no stock");
     assert_eq!(failures(&script, "q"), ["2 Nacked `no stock`"]);

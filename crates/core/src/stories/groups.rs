@@ -45,7 +45,7 @@ fn sought(offset: u64, previous: u64, replayed: u64, skipped: u64) -> Outcome {
     }
 }
 
-/// Ticks without time passing until nothing is left over; how often.
+/// Ticks without time passing until no work is left over. Returns the number of ticks.
 pub(super) fn catch_up(script: &mut Script) -> usize {
     let (lease_now, wall_now) = (script.state.lease_now(), script.state.wall_now());
     let mut ticks = 0;

@@ -56,7 +56,7 @@ fn wait(script: &mut Script, ms: u64) -> Vec<String> {
     told
 }
 
-/// The queue lasts for its whole time from now on, and ends then with so many messages.
+/// Checks that the queue lasts for its full idle time from now on, and then ends with this number of messages.
 fn ends_after_its_time(script: &mut Script, messages: u64) {
     assert_eq!(wait(script, IDLE_MS - 500), NOTHING);
     let loss = std::format!("`r` loses {messages}");

@@ -322,7 +322,7 @@ fn bind(queue: &str, key: &str) -> Command {
     })
 }
 
-/// As whoever leads does it: with the keys that the messages have.
+/// Forwards dead letters as the leader does, with the keys that the messages have.
 fn forward(script: &mut Script, key: &str) -> Outcome {
     let queue = script.state.forwarding().next().unwrap();
     let (found, _) = script.state.dead_letters(queue, Offset(0), 9, 9);
@@ -387,7 +387,7 @@ fn leases_that_nobody_will_settle_are_seen_and_ended() {
         client,
         ..receive
     }));
-    // Longer than the attempt is answered again.
+    // Wait longer than the attempt's answer is repeated.
     script.pass(limits::ATTEMPT_MEMORY_MS + 1_000);
     script.run(attach("q", 1, 2));
     let holders = script.state.holders(script.queue("q").id);

@@ -88,7 +88,7 @@ impl Script {
         assert_eq!(self.settle(vec![range]), NOTHING);
     }
 
-    /// Receives and acknowledges one message after the other; their offsets.
+    /// Receives and acknowledges one message after the other. Returns their offsets.
     pub(super) fn drain(&mut self, queue: &str) -> Vec<u64> {
         let mut order = Vec::new();
         while let [at] = self.take(queue, 1)[..] {

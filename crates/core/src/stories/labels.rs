@@ -208,7 +208,7 @@ fn all_labels_together_are_bounded_also_after_a_restore() {
             ..
         }
     ));
-    // What takes the place of as much needs no capacity.
+    // Labels that replace others of the same size need no capacity.
     assert_eq!(
         script.run(update(&plain("a"), &[("l", &full)], &["k"])),
         Outcome::Done

@@ -94,7 +94,7 @@ fn what_comes_back_stands_where_it_stood() {
         script.pass(500);
         assert_eq!(order(&mut script, "q"), [5, 1, 4, 6, 0, 2, 3], "{kind:?}");
     }
-    // So does what a silent or lost consumer had.
+    // The messages of a silent or lost consumer keep their order, too.
     let mut script = with_six();
     script.run(attach("q", 1, 6));
     script.run(detach(1, false));

@@ -152,7 +152,7 @@ fn what_its_owner_expects_of_a_name_is_so_or_nothing_is_opened() {
     // The one that was refused fenced nobody.
     let (accepted, _) = published(script.run(Command::Publish(claimed(2, 4, 1, 0))));
     assert_eq!(accepted.len(), 1);
-    // Who did not hear the first answer is told the same again.
+    // A caller that missed the first answer gets it again.
     assert_eq!(script.run(open(2, Some(ProducerPast::New))), opened(2, 4));
     let unnamed = OpenProducer {
         namespace: "default".into(),
@@ -291,7 +291,7 @@ fn a_request_is_forgotten_by_wall_time_also_where_little_happens() {
     assert!(!is_known(&mut script, 7));
 }
 
-/// The next entry comes so much later; lease time does not follow.
+/// The next entry comes `ms` later in wall time; lease time does not follow.
 fn leap(script: &mut Script, ms: u64) {
     let stamps = Stamps {
         lease_now: script.state.lease_now(),
@@ -300,7 +300,7 @@ fn leap(script: &mut Script, ms: u64) {
     script.entry(stamps, vec![]);
 }
 
-/// Publishes under this id: whether that was a duplicate.
+/// Publishes under this id. Returns whether that was a duplicate.
 fn is_known(script: &mut Script, id: u128) -> bool {
     published(script.run(asked(id, 1, &[("q", 1)]))).0[0].duplicate
 }

@@ -1,4 +1,4 @@
-//! Quotas of namespaces. Each message here has 10 bytes. That the use is counted rightly, `script` checks after every entry of every story.
+//! Quotas of namespaces. Each message here has 10 bytes. `script` checks the usage counts after every entry of every story.
 
 use std::format;
 use std::string::String;
@@ -21,7 +21,7 @@ fn set(max_queues: Option<u64>, max_bytes: Option<u64>, max_routes: Option<u64>)
     })
 }
 
-/// A cluster whose namespace `default` may hold so many bytes, and has the queue `q`.
+/// A cluster whose namespace `default` may hold `max_bytes`, and has the queue `q`.
 fn holding(max_bytes: u64, settings: QueueSettings) -> Script {
     let mut script = Script::newest();
     script.run(create("q", settings));
@@ -44,7 +44,7 @@ fn one_by_one(command: &Command) -> Command {
     })
 }
 
-/// Settles the first lease of offset 0 in a queue, and publishes so many messages to `q`.
+/// Settles the first lease of offset 0 in a queue, and publishes `count` messages to `q`.
 fn transact(queue: u64, kind: SettleKind, count: usize) -> Command {
     let range = SettleRange {
         queue: QueueId(queue),

@@ -21,7 +21,7 @@ fn at_most(count: u64) -> Command {
     update("s", changes)
 }
 
-/// The items of the bodies that a survey tells, one look at a time.
+/// The items of the bodies that a survey reports, one look at a time.
 fn surveyed(state: &mut State) -> Vec<u32> {
     let (mut from, mut items) = (Some(state.begin_survey()), Vec::new());
     while let Some(cursor) = from {

@@ -179,7 +179,7 @@ fn a_fanout_has_one_id_and_one_body_until_the_last_queue_is_done() {
     }
     let live = |script: &Script| script.state.live_in(0, u64::MAX, usize::MAX).0;
     assert_eq!((live(&script).messages, live(&script).bytes), (4, 40));
-    // Of each message one queue after the other is done.
+    // The queues acknowledge each message one after the other.
     let ack = |queue: usize, count| {
         let grant = &grants[queue][0];
         vec![SettleRange {
@@ -401,7 +401,7 @@ fn what_is_known_by_its_sequence_is_not_routed() {
     assert_eq!(publish(5), (vec![0, 100], vec![]));
 }
 
-/// Counts who asks.
+/// Counts how often headers are read.
 #[derive(Default)]
 struct Counted(core::cell::Cell<u32>);
 

@@ -15,7 +15,7 @@ use crate::*;
 
 pub(crate) const SEED: u64 = 42;
 
-/// See the top of the file.
+/// A state under test, which checks its invariants after every entry.
 pub(crate) struct Script {
     pub(crate) state: State,
     stored: BTreeMap<RowKey, Row>,
@@ -37,7 +37,7 @@ impl Script {
         script
     }
 
-    /// The same, deciding by the newest version.
+    /// A bootstrapped cluster of the newest version.
     pub(crate) fn newest() -> Self {
         let mut script = Self::new();
         let version = STATE_VERSION;
@@ -73,7 +73,7 @@ impl Script {
         self.entry(stamps, vec![command]).pop().unwrap()
     }
 
-    /// The same for a command that is refused.
+    /// Like `run`, for a command that must be refused.
     pub(crate) fn refused(&mut self, command: Command) -> Rejection {
         let before = self.state.rows();
         match self.run(command) {
@@ -119,7 +119,7 @@ impl Script {
         assert_eq!(restored.rows(), rows);
         check_use(&self.state);
         check_use(&restored);
-        // By wall time it may look too early, once.
+        // A deadline in wall time may be reported too early, once.
         let deadline = |state: &State| state.next_deadline().unwrap_or(LeaseTime(u64::MAX));
         assert!(deadline(&restored) >= deadline(&self.state));
         restored.drain_changes(|key, _| panic!("{key:?} of a restored state has changed"));
@@ -149,7 +149,7 @@ impl Script {
         }
     }
 
-    /// Receives so many messages and settles them alike, with a reason.
+    /// Receives `count` messages and settles them alike, with a reason.
     pub(crate) fn work(&mut self, queue: &str, count: u32, kind: SettleKind, reason: &str) {
         let attempt = format!("{}", self.state.applied_index());
         let grants = self.receive(queue, count, &attempt);
@@ -159,7 +159,7 @@ impl Script {
         assert_eq!(outcome, Outcome::Settled { exceptions });
     }
 
-    /// Receives so many messages four times, and lets each lease expire. By default they are granted alone from then on.
+    /// Receives `count` messages four times, and lets each lease expire. By default they are granted alone from then on.
     pub(crate) fn isolate(&mut self, queue: &str, count: u32) {
         let lease_ms = 1;
         for _ in 0..4 {
@@ -168,12 +168,12 @@ impl Script {
         }
     }
 
-    /// Settles by receipt, and tells the exceptions in words.
+    /// Settles by receipt, and returns the exceptions in words.
     pub(crate) fn settle(&mut self, ranges: Vec<SettleRange>) -> Vec<String> {
         self.settle_as(None, ranges)
     }
 
-    /// The same on the stream of session `id`.
+    /// Like `settle`, on the stream of session `id`.
     pub(crate) fn settle_as(&mut self, id: Option<u64>, ranges: Vec<SettleRange>) -> Vec<String> {
         let session = id.map(|id| SessionId(u128::from(id)));
         match self.run(Command::Settle(Settle {
@@ -189,7 +189,7 @@ impl Script {
         }
     }
 
-    /// Does something with all dead letters of a queue, by steps of at most `max`: how many moved and how many were left.
+    /// Runs a job on all dead letters of a queue, in steps of at most `max`. Returns how many moved and how many were left.
     pub(crate) fn job(&mut self, queue: &str, task: JobTask, max: usize) -> (u64, u64) {
         let id = match self.run(start_job(queue, task)) {
             Outcome::Job { id } => id,
@@ -205,7 +205,7 @@ impl Script {
         (moved, left)
     }
 
-    /// One step of a job that is running, as whoever leads makes it. None where it waits for capacity and nothing changed.
+    /// Makes one step of a running job, as the leader does. `None` if the job waits for capacity and nothing changed.
     pub(crate) fn step(&mut self, id: JobId, max: usize) -> Option<Outcome> {
         let job = self.state.job(id).unwrap();
         let from = job.next;
@@ -248,7 +248,7 @@ impl Script {
     }
 }
 
-/// What each namespace has counted for its quota is what its queues and exchanges have.
+/// Checks that each namespace's quota usage matches its queues and exchanges.
 fn check_use(state: &State) {
     for (name, namespace) in state.namespaces.iter() {
         let bytes = state.queues(name, None).map(|queue| queue.bytes);
@@ -273,7 +273,7 @@ pub(crate) fn create(name: &str, settings: QueueSettings) -> Command {
     })
 }
 
-/// Settings with a dead-letter target and so many deliveries.
+/// Settings with a dead-letter target and a maximum number of deliveries.
 pub(crate) fn dead_to(target: &str, max_deliveries: u32) -> QueueSettings {
     QueueSettings {
         max_deliveries: Some(max_deliveries),
@@ -342,7 +342,7 @@ pub(crate) fn start_job(queue: &str, task: JobTask) -> Command {
     })
 }
 
-/// One that no exchange looks at.
+/// A letter that is not routed through an exchange.
 pub(crate) fn letter(at: MessageAt) -> Letter {
     Letter {
         at,
@@ -351,7 +351,7 @@ pub(crate) fn letter(at: MessageAt) -> Letter {
     }
 }
 
-/// To where each came from, or to a queue.
+/// A redrive to each letter's original queue, or to the queue `to`.
 pub(crate) fn redrive(to: Option<&str>) -> JobTask {
     let to = to.map(DeadLetter::queue);
     JobTask::Redrive { to }
@@ -385,7 +385,7 @@ pub(crate) fn attach(queue: &str, id: u64, prefetch: u32) -> Command {
     })
 }
 
-/// Of session `id`.
+/// Sets the prefetch of session `id`.
 pub(crate) fn prefetch(id: u64, prefetch: u32) -> Command {
     Command::SetPrefetch(SetPrefetch {
         session: SessionId(u128::from(id)),
@@ -404,7 +404,7 @@ pub(crate) fn detach(id: u64, release: bool) -> Command {
     })
 }
 
-/// By receipt.
+/// A command that settles by receipt.
 pub(crate) fn settle(ranges: Vec<SettleRange>) -> Command {
     let session = None;
     Command::Settle(Settle {
@@ -414,7 +414,7 @@ pub(crate) fn settle(ranges: Vec<SettleRange>) -> Command {
     })
 }
 
-/// Whole grants, by receipt and with a reason.
+/// A command that settles whole grants, by receipt and with a reason.
 pub(crate) fn settle_because(grants: &[Grant], kind: SettleKind, reason: &str) -> Command {
     let whole = |grant: &Grant| SettleRange {
         queue: grant.queue,
@@ -471,7 +471,7 @@ pub(crate) fn in_words(grants: &[Grant]) -> Vec<String> {
     grants.iter().map(grant_in_words).collect()
 }
 
-/// Queue, offsets, the first id if it is told, and what happened: `q1 0-2 #1 to s7 x1`.
+/// Queue, offsets, the first id if the trace has it, and what happened: `q1 0-2 #1 to s7 x1`.
 fn traced_in_words(traced: &Traced, entry: &Entry) -> String {
     let what = match traced.what {
         Happened::Delivered { delivery_count, to } => match to {

@@ -25,7 +25,7 @@ fn one_in_each_state(other: QueueSettings) -> Script {
     script
 }
 
-/// Messages by offset and id.
+/// Deletes or moves messages, given by offset and id.
 fn remove(queue: &str, messages: &[(u64, u64)], to_queue: Option<&str>) -> Command {
     let named = |&(offset, id): &(u64, u64)| MessageRef {
         offset: Offset(offset),
@@ -44,7 +44,7 @@ fn removed(outcomes: &[Removal]) -> Outcome {
     Outcome::Removed { outcomes }
 }
 
-/// A message of so many bytes in place of one of the first queue, `q`.
+/// Replaces a message of the first queue, `q`, with one of this size.
 fn replace((offset, id): (u64, u64), bytes: u64) -> Command {
     let Command::Publish(mut new) = publish("q", 1) else {
         unreachable!("a publish is one");

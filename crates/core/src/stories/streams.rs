@@ -9,7 +9,7 @@ use crate::command::*;
 use crate::stories::script::*;
 use crate::*;
 
-/// The settings of a stream that keeps its messages for so many ms, so many of them, and so many bytes.
+/// The settings of a stream with retention by age (in ms), message count and bytes.
 pub(super) fn keeping(age: Option<u64>, count: Option<u64>, bytes: Option<u64>) -> QueueSettings {
     QueueSettings {
         kind: QueueKind::Stream,
@@ -93,7 +93,7 @@ impl Script {
         (stream.first_offset.0, stream.end_offset.0)
     }
 
-    /// What `s` shows to a look: offset, id and time of each message.
+    /// What a peek at `s` shows: offset, id and time of each message.
     pub(super) fn look(&self) -> Vec<(u64, u64, u64)> {
         let peeked = self.state.peek(self.queue("s").id, None, Offset(0), 99);
         let told = |p: &Peeked| (p.offset.0, p.message_id.0, p.published_at.0);

@@ -39,7 +39,7 @@ fn a_cluster_has_no_rule_and_no_row_until_it_is_given_a_policy() {
     assert_eq!(script.state.tls_rule(), None);
     assert_eq!(stored(&script), []);
 
-    // Also this one is a change: it takes the place of the nodes' settings.
+    // Even this policy is a change: it replaces the nodes' settings.
     assert!(set(&mut script, CLUSTER, AllowPlain));
     let first = rule(CLUSTER, AllowPlain, 1);
     assert_eq!(script.state.tls_rule(), Some(first));

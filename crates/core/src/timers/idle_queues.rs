@@ -8,8 +8,8 @@ use crate::queue::Queue;
 use crate::state::State;
 
 impl State {
-    /// Deletes queues whose time is over, the oldest first, until so many messages went with them. Where that is not all of a queue, the
-    /// next entry goes on.
+    /// Deletes expired queues, the oldest first, until `left` messages were removed with them. If that leaves part of a queue, the
+    /// next entry continues.
     pub(crate) fn end_queues(&mut self, mut left: usize) {
         while left > 0
             && self.context.broken.is_none()
@@ -23,7 +23,7 @@ impl State {
     }
 
     /// Whether something in a queue is still to come: a delay, a retry, the end of a pause, the target of its dead letters, or a job on them.
-    /// A message that is ready is none of it, or the queue of everybody who asked and died would stay for ever.
+    /// A ready message does not count, or the reply queue of every client that died would stay for ever.
     fn has_pending(&self, queue: &Queue) -> bool {
         let waits_for_target =
             queue.settings.dead_letter.is_some() && !queue.group.parked.unheld.is_empty();
@@ -35,7 +35,7 @@ impl State {
                 && jobs.any(|job| job.queue == queue.id && !job.has_ended())
     }
 
-    /// Deletes a queue whose time is over, unless it is in use: how many messages and bindings were removed.
+    /// Deletes an expired queue, unless it is in use. Returns how many messages and bindings were removed.
     fn end_unused(&mut self, id: QueueId) -> usize {
         let queue = self.queues.get(&id).filter(|_| self.has(PENDING_IS_USE));
         let shared = queue.filter(|queue| queue.exclusive().is_none());

@@ -19,10 +19,10 @@ use crate::queue::failures::Cause;
 use crate::state::{State, producer};
 
 impl State {
-    /// When the next entry is due though nobody has anything to say: the earliest end of a lease,
+    /// When the next entry is due even without commands: the earliest end of a lease,
     /// delay, grace, deduplication window or time to live, or of the time that a consumer is kept free or a queue's rate allows nothing;
     /// [`State::lease_now`] itself while such work is left over, queues hold too much or parked dead
-    /// letters can move. What wall time decides is told as if both clocks went alike from now on, and may be told too early.
+    /// letters can move. Wall times are converted as if both clocks advanced equally from now on, and may be reported too early.
     /// Forgetting (settled messages, receive attempts, producers) is done when an entry comes by and never asks for one, so that
     /// an idle cluster falls silent.
     #[must_use]
@@ -60,7 +60,7 @@ impl State {
         self.has(REQUESTS_OUTLAST_OUTAGES) && self.requests.any_known(self.context.wall_now)
     }
 
-    /// Does what is due, oldest first and so much at most; then lets parked messages go. Queues end last, since a long one takes many
+    /// Fires due timers, oldest first, up to the entry's limit; then lets parked messages go. Queues end last, since a long one takes many
     /// entries, and nothing else shall wait for that.
     pub(crate) fn fire_due(&mut self) {
         let mut left = limits::EXPIRIES_PER_ENTRY_MAX;
@@ -88,7 +88,7 @@ impl State {
         self.end_queues(left);
     }
 
-    /// Fires a timer and says what it counts: a message each, a session without any one.
+    /// Fires a timer and returns its cost: 1 per message, or 1 for a session without messages.
     fn fire(&mut self, due: LeaseTime, timer: Timer, max: usize) -> usize {
         match timer {
             Timer::Lease(queue, first) => {
@@ -146,7 +146,7 @@ impl State {
         }
     }
 
-    /// Lets a lease range last on whose time is over, if its holder settled something that it got earlier.
+    /// Extends a lease range that has reached its deadline, if its holder settled a message that it got earlier.
     fn renew_lease(&mut self, id: QueueId, first: Offset) -> bool {
         let lease = self.queues.get(&id);
         let Some(lease) = lease
@@ -167,7 +167,7 @@ impl State {
         true
     }
 
-    /// Ends the first lease of a range because its time is over. Answers how many leases ended, with those that were recalled.
+    /// Ends the first lease of a range because it has expired. Returns how many leases ended, including recalled ones.
     pub(crate) fn expire_one(&mut self, id: QueueId, first: Offset) -> usize {
         let next = self.recall_for(id, first, first.plus(1), None);
         let (Some(next), Some((queue, context))) = (next, self.change(id)) else {
@@ -193,7 +193,7 @@ impl State {
         next.with_recalled()
     }
 
-    /// Forgets what is due to be forgotten, so much at most.
+    /// Runs the cleanups that are due, up to the entry's limit.
     pub(crate) fn forget_due(&mut self) {
         let mut left = limits::EXPIRIES_PER_ENTRY_MAX;
         while left > 0
@@ -224,7 +224,7 @@ impl State {
         self.forget_transactions();
     }
 
-    /// Forgets up to `max` rows by one cleanup; at least 1 is said to be done.
+    /// Forgets up to `max` rows by one cleanup. Returns the work done, at least 1.
     fn forget(&mut self, due: LeaseTime, cleanup: Cleanup, max: usize) -> usize {
         let (Cleanup::Settled(id, _) | Cleanup::Attempt(id, _)) = cleanup;
         let Some(queue) = self.queues.get_mut(&id) else {
@@ -256,7 +256,7 @@ impl State {
         }
     }
 
-    /// Leaves of a named producer that nobody uses what tells its owner where to go on.
+    /// Reduces an idle named producer to what its owner needs to resume.
     fn rest_producer(&mut self, id: ProducerId) {
         let Some(producer) = self.producers.get_mut(&id) else {
             return self.context.halt("a producer was used that is not there");

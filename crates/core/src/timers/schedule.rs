@@ -6,7 +6,7 @@ use crate::queue::Queue;
 use crate::state::State;
 
 impl State {
-    /// Makes messages ready whose time has come, up to `max`; how many.
+    /// Makes up to `max` messages ready whose time has come. Returns how many.
     pub(crate) fn fire_scheduled(&mut self, max: usize) -> usize {
         let now = self.context.wall_now;
         let mut fired = 0;
@@ -21,7 +21,7 @@ impl State {
             };
             let (scheduled, times) = (&mut queue.group.scheduled, &mut self.context.scheduled);
             let found = scheduled.first_due(now, Some, id, times);
-            // Another queue may be first now: that the time of this one had come was an estimate.
+            // Another queue may be first now: this queue's due time was only an estimate.
             if let Some((at, offset)) = found
                 && at == due
                 && let Some((queue, context)) = self.change(id)

@@ -9,7 +9,7 @@ use ticketrail_core::*;
 use crate::commands::{NAMESPACE, delete_queue, purge};
 
 const HELD_MAX: Duration = Duration::from_millis(100);
-/// As the leader has it.
+/// The same limit as the leader's.
 const ENTRY_COMMANDS_MAX: usize = 512;
 
 /// How many messages, bindings or leases.
@@ -196,7 +196,7 @@ impl Bench {
         self.checkpoint();
     }
 
-    /// Prints the times, and holds them to their bound.
+    /// Prints the times, and checks them against their bound.
     pub(crate) fn report(self) {
         println!("\n{}, {}:", self.shape, size());
         let mut too_long = Vec::new();

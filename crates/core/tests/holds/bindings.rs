@@ -48,7 +48,7 @@ fn by_headers(n: u64) -> BindingRule {
     }
 }
 
-/// The exchange `x` with all its bindings to so many queues, which end after an hour.
+/// The exchange `x` with all its bindings to the given number of queues, which end after an hour.
 fn bound(
     shape: &'static str,
     kind: ExchangeType,

@@ -60,7 +60,7 @@ pub(crate) fn purge(name: &str) -> Command {
     })
 }
 
-/// So many messages for the queue `q`, in publishes of 100. Each has another size than its neighbours, so that it is a run of its own.
+/// Messages for the queue `q`, in publishes of 100. Each differs in size from its neighbours, so that it is a run of its own.
 pub(crate) fn publishes(
     count: u64,
     change: impl Fn(u64, &mut PublishRun),

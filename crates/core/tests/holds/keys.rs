@@ -7,7 +7,7 @@ use crate::bench::{Bench, size};
 use crate::commands::*;
 use crate::groups::{attach_to, create_group, name, seek, stream};
 
-/// So many messages for `q`, each with the key that its number gives.
+/// `count` messages for `q`. `key` maps each message's number to its key.
 fn keyed(count: u64, key: impl Fn(u64) -> u64) -> impl Iterator<Item = Command> {
     let publishes = publishes(count, |_, _| {}).zip((0..).step_by(100));
     publishes.map(move |(mut command, first)| {

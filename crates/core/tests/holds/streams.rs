@@ -1,4 +1,4 @@
-//! Very many streams whose messages come of age at once.
+//! Very many streams whose messages reach their maximum age at once.
 
 use ticketrail_core::command::*;
 use ticketrail_core::*;

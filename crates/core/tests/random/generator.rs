@@ -12,7 +12,7 @@ use ticketrail_core::command::*;
 use ticketrail_core::limits;
 use ticketrail_core::*;
 
-/// xorshift64*, so that a printed seed brings everything back.
+/// xorshift64*, so that a printed seed reproduces the run.
 pub(crate) struct Random(u64);
 
 impl Random {
@@ -43,11 +43,11 @@ impl Random {
 /// Makes entries; remembers grants, so that settles often hit.
 pub(crate) struct Generator {
     pub(crate) random: Random,
-    /// Also values at and beyond every bound, and clocks that jump.
+    /// Whether to generate values at and beyond every bound, and clocks that jump.
     wild: bool,
-    /// Also streams and their groups.
+    /// Whether to generate streams and their groups.
     has_streams: bool,
-    /// Also users, acts and quotas, once the state has their version.
+    /// Whether to generate users, acts and quotas, once the state has their version.
     has_users: bool,
     grants: Vec<Grant>,
     fresh: u128,
@@ -494,7 +494,7 @@ impl Generator {
         })
     }
 
-    /// Few different ones, of which some are empty and some too long.
+    /// One of a few reasons, of which some are empty and some too long.
     fn reason(&mut self) -> String {
         "€".repeat(self.random.pick(&[0, 1, 2, 3, 100]))
     }

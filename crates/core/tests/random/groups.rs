@@ -14,11 +14,11 @@ pub(crate) const WANTED: &str = "
 /// What the answers said of each group so far.
 #[derive(Default)]
 pub(crate) struct Ledger {
-    /// Replayed and skipped.
+    /// How many messages each group's seeks replayed and skipped.
     sought: BTreeMap<QueueId, (u64, u64)>,
     /// The first kept offset of its stream before the entry.
     first_kept: BTreeMap<QueueId, Offset>,
-    /// Where it began.
+    /// Where each group began.
     start: BTreeMap<QueueId, u64>,
 }
 

@@ -1,7 +1,7 @@
 //! Random histories: a restored state goes on exactly like the one it was taken from, the state's
 //! views agree with each other, and no command whatsoever panics or breaks an invariant.
 //!
-//! Every failure prints its seed; `SEED=n` runs that one alone, `SEEDS=n` so many.
+//! Every failure prints its seed; `SEED=n` runs that one alone, and `SEEDS=n` runs n seeds.
 
 mod generator;
 mod groups;
@@ -22,7 +22,7 @@ fn seeds(usual: u64) -> std::ops::Range<u64> {
     }
 }
 
-/// Half of them decide by the newest version from the start, others by the first one until a command raises it.
+/// Half of the states start at the newest version. The others use the first one until a command raises it.
 fn bootstrapped(seed: u64) -> State {
     let mut state = State::new();
     let bootstrap = Command::Bootstrap(Bootstrap {
@@ -111,7 +111,7 @@ impl Reached {
         }
     }
 
-    /// What is stored of it all.
+    /// Notes what the stored rows contain.
     fn note_rows(&mut self, rows: &[(RowKey, Row)]) {
         for (key, row) in rows {
             self.word("row", key);
@@ -145,7 +145,7 @@ impl Reached {
             .insert(format!("{kind} {}", word.unwrap_or_default()));
     }
 
-    /// A run that exercised too little is void, and void is failed.
+    /// Fails a run that exercised too little.
     fn demand(&self, wanted: &str) {
         let missing: Vec<&str> = wanted
             .lines()
@@ -184,7 +184,7 @@ const WANTED: &str = "
     active consumer, bound in bytes, consumer priority, ends with its consumer, ends unless it is used, left in order, producer that rests,
     ended Closed, ended GraceOver, ended QueueDeleted";
 
-/// All bodies that messages refer to, as the queues tell them.
+/// All bodies that messages refer to, as the queues report them.
 fn live_bodies(state: &State) -> Vec<BodyRef> {
     let queues = (1..200).map(QueueId);
     let owners = queues.filter(|id| {
@@ -221,7 +221,7 @@ fn bodies_of(run: LiveRun) -> impl Iterator<Item = BodyRef> {
     })
 }
 
-/// A survey of a state that stands still tells exactly what is live.
+/// A survey of an unchanging state reports exactly what is live.
 fn check_survey(state: &mut State, seed: u64, has_streams: bool) {
     let mut told = Vec::new();
     let mut messages = 0;
@@ -238,7 +238,7 @@ fn check_survey(state: &mut State, seed: u64, has_streams: bool) {
     assert_eq!(told, live_bodies(state), "seed {seed}");
     assert_eq!(state.end_survey(), Some(Vec::new()), "seed {seed}");
     assert_eq!(messages, told.len() as u64, "seed {seed}");
-    // What several queues have is one body.
+    // A message in several queues has one body.
     told.dedup();
     let (live, left) = state.live_in(0, u64::MAX, usize::MAX);
     let counted = by_copies.iter().map(|(copies, n)| n / u64::from(*copies));
@@ -262,7 +262,7 @@ fn check_routes(state: &State, twin: &State, seed: u64) {
     }
 }
 
-/// A survey of a state that goes on changing tells, with what moved meanwhile, whatever is live at its
+/// A survey of a changing state reports, together with the moves meanwhile, whatever is live at its
 /// end and was published before it began.
 #[test]
 fn a_survey_misses_nothing_while_messages_come_move_and_go() {
@@ -454,12 +454,12 @@ fn restore_at_random_points(has_streams: bool, wanted: &str) {
                 check_survey(&mut state, seed, has_streams);
             }
         }
-        // A restored backup begins so.
+        // This is how a restored backup starts.
         state.take_over(2, 1).expect("a cluster's state");
         check_survey(&mut state, seed, has_streams);
         let mut restored = State::restore(state.rows()).expect("rows of a state");
         check_survey(&mut restored, seed, has_streams);
-        // By wall time it may look too early, once.
+        // A deadline in wall time may be reported too early, once.
         let deadline = |state: &State| state.next_deadline().unwrap_or(LeaseTime(u64::MAX));
         assert!(deadline(&restored) >= deadline(&state), "seed {seed}");
     }

@@ -10,18 +10,18 @@ use crate::data::settings::Overflow;
 use crate::queue::capacity::{Held, Load};
 use crate::state::State;
 
-/// What must find capacity at once, for somebody to be told that it never will.
+/// Which messages must fit at once. This decides whether the caller is told that they will never fit.
 #[derive(Clone, Copy)]
 pub(crate) enum Together {
     /// A message and all that were accepted before it.
     All,
     /// Each message by itself.
     One,
-    /// The same, but of neighbours only the size together is known.
+    /// Each message by itself, but only the total size of neighbouring messages is known.
     Unknown,
 }
 
-/// What the messages of one publish that were accepted so far bring to queues with limits.
+/// The load that the messages of a publish accepted so far add to queues with limits.
 #[derive(Default)]
 pub(crate) struct Coming {
     loads: BTreeMap<QueueId, Load>,
@@ -32,7 +32,7 @@ pub(crate) struct Coming {
 }
 
 impl Coming {
-    /// Instead of a message, if one is given.
+    /// For messages that replace `taken`, if it is given.
     pub(crate) fn in_place_of(taken: Option<Taken>) -> Self {
         Self {
             taken,
@@ -40,7 +40,7 @@ impl Coming {
         }
     }
 
-    /// After settlements that leave so much in queues.
+    /// For messages that follow settlements. `settled` is what the queues hold after those.
     pub(crate) fn after(settled: BTreeMap<QueueId, Held>) -> Self {
         Self {
             settled,
@@ -48,7 +48,7 @@ impl Coming {
         }
     }
 
-    /// Of neighbours, of which `count` have so many bytes: for how many there is capacity in all these queues, and why not for more.
+    /// Returns how many of `count` neighbouring messages fit into all these queues, and why the rest do not.
     pub(crate) fn judge(
         &self,
         state: &State,
@@ -102,7 +102,7 @@ impl Coming {
         (fitting, refusal)
     }
 
-    /// Accepted messages come to each of these queues.
+    /// Adds the load of accepted messages to each of these queues.
     pub(crate) fn add(&mut self, state: &State, queues: &[QueueId], load: Load) {
         for id in queues.iter().filter(|id| state.has_limit(**id)) {
             let coming = self.loads.entry(*id).or_default();
@@ -111,7 +111,7 @@ impl Coming {
     }
 }
 
-/// The highest count below one that does not fit, or 0. More messages never need less capacity.
+/// The highest count below `too_many` that fits, or 0. More messages never need less capacity.
 pub(super) fn most_that_fit(mut too_many: u32, fits: impl Fn(u32) -> bool) -> u32 {
     let mut most = 0;
     while most + 1 < too_many {

@@ -37,7 +37,7 @@ impl State {
         (group.is_group() && is_for_it && run.count == 1).then_some((letter, id, run))
     }
 
-    /// The letter is there, and nobody holds it.
+    /// The letter must exist and must not be leased.
     pub(super) fn correct_in_group(
         &mut self,
         position: Position,

@@ -29,7 +29,7 @@ pub(super) enum Verdict {
     },
     /// Stored before under this id, or 0.
     Duplicate { item: u32, id: MessageId },
-    /// New for its producer, but all its queues remember its deduplication id: the first of them for this message.
+    /// New for its producer, but all its queues remember its deduplication id. `id` is the message that the first queue remembers.
     Deduplicated { item: u32, id: MessageId },
     /// Refused.
     Refused(RefusedItem),
@@ -62,9 +62,9 @@ impl Judged {
 /// Judges message by message, each as if those before it were stored.
 pub(super) struct Judge<'a> {
     pub(super) state: &'a State,
-    /// What those that were accepted bring to queues with limits.
+    /// The load that the accepted messages add to queues with limits.
     coming: Coming,
-    /// What the quota of their namespace leaves them, if it limits bytes.
+    /// The room left in the namespace's quota, if that limits bytes.
     room: Option<Room<'a>>,
     /// As version 1 did: what reaches no queue is dropped unless it is mandatory.
     drops_any_key: bool,
@@ -80,7 +80,7 @@ pub(super) struct Judge<'a> {
     pub(super) outlook: Outlook,
     /// Queues that messages of runs with keys or ids may still be routed to.
     pub(super) copies_left: usize,
-    /// How many of those that were accepted take a new id.
+    /// How many accepted messages take a new id.
     pub(super) new_messages: u64,
     /// The present run has keys or ids.
     pub(super) is_marked: bool,
@@ -121,7 +121,7 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// Judges the first of `count` neighbours as far as their producer's claim decides, wherever they would go: how many.
+    /// Judges the leading messages of `count` neighbours that their producer's claim alone decides. Returns how many it judged.
     pub(super) fn by_claim(&mut self, place: usize, first_item: u32, count: u32) -> u32 {
         let nowhere = Ok(Queues::None);
         let mut judged = 0;
@@ -189,7 +189,7 @@ impl<'a> Judge<'a> {
         self.add_load(run, queues, count, share(run.bytes, count, run.count))
     }
 
-    /// The same where they have so many bytes.
+    /// Like `add_to_queues`, with the size of the messages given by the caller.
     pub(super) fn add_load(
         &mut self,
         run: &PublishRun,
@@ -197,7 +197,7 @@ impl<'a> Judge<'a> {
         count: u32,
         bytes: u64,
     ) -> (u32, Option<Rejection>) {
-        // Most have no limit, and then nothing is to be counted.
+        // Most queues have no limit, and then nothing needs counting.
         if self.room.is_none() && !queues.ids().iter().any(|id| self.state.has_limit(*id)) {
             return (count, None);
         }
@@ -287,7 +287,7 @@ impl<'a> Judge<'a> {
         self.claim.is_none() || matches!(self.sequence(item), Ok(None))
     }
 
-    /// Nothing for the next message in sequence, the id of one seen before.
+    /// Returns `None` for the next message in sequence, and the id for a duplicate.
     fn sequence(&self, item: u32) -> Result<Option<MessageId>, Rejection> {
         let Some(claim) = self.claim else {
             return Ok(None);

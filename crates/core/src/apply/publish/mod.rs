@@ -139,7 +139,7 @@ impl State {
         }
     }
 
-    /// The keys of its messages, as far as they count.
+    /// The keys of the publish's messages, where they apply.
     fn keys_of<'a>(&self, command: &'a Publish) -> &'a [Option<KeyHash>] {
         match self.has(KEYS) {
             true => &command.keys,
@@ -147,7 +147,7 @@ impl State {
         }
     }
 
-    /// The same for their deduplication ids.
+    /// The deduplication ids of the publish's messages, where they apply.
     fn deduplication_ids_of<'a>(&self, command: &'a Publish) -> &'a [Option<DeduplicationHash>] {
         match self.has(DEDUPLICATION) && command.takes.is_none() {
             true => &command.deduplication_ids,
@@ -156,7 +156,7 @@ impl State {
     }
 }
 
-/// Messages of a publish, or what is wrong with its shape.
+/// Counts the messages of a publish, or rejects it as malformed.
 pub(super) fn count_messages(command: &Publish) -> Result<u32, Rejection> {
     let total: u64 = command.runs.iter().map(|run| u64::from(run.count)).sum();
     check(

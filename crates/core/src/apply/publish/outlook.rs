@@ -1,4 +1,4 @@
-//! The keys and deduplication ids that queues will have when all is done that was judged so far.
+//! The keys and deduplication ids that queues will have once everything judged so far is applied.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
@@ -12,27 +12,27 @@ use crate::delivery::foresee::Foresight;
 use crate::queue::Queue;
 use crate::state::State;
 
-/// How these differ from the state's. All queues are of one namespace.
+/// How the keys and deduplication ids will differ from the current state. All queues are in one namespace.
 #[derive(Default)]
 pub(crate) struct Outlook {
     /// None for an id that is freed.
     ids: BTreeMap<(QueueId, DeduplicationHash), Option<MessageId>>,
-    /// How many more ids there are, or fewer.
+    /// The net change in the number of ids.
     more_ids: i64,
-    /// Only of queues that are near their bound.
+    /// Tracked only for queues that are near the maximum number of keys.
     keys: BTreeMap<QueueId, KeyChanges>,
 }
 
 #[derive(Default)]
 struct KeyChanges {
-    /// Keys that the queue has now.
+    /// Keys that the queue has now and that will be freed.
     freed: BTreeSet<KeyHash>,
-    /// Keys that it has not, or that are freed.
+    /// Keys that will be added: the queue lacks them now, or they are in `freed`.
     added: BTreeSet<KeyHash>,
 }
 
 impl Outlook {
-    /// After these settlements.
+    /// The outlook after these settlements.
     pub(crate) fn after(state: &State, settled: &Foresight) -> Self {
         let mut outlook = Self::default();
         for freed in &settled.freed_ids {
@@ -48,7 +48,7 @@ impl Outlook {
         outlook
     }
 
-    /// Divides the queues of a message into those that store it and those that remember its id; and the first message of these.
+    /// Splits a message's queues into those that store it and those that remember its id. Also returns the first remembered message.
     pub(super) fn divide(
         &self,
         state: &State,

@@ -12,7 +12,7 @@ pub(super) struct Room<'a> {
     namespace: &'a str,
     limit: u64,
     bytes: u128,
-    /// By the messages that were accepted so far.
+    /// The bytes taken by the messages accepted so far.
     taken: u128,
 }
 
@@ -68,7 +68,7 @@ impl<'a> Room<'a> {
         (most, Some(rejection))
     }
 
-    /// So many of the neighbours are accepted.
+    /// Charges `accepted` of the neighbours to the quota.
     pub(super) fn take(&mut self, neighbours: Neighbours, accepted: u32) {
         self.taken += neighbours.bytes_of(accepted);
     }
@@ -78,9 +78,9 @@ impl<'a> Room<'a> {
 #[derive(Clone, Copy)]
 pub(super) struct Neighbours {
     pub(super) count: u32,
-    /// Of one copy of them all.
+    /// Their total size, counting one copy of each.
     pub(super) bytes: u64,
-    /// The queues that store each.
+    /// How many queues store each message.
     pub(super) copies: usize,
 }
 

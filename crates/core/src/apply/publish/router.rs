@@ -12,7 +12,7 @@ use crate::exchanges::{Asked, route};
 use crate::state::State;
 use crate::state::namespace::Namespace;
 
-/// Where messages go, each once. Most go to one queue.
+/// The queues that messages go to, without duplicates. Most messages go to one queue.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) enum Queues {
     None,
@@ -29,7 +29,7 @@ impl Queues {
         }
     }
 
-    /// Those of which something holds, and the others.
+    /// Splits the queues into those for which `holds` is true, and the rest.
     pub(super) fn partition(&self, holds: impl Fn(&QueueId) -> bool) -> (Self, Self) {
         let (these, others): (Vec<_>, Vec<_>) = self.ids().iter().copied().partition(holds);
         (these.into(), others.into())
@@ -63,7 +63,7 @@ impl From<Vec<QueueId>> for Queues {
 /// Finds the queues of messages that are published to an exchange.
 pub(super) struct Router<'a> {
     pub(super) state: &'a State,
-    /// Of the publish.
+    /// The name of the publish's namespace.
     pub(super) name: &'a str,
     pub(super) namespace: &'a Namespace,
     pub(super) at: Position,
@@ -99,7 +99,7 @@ impl Router<'_> {
             |_, _| {},
         );
         let Some(routed) = routed else {
-            // To find that out took all that was left.
+            // Finding that out used up all remaining hops.
             self.hops_left = 0;
             let limit = limits::ROUTE_HOPS_MAX as u64;
             return (Err(Rejection::TooManyCopies { limit }), count);

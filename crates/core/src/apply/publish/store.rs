@@ -21,9 +21,9 @@ use crate::state::producer::window;
 struct Piece<'a> {
     run: &'a PublishRun,
     row: Run,
-    /// One for each message, or none.
+    /// One key per message, or empty.
     keys: &'a [Option<KeyHash>],
-    /// The same.
+    /// One deduplication id per message, or empty.
     ids: &'a [Option<DeduplicationHash>],
 }
 

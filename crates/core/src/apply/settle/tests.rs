@@ -1,4 +1,4 @@
-//! What each kind of settlement does, and how stale ones are told.
+//! What each kind of settlement does, and how stale ones are reported.
 
 use super::*;
 use crate::stories::script::*;

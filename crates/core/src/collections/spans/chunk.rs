@@ -11,11 +11,11 @@ use crate::data::id::{KeyHash, LeaseTime, Offset, WallTime};
 use crate::data::limits;
 use crate::data::row::StoredSpan;
 
-/// What a span's messages have in common, as rows tell it.
+/// The value that a span's messages share, and its encoding in rows.
 pub(crate) trait Value: Copy + PartialEq {
     fn word(self) -> u64;
 
-    /// The value of a word; none if it has none.
+    /// Decodes a word. Returns `None` if it is not a valid value.
     fn of(word: u64) -> Option<Self>;
 }
 
@@ -103,14 +103,14 @@ pub(crate) struct Span<V> {
 struct PackedSpan<V> {
     count: u64,
     value: V,
-    /// From the chunk's first offset to its own.
+    /// The span's first offset, relative to the start of the chunk.
     at: u8,
 }
 
-/// The spans of a chunk, ascending; never none.
+/// The spans of a chunk, ascending; never empty.
 struct SpanChunk<V>(Vec<PackedSpan<V>>);
 
-/// See the top of the file. Offsets of its spans do not overlap.
+/// An ordered map of non-overlapping spans, packed into chunks.
 pub(crate) struct SpanChunks<V>(Tracked<Offset, Box<SpanChunk<V>>>);
 
 impl<V> SpanChunks<V> {
@@ -202,7 +202,7 @@ impl<V: Value> SpanChunks<V> {
         Some(told(*start, chunk.0.first()?))
     }
 
-    /// Puts a span in, or another in the place of the one that begins there.
+    /// Inserts a span, replacing any that begins at `at`.
     pub(crate) fn insert(&mut self, at: Offset, span: Span<V>) {
         let (start, at) = place(at);
         let packed = PackedSpan {
@@ -211,7 +211,7 @@ impl<V: Value> SpanChunks<V> {
             at,
         };
         let Some(chunk) = self.0.get_mut(&start) else {
-            // A chunk mostly stays alone in it: a queue has few spans.
+            // A new chunk usually keeps just this span: a queue has few spans.
             self.0.insert(start, Box::new(SpanChunk(vec![packed])));
             return;
         };
@@ -260,7 +260,7 @@ impl<V: Value> SpanChunks<V> {
         });
     }
 
-    /// Puts in a stored row, and tells how many offsets are in it. None if it cannot be.
+    /// Loads a stored row. Returns how many offsets it covers, or `None` if it is invalid.
     pub(crate) fn load(&mut self, start: Offset, row: &[StoredSpan]) -> Option<u64> {
         let mut chunk = Vec::with_capacity(row.len());
         let (mut end, mut offsets) = (start.0, 0_u64);
@@ -303,7 +303,7 @@ mod tests {
         Span { count, value }
     }
 
-    /// Against a plain map, whatever comes and goes.
+    /// Compares it with a plain map under inserts and removals.
     #[test]
     fn it_is_an_ordered_map() {
         let (mut chunks, mut plain) = (SpanChunks::new(), BTreeMap::new());

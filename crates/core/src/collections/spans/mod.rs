@@ -1,4 +1,4 @@
-//! Offsets that have a value, neighbours of equal value as one.
+//! A map from offsets to values, which stores neighbours of equal value as one span.
 
 mod chunk;
 
@@ -101,7 +101,7 @@ impl<V: Value> Spans<V> {
         self.begins(at).is_some_and(|span| span.value == value)
     }
 
-    /// Adds offsets of which none is in it.
+    /// Adds offsets. None of them may be present already.
     pub(crate) fn insert(&mut self, first: Offset, count: u64, value: V) {
         self.len = self.len.saturating_add(count);
         let (mut start, mut total) = (first, count);
@@ -157,7 +157,7 @@ impl<V: Value> Spans<V> {
         }
     }
 
-    /// Puts in a stored row. False if it cannot be.
+    /// Loads a stored row. Returns false if it is invalid.
     pub(crate) fn load(&mut self, start: Offset, row: &[StoredSpan]) -> bool {
         let loaded = self.chunks.load(start, row);
         let len = loaded.and_then(|offsets| self.len.checked_add(offsets));

@@ -1,5 +1,5 @@
-//! Neighbouring runs, packed: each is told as its difference from the one that its predecessor lets
-//! expect. Publishes of one entry mostly are what is expected and then cost nothing at all; a run
+//! Neighbouring runs, packed: each is encoded as its difference from the run that its predecessor
+//! predicts. The publishes of one entry mostly match the prediction and then cost nothing at all; a run
 //! that shares nothing with its predecessor costs some 10 bytes.
 
 use alloc::boxed::Box;
@@ -10,7 +10,7 @@ use crate::data::id::{MessageId, Offset, WallTime, saturating_u32};
 use crate::data::limits;
 use crate::data::row::{Run, RunSeries};
 
-/// What differs from the expected run; none: the expected run, so many times as follows.
+/// Flags for the fields that differ from the expected run. Without any flag, a repeat count for the expected run follows.
 mod differs {
     pub(super) const COUNT: u8 = 1;
     pub(super) const ID: u8 = 2;
@@ -19,11 +19,11 @@ mod differs {
     pub(super) const ITEM: u8 = 16;
     pub(super) const TIME: u8 = 32;
     pub(super) const BYTES: u8 = 64;
-    /// Whether other queues may have the messages, too, is not as before. It has no value.
+    /// Toggles whether other queues may have the messages, too. No value follows.
     pub(super) const SHARED: u8 = 128;
 }
 
-/// A run and what it lets expect of the next one.
+/// A run, and the gaps that predict the next one.
 #[derive(Clone, Copy, Default)]
 struct Cursor {
     run: Run,
@@ -155,7 +155,7 @@ struct Tail {
     run: Run,
     /// The run before it.
     cursor: Cursor,
-    /// Where the bytes end with a repetition, and of how many.
+    /// The position and count of the repetition that the bytes end with, if they do.
     repeats: Option<(u32, u32)>,
 }
 
@@ -168,8 +168,8 @@ struct Bookmark {
     cursor: Cursor,
 }
 
-/// The bookmark stays so many series behind the front of the queue, since consumers settle a little out of order. It also stays clear of
-/// the last bytes, which a repetition rewrites.
+/// How many series the bookmark stays behind the front of the queue, since consumers settle a little out of order. It also stays
+/// clear of the last bytes, which a repetition rewrites.
 const BOOKMARK_LAG: usize = 3;
 
 /// Runs that follow each other without a gap in the queue's offsets.
@@ -198,7 +198,7 @@ impl RunChunk {
         }
     }
 
-    /// It takes no more runs.
+    /// Whether the chunk takes no more runs.
     pub(super) fn is_closed(&self) -> bool {
         self.tail.is_none()
     }
@@ -290,7 +290,7 @@ impl RunChunk {
         self.bytes.shrink_to_fit();
     }
 
-    /// Adds stored runs. False if they are none.
+    /// Adds stored runs. Returns false if they are invalid.
     pub(super) fn load(&mut self, series: &RunSeries) -> bool {
         let Some(last) = series.runs.checked_sub(1) else {
             return false;
@@ -317,7 +317,7 @@ impl RunChunk {
         true
     }
 
-    /// A chunk of stored runs, still growing, with nothing live. None if they are no runs.
+    /// A chunk of stored runs, still growing, with nothing live. `None` if the runs are invalid.
     pub(super) fn restored(stored: &[RunSeries]) -> Option<Self> {
         let (first, others) = stored.split_first()?;
         let mut chunk = Self::new(first.first);
@@ -351,7 +351,7 @@ impl RunChunk {
         }
     }
 
-    /// The same for a reader that needs nothing before `from`. A consumer that waits gets the newest run, so that one is found without unpacking.
+    /// Like `series`, for a reader that needs nothing before `from`. The newest run, which waiting consumers get, needs no unpacking.
     pub(super) fn series_from(&self, first: Offset, from: Offset) -> Unpacking<'_> {
         let mut series = self.series(first);
         if let Some(tail) = &self.tail {
@@ -451,7 +451,7 @@ impl Unpacking<'_> {
     }
 }
 
-/// Small for differences that are small in either direction.
+/// Zigzag encoding: maps small differences of either sign to small numbers.
 fn zigzag(difference: u64) -> u64 {
     let signed = difference as i64;
     ((signed << 1) ^ (signed >> 63)) as u64

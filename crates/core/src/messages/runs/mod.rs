@@ -17,12 +17,12 @@ use crate::data::row::{Run, RunSeries};
 pub(crate) use chunk::RunChunk;
 pub(crate) use reader::RunReader;
 
-/// Messages of a range that came with one entry of the log, told by [`Runs::each_in`].
+/// Messages of a range that came with one entry of the log, as reported by [`Runs::each_in`].
 pub(crate) struct EntryPart {
     /// Log index of the entry.
     pub(crate) index: u64,
     pub(crate) messages: u64,
-    /// Bytes of these.
+    /// The total size of these messages.
     pub(crate) bytes: u64,
     /// The id of the first, where other queues may have these messages, too. Then they are of one publish.
     pub(crate) shared: Option<MessageId>,
@@ -40,7 +40,7 @@ impl EntryPart {
     }
 }
 
-/// See the top of the file.
+/// The runs of one queue, packed into chunks.
 #[derive(Default)]
 pub(crate) struct Runs {
     pub(crate) chunks: Tracked<Offset, Box<RunChunk>>,
@@ -74,7 +74,7 @@ impl Runs {
         RunReader::new(self).at(at)
     }
 
-    /// Tells the messages of `first..end` by the entries that they came with. False if some offset is in
+    /// Visits the messages of `first..end`, grouped by log entry. Returns false if some offset is in
     /// no run.
     pub(crate) fn each_in(
         &self,
@@ -97,7 +97,7 @@ impl Runs {
         true
     }
 
-    /// Tells the runs that hold `first..end`, each with where it begins, until `each` says no.
+    /// Visits the runs that contain `first..end`, each with its start, until `each` returns false.
     pub(crate) fn each_run_in(
         &self,
         first: Offset,
@@ -117,7 +117,7 @@ impl Runs {
         }
     }
 
-    /// Forgets the messages `first..end`, and tells what they were as [`Runs::each_in`] does.
+    /// Forgets the messages `first..end`, and reports them as [`Runs::each_in`] does.
     pub(crate) fn forget(
         &mut self,
         first: Offset,
@@ -157,7 +157,7 @@ impl Runs {
         chunks.flat_map(|(first, chunk)| chunk.series(*first))
     }
 
-    /// Puts in a stored chunk; the queue's next offset is `next`. False if it cannot be.
+    /// Loads a stored chunk; the queue's next offset is `next`. Returns false if the chunk is invalid.
     pub(crate) fn load(&mut self, first: Offset, stored: &[RunSeries], next: Offset) -> bool {
         let Some(mut chunk) = RunChunk::restored(stored) else {
             return false;
@@ -170,7 +170,7 @@ impl Runs {
         self.chunks.load(first, Box::new(chunk))
     }
 
-    /// Counts stored messages `first..end` as live and tells what they are. False if there are none.
+    /// Counts the stored messages `first..end` as live and reports them. Returns false if they are not stored.
     pub(crate) fn revive(
         &mut self,
         first: Offset,
@@ -204,7 +204,7 @@ pub(crate) fn stored(first: Offset, chunk: &RunChunk) -> Vec<RunSeries> {
     chunk.series(first).map(|(_, series)| series).collect()
 }
 
-/// Tells the runs of the chunk that begins at `start` as far as they are in `from..to`.
+/// Visits the runs of the chunk that begins at `start`, clipped to `from..to`.
 fn each_part(
     chunk: &RunChunk,
     start: Offset,
@@ -237,7 +237,7 @@ fn each_part(
     }
 }
 
-/// Tells the messages `from..to` of a series run by run, since what others have of them is known by their ids.
+/// Visits the messages `from..to` of a series run by run, since their copies in other queues are counted by id.
 fn each_shared(series: &RunSeries, from: u64, to: u64, each: &mut impl FnMut(EntryPart)) {
     let count = u64::from(series.first.count).max(1);
     let mut at = from;
@@ -257,8 +257,7 @@ fn each_shared(series: &RunSeries, from: u64, to: u64, each: &mut impl FnMut(Ent
     }
 }
 
-/// Tells the single runs of the chunk that begins at `start` that are in `from..to`. False if `each`
-/// said no.
+/// Visits the single runs in `from..to` of the chunk that begins at `start`. Returns false if `each` did.
 fn each_run(
     chunk: &RunChunk,
     start: Offset,

@@ -7,14 +7,14 @@ use super::chunk::Unpacking;
 use crate::data::id::{Offset, saturating_u32};
 use crate::data::row::{Run, RunSeries};
 
-/// See the top of the file.
+/// Looks up runs by offset, and continues unpacking where the last lookup stopped.
 pub(crate) struct RunReader<'a> {
     runs: &'a Runs,
     /// What is left of the chunk that was read last.
     rest: Option<Unpacking<'a>>,
-    /// The runs right before that.
+    /// The runs right before `rest`.
     last: Option<(Offset, RunSeries)>,
-    /// Offsets that are in these two.
+    /// The offsets that `last` and `rest` cover.
     within: Range<Offset>,
 }
 

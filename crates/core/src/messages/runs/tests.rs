@@ -77,7 +77,7 @@ fn singles(n: u64) -> impl Iterator<Item = Run> {
     (0..n).map(|k| run(1 + k, 5 + k / 100, (k % 100) as u32, 1))
 }
 
-/// What nobody expects.
+/// Unpredictable runs.
 fn wild(n: u64) -> impl Iterator<Item = Run> {
     let mut word = 1_u64;
     (0..n).map(move |_| {

@@ -19,7 +19,7 @@ impl Generator {
         DeadLetter::queue(&self.queue())
     }
 
-    /// Most messages are ready at once, and for ever.
+    /// Most messages are ready at once, and never expire.
     pub(super) fn timing(&mut self) -> Timing {
         Timing {
             ttl_ms: self.random.one_in(5).then(|| self.from(1, 4_000)),
@@ -129,7 +129,7 @@ impl Generator {
         })
     }
 
-    /// Dead letters of a queue, and now and then one that is none.
+    /// Dead letters of a queue, and now and then a message that is not one.
     fn some(&mut self, state: &State, queue: QueueId) -> Vec<Letter> {
         let (found, _) = state.dead_letters(queue, Offset(0), 5, 50);
         let mut letters: Vec<Letter> = found

@@ -34,7 +34,7 @@ impl Generator {
         })
     }
 
-    /// Often one that was there before, now and then with other messages.
+    /// A request that often repeats an earlier one, now and then with other messages.
     pub(super) fn request(&mut self) -> Option<PublishRequest> {
         self.random.one_in(2).then(|| PublishRequest {
             id: self.number(12).into(),

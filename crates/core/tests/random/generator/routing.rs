@@ -6,7 +6,7 @@ use ticketrail_core::*;
 
 use super::{Generator, Random};
 
-/// Few enough to be met again.
+/// Exchange names, few enough to recur.
 pub(crate) const EXCHANGES: [&str; 4] = ["x", "y", "z", "logs"];
 /// Keys of messages and, where they fit, of bindings.
 pub(crate) const KEYS: [&str; 6] = ["", "a", "a.b", "a.b.c", "b.b", "*.b"];

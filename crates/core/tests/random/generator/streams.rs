@@ -9,7 +9,7 @@ const STREAMS: [&str; 3] = ["s", "s", "t"];
 const GROUPS: [&str; 3] = ["g", "g", "h"];
 
 impl Generator {
-    /// The same with streams, for a state of the newest version.
+    /// A generator that also uses streams, for a state of the newest version.
     pub(crate) fn with_streams(seed: u64, wild: bool) -> Self {
         Self {
             has_streams: true,
@@ -92,7 +92,7 @@ impl Generator {
         })
     }
 
-    /// Mostly such as a group may have.
+    /// Settings that are mostly valid for a group.
     fn group_settings(&mut self) -> QueueSettings {
         let settings = self.settings();
         if self.random.one_in(10) {
@@ -111,7 +111,7 @@ impl Generator {
         }
     }
 
-    /// Mostly one that the stream has.
+    /// A position that is mostly within the stream.
     fn position(&mut self, kept: StreamView) -> StreamPosition {
         let beside = kept.first_offset.0.saturating_sub(1);
         match self.random.below(4) {

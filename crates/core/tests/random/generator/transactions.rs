@@ -6,7 +6,7 @@ use ticketrail_core::*;
 use super::Generator;
 
 impl Generator {
-    /// Often gives the messages keys, or ids. Both are few, so that they meet.
+    /// Often gives the messages keys, or ids. There are few of both, so that they collide.
     pub(super) fn marked(&mut self, mut publish: Publish) -> Publish {
         let count: u64 = publish.runs.iter().map(|run| u64::from(run.count)).sum();
         let count = count.min(2_000) + u64::from(self.wild && self.random.one_in(50));
@@ -32,7 +32,7 @@ impl Generator {
         }
     }
 
-    /// Mostly of a right shape, and with leases that are current, so that many take effect.
+    /// A transaction that is mostly well-formed and names current leases, so that many take effect.
     pub(super) fn transact(&mut self, state: &State) -> Command {
         let Command::Publish(mut publish) = self.publish(state) else {
             unreachable!("a publish is one");
@@ -63,7 +63,7 @@ impl Generator {
         })
     }
 
-    /// Lets them name leases of one consumer that it got one after the other, often of one key.
+    /// Points `ranges` at leases that one consumer got one after the other, often of one key.
     fn aim_at_leases(&mut self, state: &State, ranges: &mut [SettleRange]) {
         let held = state.held(self.session());
         let leases = held.iter().flat_map(|grant| {

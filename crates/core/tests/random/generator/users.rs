@@ -101,7 +101,7 @@ impl Generator {
         }
     }
 
-    /// It stays, goes or is set.
+    /// A change that keeps, removes or sets a limit.
     fn limit(&mut self, usual: u64) -> Option<u64> {
         let limits = [None, Some(0), Some(self.number(usual))];
         self.random.pick(&limits)
