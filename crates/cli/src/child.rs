@@ -1,8 +1,8 @@
-//! What all processes have in common that this one starts.
+//! Setup shared by all child processes.
 
 use tokio::process::Command;
 
-/// If this process dies without a word, what it started is asked to end, too.
+/// Makes the child get a signal to stop if this process dies unexpectedly.
 #[cfg(target_os = "linux")]
 pub(crate) fn stop_with_parent(command: &mut Command) {
     // SAFETY: prctl is async-signal-safe and touches no memory of the parent.

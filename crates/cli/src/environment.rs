@@ -1,4 +1,4 @@
-//! Variables of the environment that a node would pass over in silence: one that is misspelt is an error, as a misspelt key of the file is.
+//! Checks for environment variables that a node would silently ignore. A misspelt one is an error, like a misspelt key in the file.
 //!
 //! Others may begin with `TICKETRAIL_`, too: those of somebody's own scripts, and those that Kubernetes makes for a service of that name.
 
@@ -18,14 +18,14 @@ const ONLY_OF_CLIENTS: [&str; 3] = ["CA", "CONTEXT", "SERVER_NAME"];
 /// A variable that this program reads, and the flag for the same.
 struct Known {
     variable: String,
-    /// As a variable would be called after it.
+    /// The flag's name, spelt like a variable.
     flag: String,
 }
 
-/// Refuses a variable that was meant to be a setting and is none; the others that nobody reads are told of.
+/// Refuses a variable that looks like a misspelt setting, and reports the other unused ones.
 ///
 /// # Errors
-/// The command line's: with the name, and what may have been meant.
+/// A usage error with the variable's name and what may have been meant.
 pub(crate) fn check() -> Result<Vec<String>> {
     let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     look(names, &known())

@@ -83,47 +83,47 @@ pub(crate) enum Failure {
         error: Error,
         hints: Vec<String>,
         effect: Effect,
-        /// The settings that it names are those of a stream.
+        /// Whether the settings that the error names belong to a stream.
         is_of_stream: bool,
     },
     /// The cluster answered, and part of the work was refused; the sentence says what.
     Refused(String),
-    /// A node is not as well as was asked for; the sentence says which, and what to do.
+    /// A node is not as healthy as required; the text says which, and what to do.
     Unwell(String),
     /// The command line asks for something that makes no sense.
     Usage(String),
     /// This machine failed.
     Local(String),
-    /// A signal came before all was done; the sentence says how far it was, and how to go on.
+    /// A signal interrupted the command; the text says how far it got, and how to continue.
     Stopped { by: SignalKind, text: String },
-    /// Whoever read our output has gone.
+    /// The reader of our output has gone.
     BrokenPipe,
 }
 
 /// What an unknown outcome means for the user.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Effect {
-    /// Doing it twice is not doing it once.
+    /// The command is not idempotent, so the user should check before retrying.
     LookFirst,
-    /// Doing it twice is doing it once.
+    /// The command is idempotent.
     Repeatable,
-    /// A part of it is done, and would be done twice; a hint says how to do the rest.
+    /// Part of the work is done and a retry would repeat it; a hint says how to do the rest.
     Partly,
-    /// What is unknown is only a preparation.
+    /// Only a preparatory step has an unknown outcome.
     Nothing,
-    /// What was read was not read to its end.
+    /// A read stopped before its end.
     Incomplete,
 }
 
 impl Failure {
-    /// The exit code of a process that does not wait for its own end.
+    /// The exit code of a process that exits without a graceful shutdown.
     pub(crate) const AT_ONCE: u8 = LOCAL;
 
     pub(crate) fn local(what: impl std::fmt::Display, error: impl std::fmt::Display) -> Self {
         Self::Local(format!("{what}: {error}"))
     }
 
-    /// What the library or the cluster would have said, found out here.
+    /// Builds an error like the library's or the cluster's, for a problem that was detected locally.
     pub(crate) fn of_reason(code: Code, reason: &str, message: String) -> Self {
         Self::from(Error::from(&Refusal {
             code: code as i32,
@@ -151,7 +151,7 @@ impl Failure {
         self
     }
 
-    /// Says what an unknown outcome means.
+    /// Sets what an unknown outcome means.
     pub(crate) fn with_effect(mut self, said: Effect) -> Self {
         if let Self::Cluster { effect, .. } = &mut self {
             *effect = said;
@@ -159,7 +159,7 @@ impl Failure {
         self
     }
 
-    /// Says whether the settings that it names are those of a stream.
+    /// Sets whether the settings that the error names belong to a stream.
     pub(crate) fn for_stream(mut self, is_stream: bool) -> Self {
         if let Self::Cluster { is_of_stream, .. } = &mut self {
             *is_of_stream = is_stream;
@@ -192,7 +192,7 @@ impl Failure {
             Self::Cluster { .. } | Self::Refused(_) => REFUSED,
             Self::Usage(_) => USAGE,
             Self::Local(_) => LOCAL,
-            // As shells tell it.
+            // The convention of shells.
             Self::Stopped { by, .. } => u8::try_from(128 + by.as_raw_value()).unwrap_or(LOCAL),
             Self::BrokenPipe => 0,
         }

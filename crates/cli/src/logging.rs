@@ -80,7 +80,7 @@ where
     }
 }
 
-/// What a line says, whenever it is said.
+/// The content of a log line, without its timestamp.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Line {
     level: Level,
@@ -119,10 +119,10 @@ impl Line {
         message.unwrap_or_default()
     }
 
-    /// With the time of now, and its line end.
+    /// Formats the line with the current time and a line end.
     fn written(mut self, format: LogFormat, node: u64) -> String {
         let mut time = String::new();
-        // A string takes whatever is written to it.
+        // Writing to a string cannot fail.
         let _ = SystemTime.format_time(&mut Writer::new(&mut time));
         let (level, target) = (self.level.as_str(), self.target);
         if format == LogFormat::Text {

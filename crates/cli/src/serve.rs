@@ -20,7 +20,7 @@ use crate::failure::{Failure, Result};
 use crate::logging;
 use crate::verbs::topology::Format;
 
-/// Ends the process itself: the last words of other verbs wait for a standard error that blocks.
+/// Runs the node and exits the process itself: the final output of other verbs would hang on a blocked standard error.
 pub(crate) async fn run(args: Serve) -> Result {
     standard_error::start()?;
     ticketrail_server::end_at_a_panic(Failure::AT_ONCE);
@@ -149,7 +149,7 @@ pub(crate) fn config(args: Serve) -> Result<ServerConfig> {
     Ok(config)
 }
 
-/// What the flags and the environment say; clap has let the flags win.
+/// The settings from flags and environment; clap has given the flags precedence.
 fn written(args: Serve) -> WrittenConfig {
     WrittenConfig {
         node_id: args.node_id,

@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::failure::Failure;
 
-/// Signals within such a time are one request: `timeout` sends one to its command and one to the group that this is in.
+/// Signals within this time count as one request: `timeout` signals both its command and the process group.
 const ONE_REQUEST: Duration = Duration::from_millis(300);
 
 /// The first request that [`watch`] heard.
@@ -29,15 +29,14 @@ pub(crate) async fn stop_signal() -> SignalKind {
     }
 }
 
-/// As [`to_stop`]; who asks again ends the process at once, as a crash would, which loses nothing
-/// that was confirmed.
+/// Like [`to_stop`], but a second request exits at once, as a crash would, which loses nothing that was confirmed.
 pub(crate) async fn to_stop_or_end() {
     watch_for(watched(), Duration::ZERO, || ())
         .cancelled()
         .await;
 }
 
-/// As [`to_stop_or_end`], for a node: SIGHUP is no request, and `last` is done before it ends at once.
+/// Like [`to_stop_or_end`], for a node: SIGHUP does not stop it, and `last` runs before an immediate exit.
 pub(crate) async fn to_stop_node(last: impl FnOnce() + Send + 'static) {
     let signals = watched().map(|signals| Watched {
         hangup: None,
@@ -46,8 +45,8 @@ pub(crate) async fn to_stop_node(last: impl FnOnce() + Send + 'static) {
     watch_for(signals, Duration::ZERO, last).cancelled().await;
 }
 
-/// A token that is cancelled at the first request to end. Who asks again ends the process at once, whatever it does, after
-/// `last` was done. The signals are watched from now on.
+/// Returns a token that is cancelled at the first request to stop. A second request runs `last` and exits at once.
+/// The signals are watched from now on.
 pub(crate) fn watch(last: impl FnOnce() + Send + 'static) -> CancellationToken {
     watch_for(watched(), ONE_REQUEST, last)
 }
@@ -69,7 +68,7 @@ fn watch_for(
             let by = signals.next().await;
             FIRST.get_or_init(|| by);
             asked.cancel();
-            // Of a terminal that ends both the shell and the kernel tell: that is nobody who asks again.
+            // Both the shell and the kernel send SIGHUP when a terminal closes: that is not a second request.
             signals.hangup = None;
             let moment = Instant::now() + one_request;
             while Instant::now() < moment && timeout_at(moment, signals.next()).await.is_ok() {}
@@ -86,7 +85,7 @@ fn watch_for(
 struct Watched {
     interrupt: Signal,
     terminate: Signal,
-    /// Absent where it does not count.
+    /// `None` if SIGHUP does not count as a request to stop.
     hangup: Option<Signal>,
 }
 
@@ -132,7 +131,7 @@ fn watched() -> Option<Watched> {
         .ok()
 }
 
-/// Whoever started this process had it ignore the signal, as `nohup` does. That holds for as long as it is not watched.
+/// Whether the parent made this process ignore the signal, as `nohup` does. That lasts until the signal is watched.
 fn is_ignored(signal: SignalKind) -> bool {
     // SAFETY: an action of zeros is a valid one, and without a new action the call only writes the present one into it.
     unsafe {
@@ -159,7 +158,7 @@ mod tests {
 
     #[test]
     fn what_was_ignored_from_the_start_is_known() {
-        // Rust has each of its programs ignore this one.
+        // Every Rust program ignores SIGPIPE.
         assert!(is_ignored(SignalKind::pipe()));
         assert!(!is_ignored(SignalKind::user_defined2()));
     }

@@ -1,4 +1,4 @@
-//! Points in time as people write and read them. The zone is that of this machine; what time it is only the cluster says.
+//! Parses and formats points in time. The time zone is this machine's; the current time always comes from the cluster.
 
 use std::ffi::CStr;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -10,16 +10,16 @@ const DAY: i64 = 86_400;
 /// A time as somebody wrote it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Written {
-    /// With its zone.
+    /// A time with an explicit zone.
     Exact(Timestamp),
-    /// A date and time that a clock here shows, as if that were UTC.
+    /// A local date and time, stored as if it were UTC.
     Local(Timestamp),
-    /// A time that a clock here shows each day, in seconds from midnight.
+    /// A local time of day, in seconds from midnight.
     Daily(i64),
 }
 
-/// Reads `2026-01-31T18:30:00Z`, or with `+01:00` for the zone; `2026-01-31 18:30`, when a clock here shows so; and `18:30`, the next time
-/// that it does.
+/// Parses `2026-01-31T18:30:00Z`, or with `+01:00` for the zone; `2026-01-31 18:30` as local time; and `18:30` as the next
+/// occurrence of that local time.
 pub(crate) fn parse_time(text: &str) -> Result<Written, String> {
     if let Some((hour, minute)) = clock(text) {
         return Ok(Written::Daily(i64::from(hour * 3_600 + minute * 60)));
@@ -39,15 +39,15 @@ pub(crate) fn parse_time(text: &str) -> Result<Written, String> {
 }
 
 impl Written {
-    /// The time that is meant `now`. Of the two times that clocks show alike when they go back, it is the first that is still to come. A
-    /// time that they skip is as long after the jump as it would have been: 02:30 is 03:30.
+    /// Resolves the time relative to `now`. A local time that occurs twice means the first occurrence still to come. A time that
+    /// clocks skip is shifted by the jump: 02:30 is 03:30.
     pub(crate) fn meant(self, now: SystemTime) -> Timestamp {
         let now = now.duration_since(UNIX_EPOCH).unwrap_or_default();
         let now = i64::try_from(now.as_secs()).unwrap_or_default();
         self.in_zone(now, |time| local(time).map_or(0, |shown| shown.tm_gmtoff))
     }
 
-    /// The same for somebody who looks back: `18:30` is the last 18:30, and a time that clocks show twice is the first of them.
+    /// Resolves the time into the past: `18:30` is the last 18:30, and a time that occurs twice means its first occurrence.
     pub(crate) fn meant_before(self, now: SystemTime) -> Timestamp {
         let yesterday = now.checked_sub(Duration::from_secs(DAY.unsigned_abs()));
         match self {
@@ -94,7 +94,7 @@ fn times_showing(shown: i64, ahead: impl Fn(i64) -> i64) -> [i64; 2] {
     }
 }
 
-/// What a clock here shows then, with its zone, as it is read again: `2026-01-31T18:30:00+01:00`.
+/// Formats a local time with its offset, so that it can be parsed again: `2026-01-31T18:30:00+01:00`.
 pub(crate) fn show_local(time: &Timestamp) -> Option<String> {
     let shown = local(time.seconds)?;
     let minutes = shown.tm_gmtoff / 60;
@@ -112,7 +112,7 @@ pub(crate) fn show_local(time: &Timestamp) -> Option<String> {
     ))
 }
 
-/// What a clock here shows then, with the name of its zone: `2026-01-31 18:30:00 CET`.
+/// Formats a local time with the name of its zone: `2026-01-31 18:30:00 CET`.
 pub(crate) fn show_with_zone(time: &Timestamp) -> Option<String> {
     let name = local(time.seconds)?.tm_zone;
     let shown = show_local(time)?.replace('T', " ");
@@ -134,7 +134,7 @@ fn clock(text: &str) -> Option<(i32, i32)> {
     Some((number(hour, 24)?, number(minute, 60)?))
 }
 
-/// The date and time that a clock here shows.
+/// The local date and time.
 fn local(seconds: i64) -> Option<libc::tm> {
     // SAFETY: a `tm` of zeros is a valid one, and the call writes only into it.
     unsafe {

@@ -84,7 +84,7 @@ pub(crate) enum HeadersMatch {
     Any,
 }
 
-/// A header that is looked for; without a value it may have any.
+/// Parses a header to match; without a value, any value matches.
 pub(super) fn parse_wanted(text: &str) -> Result<(String, Option<String>), String> {
     let (key, value) = match text.split_once('=') {
         Some((key, value)) => (key, Some(value.to_owned())),

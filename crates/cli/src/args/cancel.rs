@@ -23,7 +23,7 @@ pub(crate) struct Cancel {
     pub(crate) consent: Consent,
 }
 
-/// Neighbouring ids of messages, or offsets.
+/// A range of consecutive message ids or offsets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Ids {
     pub(crate) first: u64,
@@ -31,7 +31,7 @@ pub(crate) struct Ids {
 }
 
 impl Ids {
-    /// All ids of these, each once; none where they are more than `most`.
+    /// The distinct ids in these ranges; `None` if there are more than `most`.
     pub(crate) fn each(of: &[Self], most: u64) -> Option<Vec<u64>> {
         let counts = of
             .iter()

@@ -195,7 +195,7 @@ pub(crate) struct OneLetter {
 }
 
 /// Which dead letters; what is given must all fit.
-// It stands last where it is used: what follows would come under its heading.
+// This must be the last field wherever it is used: later options would appear under its heading.
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Which dead letters")]
 pub(crate) struct LetterFilter {

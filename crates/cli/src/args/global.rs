@@ -15,7 +15,7 @@ use crate::units::parse_duration;
 /// The nodes of `ticketrail dev`.
 pub(crate) const ENDPOINTS_DEFAULT: &str = "http://127.0.0.1:7400,7401,7402";
 
-/// A person is told after so long that no node listens, whatever `--timeout` is.
+/// How long to wait before reporting that no node listens, whatever `--timeout` is.
 const UNREACHABLE_MAX: Duration = Duration::from_secs(4);
 
 /// What every verb that talks to a cluster understands.
@@ -81,7 +81,7 @@ pub(crate) struct Global {
     pub(crate) login: Chosen,
 }
 
-/// How the options that a context can give were given.
+/// The source of each option that a context can also set.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Given {
     pub(crate) endpoints: By,
@@ -91,7 +91,7 @@ pub(crate) struct Given {
     pub(crate) namespace: By,
 }
 
-/// The weakest first.
+/// The source of an option's value, lowest precedence first.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum By {
     #[default]

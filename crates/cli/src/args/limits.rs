@@ -1,4 +1,4 @@
-//! How much a queue holds, for how long, how fast it delivers and when it ends, as `queue create` and `queue update` take it.
+//! The options of `queue create` and `queue update` for capacity, time to live, delivery rate and expiry.
 
 use std::time::Duration;
 
@@ -72,7 +72,7 @@ pub(crate) fn parse_rate(text: &str) -> Result<OrNone<f64>, String> {
     or_none(text, parse_speed)
 }
 
-/// So many messages a second.
+/// Parses a rate in messages per second.
 pub(crate) fn parse_speed(text: &str) -> Result<f64, String> {
     let number = text.parse().ok();
     let number = number.filter(|number: &f64| number.is_finite());

@@ -1,4 +1,4 @@
-//! What is wrong with a command line, where the words of clap would lead astray.
+//! Explains mistakes in a command line for which clap's own message would mislead.
 
 use std::ffi::OsString;
 
@@ -7,7 +7,7 @@ use clap::{Command, Error};
 
 use crate::failure::Failure;
 
-/// Options that people of other systems look for: what they are called here.
+/// Options that users know from other systems, and their equivalents here.
 const ELSEWHERE: [(&str, &str); 16] = [
     (
         "--token",
@@ -45,7 +45,7 @@ const ELSEWHERE: [(&str, &str); 16] = [
     ("--session-id", "write --group-key KEY"),
 ];
 
-/// Verbs that people look for behind a noun, and what does that here.
+/// Verbs that users try after a noun, and their equivalents here.
 const VERBS: [(&str, &str, &str); 7] = [
     ("dead", "replay", "redrive"),
     ("dead", "retry", "redrive"),
@@ -66,7 +66,7 @@ const OF_A_STREAM: [(&str, &str); 6] = [
     ("delete", "queue delete NAME"),
 ];
 
-/// First words that people try, and what does that here.
+/// First words that users try, and their equivalents here.
 const FIRST_WORDS: [(&str, &str); 5] = [
     ("send", "publish"),
     ("search", "message search"),
@@ -80,7 +80,7 @@ pub(super) fn explained(error: Error, command: Command, words: &[OsString]) -> E
     if is_help(&error) {
         return error;
     }
-    // What comes from the environment stands in usage lines as if it had to be typed.
+    // Usage lines show options from the environment as if they had to be typed.
     let typed =
         command.mut_args(
             |arg| match arg.get_default_values().is_empty() && !arg.is_global_set() {
@@ -93,7 +93,7 @@ pub(super) fn explained(error: Error, command: Command, words: &[OsString]) -> E
     elsewhere(again.unwrap_or(error))
 }
 
-/// The mistake as a failure, where the words ask for JSON. They could not be read, so that is told by their look.
+/// Converts the error to a failure if the arguments ask for JSON. They did not parse, so the raw words are searched.
 pub(super) fn for_programs(error: &Error, words: &[OsString]) -> Option<Failure> {
     let words = words.iter().take_while(|word| *word != "--");
     let words: Vec<&str> = words.filter_map(|word| word.to_str()).collect();
@@ -120,7 +120,7 @@ fn is_help(error: &Error) -> bool {
     )
 }
 
-/// What is called otherwise elsewhere has another tip than what looks alike, or wants a `--` before it.
+/// For a name known from other systems, replaces clap's tip, which would suggest a similar name or a `--`.
 fn elsewhere(mut error: Error) -> Error {
     let tip = match error.kind() {
         ErrorKind::UnknownArgument => option(&error),

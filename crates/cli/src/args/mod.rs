@@ -200,7 +200,7 @@ pub(crate) enum Verb {
     },
 }
 
-/// Reads the command line, or ends the process with what is wrong with it. Only where it asks for JSON is that returned, to be told so.
+/// Parses the command line, or exits with the error. The error is returned instead if it must be reported as JSON.
 pub(crate) fn parse() -> Result<Arguments, Failure> {
     let words: Vec<OsString> = std::env::args_os().collect();
     read(&words)
@@ -216,7 +216,7 @@ fn read(words: &[OsString]) -> Result<Arguments, clap::Error> {
     Ok(arguments)
 }
 
-/// `-1` is a value, of which its option then says what is wrong with it; clap would take it for an unknown option.
+/// Treats `-1` as a value, so that its option can say what is wrong with it; clap would take it for an unknown option.
 fn with_negative_numbers(command: Command) -> Command {
     command
         .mut_args(|arg| {
@@ -246,7 +246,7 @@ mod tests {
             "ticketrail dev --nodes 3 --base-port 7400 --data-dir ./x --demo",
             "ticketrail serve --node-id 1 --listen 127.0.0.1:7400 --peer-listen 127.0.0.1:7500 --data-dir d",
             "ticketrail namespace create shop",
-            // As RabbitMQ says it.
+            // RabbitMQ's spelling.
             "ticketrail queue declare orders",
             "ticketrail exchange declare logs --type topic",
             "ticketrail binding declare logs errors --key *.error",
@@ -257,7 +257,7 @@ mod tests {
             "ticketrail queue update orders --retry-backoff-max 5m --retry-backoff-jitter 0",
             "ticketrail queue update orders --retry-backoff-first-at-once=false --max-deliveries never",
             "ticketrail queue update orders --retry-backoff none",
-            // Of release 0.1.0.
+            // The spelling of release 0.1.0.
             "ticketrail queue create orders --backoff 2s --backoff-factor 3 --backoff-max 1h --backoff-jitter 5",
             "ticketrail queue update orders --no-backoff --max-deliveries 0",
             "ticketrail queue purge orders --include-delayed",
@@ -500,7 +500,7 @@ mod tests {
         found
     }
 
-    /// As the shell cuts a line into words.
+    /// Splits a line into words as the shell does.
     fn words(line: &str) -> Vec<OsString> {
         let line = line.split(" > ").next().unwrap_or_default();
         let mut words = vec![String::new()];

@@ -41,7 +41,7 @@ pub(crate) fn parse_position(text: &str) -> Result<Position, String> {
     })
 }
 
-/// Also with the commas that tables show.
+/// Parses an offset, with or without the commas that tables show.
 fn offset(text: &str) -> Option<Position> {
     let number = text.replace(',', "").parse().ok()?;
     let is_written_so =

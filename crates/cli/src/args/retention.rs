@@ -46,7 +46,7 @@ pub(crate) enum Keep {
 }
 
 impl RetentionOptions {
-    /// The first option that says what is kept.
+    /// The first retention option that was given.
     pub(crate) fn first_given(&self) -> Option<&'static str> {
         let options = [
             ("--keep-age", self.keep_age.is_some()),

@@ -126,7 +126,7 @@ const RETRY_OPTIONS: [&str; 5] = [
     "retry_backoff_first_at_once",
 ];
 
-/// After how many deliveries a message is given up; 0 is never, `None` what the cluster thinks best.
+/// After how many deliveries a message is given up; 0 means never, and `None` the cluster's default.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct MaxDeliveries(pub(crate) Option<u32>);
 

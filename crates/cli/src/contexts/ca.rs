@@ -14,12 +14,12 @@ use crate::show;
 pub(crate) struct Ca {
     pem: Pem,
     trust: Trust,
-    /// Absolute. Only of a file that can be read again, which a pipe cannot.
+    /// The absolute path. Set only for a file that can be read again, so not for a pipe.
     path: Option<String>,
 }
 
 impl Ca {
-    /// That of the flag or of the variable: a path, or PEM text.
+    /// Loads the CA from the flag or the variable: a path, or PEM text.
     pub(crate) fn given(by: By, value: &str) -> Result<Self> {
         let name = match by {
             By::Variable => "TICKETRAIL_CA",

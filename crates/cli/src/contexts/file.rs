@@ -14,7 +14,7 @@ use ticketrail_tls::text;
 use super::StoredLogin;
 use crate::failure::{Failure, Result};
 
-/// Names another file.
+/// The variable that overrides the file's path.
 pub(crate) const FILE_VARIABLE: &str = "TICKETRAIL_CONTEXTS_FILE";
 const IN_CONFIG_FOLDER: &str = "ticketrail/contexts.toml";
 /// Enough for hundreds of contexts that each have a bundle of all public CAs.
@@ -126,7 +126,7 @@ fn path(variable: impl Fn(&str) -> Option<OsString>) -> Option<PathBuf> {
 }
 
 fn replace(path: &Path, text: &str) -> io::Result<()> {
-    // A link stays one.
+    // A symlink stays a symlink.
     let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
     if path.exists() && !path.is_file() {
         let sentence = format!("it is no regular file: set {FILE_VARIABLE} to one");

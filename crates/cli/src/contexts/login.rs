@@ -28,7 +28,7 @@ pub(crate) const LOGIN_VARIABLES: [&str; 7] = [
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct StoredLogin {
-    /// Not known of a token that was only copied from a file.
+    /// The user's name. Unknown if the token was only copied from a file.
     pub(crate) user: Option<String>,
     pub(crate) token: Token,
     /// `login` got the token for a password. Nobody else has it, so `logout` ends it.
@@ -60,9 +60,9 @@ pub(crate) enum Origin {
     Flag,
     Variables,
     Context,
-    /// The context has one, but the options lead elsewhere.
+    /// The context has a login, but the options point elsewhere.
     Withheld,
-    /// Whoever can open it is an administrator.
+    /// Anyone who can open the admin socket is an administrator.
     AdminSocket,
 }
 
@@ -89,7 +89,7 @@ impl Token {
         Self::read(&text, &format!("`{}`", path.display()))
     }
 
-    /// By its look. Only the cluster knows whether it is whole.
+    /// Whether the text looks like a token. Only the cluster knows whether it is complete.
     pub(crate) fn is_one(text: &str) -> bool {
         text.starts_with(Self::PREFIX) && text.bytes().all(|byte| byte.is_ascii_graphic())
     }

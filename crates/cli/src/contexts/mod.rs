@@ -21,7 +21,7 @@ pub(crate) use ca::Ca;
 pub(crate) use file::{ContextsFile, FILE_VARIABLE, Stored};
 pub(crate) use login::{Chosen, LOGIN_VARIABLES, Origin, StoredLogin, Token, login_variables};
 
-/// The options as they hold. After this, `context` is the one that is used, and `ca` is good for another process.
+/// Resolves the effective options. Afterwards `context` is the one in use, and `ca` can be passed to another process.
 pub(crate) fn settle(global: Global) -> Result<Global> {
     let of_variables = || Login::from_env().map_err(|error| Failure::Usage(error.message().into()));
     settle_with(global, ContextsFile::read, of_variables)
@@ -68,7 +68,7 @@ fn settle_with(
     Ok(global)
 }
 
-/// Takes from the context what is not given in a stronger way. Returns its CA, if that holds.
+/// Fills in from the context the options that nothing overrides. Returns the context's CA, if it applies.
 fn fill(global: &mut Global, stored: Stored, name: &str) -> Option<Pem> {
     let given = global.given;
     let wins_from = match given.context {
@@ -96,7 +96,7 @@ pub(crate) fn pem_of(context: &str, text: &str) -> Pem {
     Pem::text(format!("the context `{context}`"), text)
 }
 
-/// None if neither asks for TLS. The endpoints still may.
+/// The TLS connector. `None` if neither argument asks for TLS; the endpoints still may.
 pub(crate) fn connector(ca: Option<&Ca>, server_name: Option<&str>) -> Result<Option<Connector>> {
     if ca.is_none() && server_name.is_none() {
         return Ok(None);
@@ -128,7 +128,7 @@ pub(crate) fn named_in(failure: Failure, global: &Global) -> Failure {
     }
 }
 
-/// The line that says so.
+/// The line that says which context was used.
 pub(crate) fn was_used(name: &str) -> String {
     format!(
         "the context `{name}` was used: see `ticketrail context list`; choose another with --context NAME, or none with `ticketrail context use --none`"
@@ -142,7 +142,7 @@ pub(crate) fn current() -> Option<(String, String)> {
     Some((name.to_owned(), stored.endpoints.clone()))
 }
 
-/// The variables that are set here and win over the current context, as far as the way to the nodes and the login go.
+/// The variables that are set and override the current context's connection settings or login.
 pub(crate) fn overriding_variables() -> Vec<&'static str> {
     let names = [
         "TICKETRAIL_CONTEXT",

@@ -8,7 +8,7 @@ use super::plan::Plan;
 use super::say;
 use crate::verbs::topology::Format;
 
-/// Starts it, and tells where it is; or why there is none, which stops nobody from using the nodes.
+/// Starts the console. Returns its address, or why it did not start; the nodes are usable either way.
 pub(super) async fn start(plan: &Plan, orders: mpsc::Sender<NodeOrder>) -> String {
     let listen = plan.console_address();
     let options = Options {

@@ -14,15 +14,15 @@ use super::say;
 const ORDERS: &str = "demo.orders";
 const TASKS: &str = "demo.tasks";
 const DEAD: &str = "demo.orders.dead";
-/// By this label the demo knows its queues: it acknowledges all that is in them, and people may have queues of these names.
+/// The label that marks the demo's queues: it acknowledges everything in them, and users may have queues of the same names.
 const LABEL: (&str, &str) = ("tr.demo", "yes");
-/// Between two orders; a task comes with every second one.
+/// The interval between orders; every second order comes with a task.
 const ORDER_EVERY: Duration = Duration::from_millis(350);
 /// The demo outlives any outage that its user makes.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(3_600);
-/// Between two tries to set everything up.
+/// The pause between attempts to set everything up.
 const TRY_AGAIN: Duration = Duration::from_secs(1);
-/// One delivery in so many is given back, and one in so many rejected.
+/// One in this many deliveries is nacked. The next constant does the same for rejects.
 const NACK_ONE_IN: u32 = 12;
 const REJECT_ONE_IN: u32 = 60;
 
@@ -66,9 +66,9 @@ async fn traffic(options: ClientOptions, endpoints: &[String]) -> Result<Ended> 
     let mut missing = Vec::new();
     for (name, settings) in queues() {
         match client.get_queue(name).await {
-            // Its user may have changed it, which is his right.
+            // The user may have changed the queue, which is fine.
             Ok(there) if there.labels.contains_key(LABEL.0) => {}
-            // Nothing is taken from this one.
+            // The demo consumes nothing from this queue.
             Ok(_) if name == DEAD => {}
             Ok(_) => return Ok(Ended::NotItsQueue(name)),
             Err(error) if error.reason() == "QUEUE_NOT_FOUND" => missing.push((name, settings)),
@@ -89,7 +89,7 @@ async fn traffic(options: ClientOptions, endpoints: &[String]) -> Result<Ended> 
     for queue in [ORDERS, ORDERS, TASKS] {
         work.spawn(consume(client.clone(), queue));
     }
-    // The first that ends, ends all: they start again together.
+    // When one task ends, all are stopped and restarted together.
     match work.join_next().await {
         Some(Ok(Err(error))) => Err(error),
         _ => Ok(Ended::ForNow),
@@ -155,7 +155,7 @@ async fn consume(client: Client, queue: &'static str) -> Result<()> {
         .give_up_after(GIVE_UP_AFTER);
     let mut consumer = builder.start().await?;
     while let Some(delivery) = consumer.next().await {
-        // As if it were work.
+        // Simulates work.
         tokio::time::sleep(Duration::from_millis(rand::random_range(20..250))).await;
         settle(queue, delivery?).await?;
     }

@@ -4,7 +4,7 @@ use std::io::BufRead;
 
 use tokio::sync::mpsc;
 
-/// One line, understood.
+/// A parsed line of input.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Key {
     Restart(u64),

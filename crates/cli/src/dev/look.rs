@@ -1,6 +1,6 @@
 //! How `dev` asks its nodes who leads: as a client, and by their admin sockets once it is not let in.
 //!
-//! Whoever tries things out closes the cluster, or ends the token of `admin`. That must not blind `dev`, nor fill the refusals.
+//! Users who experiment may close the cluster or revoke `admin`'s token. That must not blind `dev`, nor flood the list of refusals.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -13,7 +13,7 @@ use super::plan::Plan;
 /// How long one question to the cluster may take.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// See the top of the file.
+/// Asks the nodes of `dev` for the cluster's status.
 pub(super) struct Look {
     all: Client,
     is_shut_out: AtomicBool,
@@ -28,7 +28,7 @@ impl Look {
         })
     }
 
-    /// What this node says.
+    /// The cluster's status according to this node.
     pub(super) async fn of_node(&self, plan: &Plan, id: u64) -> Result<GetClusterResponse, Error> {
         if !self.is_shut_out.load(Ordering::Relaxed) {
             let options = plan.admin_options().timeout(TIMEOUT);
@@ -41,7 +41,7 @@ impl Look {
         options.connect_lazy(socket)?.cluster().await
     }
 
-    /// What any node says. `running`: one that runs.
+    /// The cluster's status according to any node. `running` names a running node.
     pub(super) async fn of_any(
         &self,
         plan: &Plan,

@@ -27,7 +27,7 @@ use plan::Plan;
 
 /// How long the nodes may take to elect a leader after the start.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long is waited for the newest version of the state: while a disk is short it does not come.
+/// How long to wait for the newest state version, which is not activated while a disk is low on space.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often the cluster is asked who leads.
 const WATCH_EVERY: Duration = Duration::from_millis(500);
@@ -60,10 +60,10 @@ struct Cluster {
     exits: mpsc::Sender<Exit>,
     exited: mpsc::Receiver<Exit>,
     running: BTreeMap<u64, Process>,
-    /// What somebody at the console's pages wants of nodes.
+    /// Requests from the console to kill or start nodes.
     orders: (mpsc::Sender<NodeOrder>, mpsc::Receiver<NodeOrder>),
     failed_at_start: u64,
-    /// The leader that was told last, and its term; 0 where it is down.
+    /// The leader that was last reported, and its term; 0 if it is down.
     leader: u64,
     term: u64,
 }
@@ -136,8 +136,8 @@ impl Cluster {
         Ok(started.map(drop))
     }
 
-    /// Waits until the cluster has a leader that every node knows, and decides as these nodes know to: a queue that is made
-    /// before that has the defaults of an older release.
+    /// Waits until every node knows the leader and the newest state version is active: a queue that is created
+    /// earlier gets the defaults of an older release.
     async fn until_ready(&mut self) -> Result {
         let started = Instant::now();
         loop {
@@ -174,7 +174,7 @@ impl Cluster {
         }
     }
 
-    /// What the last node says, once each that runs knows the same leader.
+    /// The last node's answer, once all running nodes agree on the leader.
     async fn ask_all(&self) -> Option<GetClusterResponse> {
         let mut seen: Option<GetClusterResponse> = None;
         for id in self.running.keys() {
@@ -227,7 +227,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Kills or starts a node as somebody at a page wants it.
+    /// Kills or starts a node at the console's request.
     async fn obey(&mut self, order: NodeOrder) -> Result {
         let id = order.node_id;
         let done = match (self.running.contains_key(&id), order.start) {
@@ -257,7 +257,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Says when another node leads.
+    /// Reports a change of leader.
     async fn watch(&mut self) -> Result {
         if self.running.is_empty() {
             return Ok(());
@@ -311,7 +311,7 @@ fn has_newest_version(seen: &GetClusterResponse) -> bool {
     known.max() <= Some(seen.state_machine_version)
 }
 
-/// A line of our own. The cluster goes on when nobody reads it.
+/// Prints a status line. The cluster keeps running if nobody reads it.
 fn say(text: &str) -> std::io::Result<()> {
     use std::io::Write;
     let mut stdout = std::io::stdout().lock();

@@ -101,7 +101,7 @@ fn this_program() -> Result<Command> {
     let path = std::env::current_exe().map_err(|error| Failure::local("this program", error))?;
     let file = |path: &Path| path.metadata().ok().map(|file| (file.dev(), file.ino()));
     let running = file(Path::new(RUNNING_PROGRAM));
-    // By its path where that is possible: `ps` calls the other one `exe`.
+    // Prefer the real path: otherwise `ps` shows the process as `exe`.
     if running.is_none() || running == file(&path) {
         return Ok(Command::new(path));
     }
@@ -110,7 +110,7 @@ fn this_program() -> Result<Command> {
     Ok(command)
 }
 
-/// Waits for the process, and is the only one to signal it: its pid is its own until it was waited for.
+/// Waits for the process. Only this task signals it, because the pid is valid only until the process is reaped.
 async fn own(
     id: u64,
     mut child: Child,
@@ -122,7 +122,7 @@ async fn own(
             status = child.wait() => break status,
             Some(order) = inbox.recv() => match order {
                 Order::Terminate => terminate(&child),
-                // It may have died by itself in this moment: the wait tells.
+                // The process may have just died by itself; the wait reports that.
                 Order::Kill => drop(child.start_kill()),
             },
         }
@@ -133,7 +133,7 @@ async fn own(
         Ok(status) => describe(status),
         Err(error) => format!("cannot be waited for: {error}"),
     };
-    // At our own end nobody listens any more.
+    // During shutdown the receiver is gone.
     let _ = exits.send(Exit { id, how, failed }).await;
 }
 

@@ -13,11 +13,11 @@ use crate::args::Dev;
 use crate::failure::{Failure, Result};
 use crate::verbs::SecureFiles;
 
-/// How far behind the clients' ports those of the peers are.
+/// The offset from a client port to its peer port.
 const PEER_PORTS: u16 = 100;
-/// How far behind the clients' ports those of the metrics are.
+/// The offset from a client port to its metrics port.
 const METRICS_PORTS: u16 = 200;
-/// How far behind the first client's port that of the console is.
+/// The offset from the first client port to the console's port.
 const CONSOLE_PORT: u16 = 90;
 /// How much of a log is shown when a node does not start.
 const TAIL_BYTES: u64 = 4 * 1024;
@@ -52,7 +52,7 @@ impl Plan {
             plan.check_port(plan.peer_port(id))?;
             plan.check_port(plan.metrics_port(id))?;
         }
-        // Only now: the same folder may be tried with other ports.
+        // Done only after the checks, so that the same folder can be retried with other ports.
         plan.cluster_id = match remembered {
             Some(id) => id,
             None => plan.new_id(args.secure)?,
@@ -140,7 +140,7 @@ impl Plan {
         format!("{}://127.0.0.1:{}", self.scheme(), ports.join(","))
     }
 
-    /// Verbs find the cluster without being told where it is.
+    /// Whether commands find this cluster at the default endpoints.
     pub(super) fn is_default(&self) -> bool {
         self.nodes == 3 && self.base_port == 7400 && self.secure.is_none()
     }

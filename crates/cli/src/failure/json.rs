@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::{Failure, UNKNOWN};
 
-/// The same that people are told, in fields that are always there; nothing where they are told nothing.
+/// The error as JSON with a fixed set of fields. `None` if the text format prints nothing either.
 pub(super) fn object(failure: &Failure) -> Option<Value> {
     let (reason, field) = match failure {
         Failure::Cluster { error, .. } => (error.reason(), error.field()),

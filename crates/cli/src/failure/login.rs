@@ -7,7 +7,7 @@ use crate::args::Global;
 use crate::contexts::{Origin, login_variables};
 use crate::verbs::is_in_a_command;
 
-/// None for other failures.
+/// Advice for a refusal that is about users; `None` for other failures.
 pub(super) fn advice(error: &Error) -> Option<&'static str> {
     Some(match error.reason() {
         "LAST_ADMIN" => {
@@ -25,7 +25,7 @@ pub(super) fn advice(error: &Error) -> Option<&'static str> {
     })
 }
 
-/// Adds to a refused login which one was used.
+/// Adds to an authentication failure which login was used.
 pub(crate) fn with_origin(failure: Failure, global: &Global) -> Failure {
     let Failure::Cluster { error, .. } = &failure else {
         return failure;

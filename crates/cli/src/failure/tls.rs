@@ -2,7 +2,7 @@
 
 use ticketrail_client::Error;
 
-/// None for other failures.
+/// Advice for a TLS failure; `None` for other failures.
 pub(crate) fn advice(error: &Error) -> Option<&'static str> {
     Some(match (error.reason(), error.metadata("cause")) {
         ("TLS_REQUIRED", _) | ("TLS_FAILED", Some("ca")) => {

@@ -1,7 +1,7 @@
-//! What repeats is said once, then how often: the same line again, with `repeated` and `within_seconds`.
+//! Suppresses repeated log lines: a line is logged once, and later again with `repeated` and `within_seconds`.
 //!
-//! Lines are the same where message and all fields are. Counts go out before any other line does, so the log keeps the order in
-//! which things happened. Who asks for `debug` gets each line of that level.
+//! Lines are equal if their message and all fields are. Counts are written before any other line, so the log keeps the order of
+//! events. Lines of level `debug` are never suppressed.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,14 +13,14 @@ use tracing_subscriber::layer::{Context, Layer};
 
 use super::Line;
 
-/// The first count is told after so long, or the line is forgotten if it did not come again...
+/// The delay before the first count is logged. A line that has not recurred by then is forgotten.
 const FIRST_COUNT_AFTER: Duration = Duration::from_secs(15);
-/// ...and the same holds for further ones after so long.
+/// The interval between later counts, with the same rule for forgetting.
 const COUNT_EVERY: Duration = Duration::from_secs(60);
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// A line is news again after its module said something else, as in "away", "back", "away"; until it is forgotten, so many times.
+/// How many times a remembered line is logged anew after its module logged something else, as in "away", "back", "away".
 const RETURNS_MAX: u32 = 5;
-/// Lines that are remembered; further ones are said each time.
+/// The maximum number of remembered lines; further ones are logged every time.
 const LINES_MAX: usize = 512;
 
 /// Holds back the events that repeat.
@@ -31,7 +31,7 @@ pub(super) struct SaidOnce {
 }
 
 impl SaidOnce {
-    /// With a thread that tells the counts for as long as the process lives. `say` must not log.
+    /// Starts a thread that reports the counts for the life of the process. `say` must not log.
     pub(super) fn start(say: impl Fn(Line) + Send + Sync + 'static) -> io::Result<Self> {
         let once = Self {
             repeats: Arc::default(),
@@ -68,12 +68,12 @@ struct Repeats {
 }
 
 struct Said {
-    /// When it was said or its count told, and how often it came since.
+    /// When the line or its count was last logged, and how often it has recurred since.
     told_at: Instant,
     repeated: u64,
     came_at: Instant,
     due_at: Instant,
-    /// Its module has said something else since.
+    /// Whether its module has logged something else since.
     is_outdated: bool,
     returns: u32,
 }
@@ -115,7 +115,7 @@ impl Repeats {
         }
     }
 
-    /// What came last is told last.
+    /// Logs the counts, the most recent line last.
     fn tell_counts(&mut self, now: Instant, say: &dyn Fn(Line)) {
         let repeated = self.said.iter_mut().filter(|(_, said)| said.repeated > 0);
         let mut repeated: Vec<_> = repeated.collect();
@@ -135,7 +135,7 @@ mod tests {
 
     use super::*;
 
-    /// What is written of these messages about peers, of which one comes each second; an empty one is a silent second.
+    /// The log output for these messages about peers, one per second; an empty message is a silent second.
     fn written(events: &[(&str, u64)]) -> Vec<String> {
         let (mut repeats, mut now) = (Repeats::default(), Instant::now());
         let written = RefCell::new(Vec::new());

@@ -24,7 +24,7 @@ pub(crate) fn watch() -> io::Result<()> {
                 );
                 continue;
             };
-            // An error: the process ends.
+            // An error means that the process is exiting.
             let _ = spawn_blocking(move || match reopen(&file, outputs) {
                 Ok(()) => tracing::info!(?file, "SIGHUP: the log file was opened anew"),
                 Err(error) => {
@@ -37,7 +37,7 @@ pub(crate) fn watch() -> io::Result<()> {
     Ok(())
 }
 
-/// None for a pipe, a socket or a terminal.
+/// The path of the file behind a descriptor. `None` for a pipe, a socket or a terminal.
 fn file_of(output: RawFd) -> Option<PathBuf> {
     let path = fs::read_link(format!("/proc/self/fd/{output}")).ok()?;
     path.is_file().then_some(path)

@@ -33,18 +33,18 @@ pub(crate) enum Split {
     Separator(Vec<u8>),
 }
 
-/// What records are cut by tells how much of the input is text.
+/// The kind of delimiter, which determines how far the input is treated as text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum CutBy {
-    /// By nothing: the bytes stay as they are.
+    /// No delimiter: the bytes stay as they are.
     Nothing,
-    /// By the ends of lines, which are the same to records however they are written.
+    /// Line ends, in whichever style they are written.
     Lines,
-    /// By text in which a line ends.
+    /// Text that contains a line end.
     TextOfLines,
-    /// By other text.
+    /// Any other text.
     Text,
-    /// By zeros or carriage returns, which no editor shows.
+    /// Zero bytes or carriage returns, which no editor shows.
     Control,
 }
 
@@ -65,7 +65,7 @@ impl From<&Split> for CutBy {
     }
 }
 
-/// A message to be.
+/// A piece of the input that becomes one message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Record {
     pub(crate) body: Bytes,
@@ -212,7 +212,7 @@ impl Iterator for Records {
     }
 }
 
-/// How many bytes stand before the separator, if these end with it.
+/// The length of the record without the separator, if it ends with the separator.
 fn length_before(separator: &[u8], record: &[u8]) -> Option<usize> {
     let mut before = record;
     for (place, byte) in separator.iter().enumerate().rev() {

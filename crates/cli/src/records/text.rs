@@ -8,27 +8,27 @@ use ticketrail_tls::text::Encoding;
 
 use super::{CutBy, RECORD_BYTES_MAX};
 
-/// An input that is text where it is [cut by](CutBy) text, and else gives its bytes.
+/// An input that is decoded as text if it is [cut by](CutBy) text, and otherwise passed on as bytes.
 pub(super) struct Text {
     input: Box<dyn BufRead + Send>,
     cut_by: CutBy,
-    /// Somebody still writes it: half of a character or of a line end at its end is no mistake, and waits for the next run.
+    /// The input is still being written: a partial character or line end at its end is no error, and is left for the next run.
     pub(super) is_growing: bool,
     /// None until enough of the input is there to tell.
     encoding: Option<Encoding>,
     /// Whether a carriage return alone ends a line, as it does where there are no line feeds; none until that is known.
     returns_end_lines: Option<bool>,
-    /// What is read and not decoded.
+    /// Bytes that are read but not yet decoded.
     raw: Vec<u8>,
     /// What is decoded, with line ends as they are in the input.
     decoded: Vec<u8>,
-    /// What is ready; `taken` bytes of it are consumed.
+    /// Bytes that are ready for the reader; `taken` of them are consumed.
     ready: Vec<u8>,
     taken: usize,
     /// Line feeds that are consumed.
     line_feeds: u64,
     ended: bool,
-    /// What is wrong behind all that is decoded.
+    /// The decoding error that follows the decoded text.
     broken: Option<&'static str>,
 }
 
@@ -66,7 +66,7 @@ impl Text {
         Ok(())
     }
 
-    /// The encoding, and the length of its mark; nothing where it takes more of the first message to tell.
+    /// The encoding and the length of its byte order mark; `None` if more of the first message is needed to decide.
     fn detect(&self) -> Option<(Encoding, usize)> {
         let head = &self.raw;
         if !self.ended && Encoding::may_become_a_mark(head) {
@@ -112,7 +112,7 @@ impl Text {
         if self.returns_end_lines.is_none() {
             let has_line_feed = rest.contains(&b'\n');
             let has_return = rest.contains(&b'\r');
-            // No message is complete without a line end. One that is longer than any can be has none but these.
+            // Wait for a line feed. If the text exceeds the record limit without one, carriage returns must be its line ends.
             let may_come = !is_last && whole < RECORD_BYTES_MAX;
             if has_return && !has_line_feed && may_come {
                 return;

@@ -12,14 +12,14 @@ use super::user::permission_in_words;
 use super::{name, second, table_of, time_json};
 use crate::units::show_count;
 
-/// How often one user wanted one thing from one host, of all nodes together.
+/// How often one user made one kind of request from one host, summed over all nodes.
 #[derive(Debug)]
 pub(crate) struct Total {
     pub(crate) count: AccessCount,
     node_ids: Vec<u64>,
 }
 
-/// What makes two counts the same thing.
+/// The key by which counts are merged.
 pub(crate) type Subject = [String; 5];
 
 /// Adds up one of the lists of each node. The one that was last seen comes last.

@@ -1,4 +1,4 @@
-//! Bindings: what they take, and where it goes.
+//! Bindings: what they match, and their destination.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ pub(crate) fn row(binding: &Binding) -> [String; 5] {
     ]
 }
 
-/// The whole of it, in one line.
+/// A whole binding in one line.
 pub(crate) fn text(binding: &Binding) -> String {
     let taken = match taken(binding) {
         taken if taken.is_empty() => taken,
@@ -35,7 +35,7 @@ pub(crate) fn text(binding: &Binding) -> String {
     )
 }
 
-/// What it takes: its key and headers; empty where it names none.
+/// What a binding matches: its key and headers; empty if it has neither.
 pub(crate) fn taken(binding: &Binding) -> String {
     let parts = [name(&binding.routing_key), headers(binding)];
     let parts = parts.into_iter().filter(|part| !part.is_empty());
@@ -59,7 +59,7 @@ fn headers(binding: &Binding) -> String {
     headers.collect::<Vec<_>>().join(separator)
 }
 
-/// Text that could be a number, say, stands in quotes: it takes no number.
+/// Text that looks like another type, such as a number, is quoted: it does not match that number.
 fn header(header: &HeaderMatch) -> String {
     let key = name(&header.key);
     match value(header) {

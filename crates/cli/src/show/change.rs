@@ -53,7 +53,7 @@ pub(crate) fn written_name(name: &str) -> &str {
     }
 }
 
-/// What becomes of how many: `created: 2 queues, 1 binding; deleted: 1 exchange`.
+/// Counts the changes by kind: `created: 2 queues, 1 binding; deleted: 1 exchange`.
 pub(crate) fn summary(changes: &[TopologyChange]) -> String {
     let kinds = [
         ("created", ChangeKind::Create),

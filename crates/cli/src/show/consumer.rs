@@ -1,4 +1,4 @@
-//! Who works on a queue.
+//! The workers of a queue.
 
 use ticketrail_client::Clock;
 use ticketrail_client::proto::{QueueConsumer, QueueConsumers};
@@ -18,7 +18,7 @@ const TITLES: [&str; 7] = [
     "#IN FLIGHT",
 ];
 
-/// A table of those who work on a queue, or a sentence on who did last. None if nobody is known.
+/// A table of a queue's workers, or a sentence about the last one. `None` if none is known.
 pub(crate) fn text(workers: &QueueConsumers, clock: Clock) -> Option<String> {
     if workers.consumers.is_empty() {
         return workers.last.as_ref().map(|one| last(one, clock));

@@ -29,9 +29,9 @@ const TITLES: [&str; 10] = [
     "BODY",
 ];
 
-/// So many sources and reasons stand in a sentence.
+/// The maximum number of sources and reasons named in a sentence.
 const GROUPS_TOLD_MAX: usize = 5;
-/// So many kinds of failure are listed.
+/// The maximum number of failure kinds listed.
 const FAILURES_TOLD_MAX: usize = 10;
 
 /// A table of dead letters. Where none has a failure or a header, there is no such column.
@@ -60,7 +60,7 @@ pub(crate) fn row(letter: &PeekedMessage, clock: Clock) -> [String; 10] {
     ]
 }
 
-/// What tells a letter from the others of its id: `offset 1, rejected in `shipping``.
+/// What distinguishes a dead letter from others with its id: `offset 1, rejected in `shipping``.
 pub(crate) fn place(letter: &PeekedMessage) -> String {
     let death = last_death(&letter.deaths).map(|death| {
         format!(
@@ -148,7 +148,7 @@ pub(crate) fn letters(count: u64) -> String {
     format!("{} dead letter{}", show_count(count), plural(count))
 }
 
-/// All of one, for people: what it is, its history, and its body.
+/// A dead letter in full, for people: its details, history and body.
 pub(crate) fn whole(letter: &PeekedMessage, queue: &str, group: &str) -> String {
     let state = match &letter.time_remaining {
         Some(remaining) => format!("{} ({})", message::state(letter), about(Some(remaining))),
@@ -198,7 +198,7 @@ fn properties(properties: &Properties) -> Vec<String> {
         .collect()
 }
 
-/// What happened to it, a line for each, in the order of time.
+/// A dead letter's history, one line per event, in chronological order.
 fn history(letter: &PeekedMessage) -> Vec<String> {
     let to = match letter.exchange.as_str() {
         "" => format!("`{}`", name(&letter.routing_key)),

@@ -14,7 +14,7 @@ pub(crate) fn text(failures: &Failures) -> String {
     counted(failures, &last(failures.kind(), &failures.reason))
 }
 
-/// The same for a row of a table: `failed 3 times: no gas`.
+/// The short form for a table row: `failed 3 times: no gas`.
 pub(super) fn in_short(failures: &Failures) -> String {
     format!("{}: {}", times(failures), why_in_short(failures))
 }

@@ -6,10 +6,10 @@ use ticketrail_client::MessageFilter;
 use super::message::{header_text, shorten};
 use ticketrail_console::json::filter::{failure_kinds, reasons, value};
 
-/// How many characters of it fit a line of a table.
+/// How many characters of a filter fit a table row.
 const CHARS: usize = 40;
 
-/// In a few words: `expired, from jobs, customer=12`; nothing where it is all letters.
+/// A filter in a few words: `expired, from jobs, customer=12`; empty if it matches all dead letters.
 pub(super) fn in_short(filter: &MessageFilter) -> String {
     let ids = match filter.message_ids[..] {
         [] => None,

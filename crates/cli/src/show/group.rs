@@ -142,7 +142,7 @@ pub(crate) fn cell(queue: &str, group: &str) -> String {
     }
 }
 
-/// The same in a sentence.
+/// A work queue or a group as a sentence names it.
 pub(crate) fn in_sentence(queue: &str, group: &str) -> String {
     match group {
         "" => format!("`{}`", name(queue)),

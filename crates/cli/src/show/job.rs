@@ -12,7 +12,7 @@ const TITLES: [&str; 9] = [
     "#JOB", "WHAT", "QUEUE", "WHICH", "STATE", "#DONE", "#LEFT", "#SEEN", "BEGAN",
 ];
 
-/// A table of jobs. Where each works on all letters, there is no column for which.
+/// A table of jobs. The filter column is omitted if no job has a filter.
 pub(crate) fn table(jobs: &[Job], clock: Clock) -> String {
     let rows: Vec<_> = jobs.iter().map(|job| row(job, clock)).collect();
     super::table_of(&TITLES, &rows, "WHICH")

@@ -60,7 +60,7 @@ pub(super) fn settings_pairs(settings: &QueueSettings) -> Vec<(&'static str, Str
     pairs
 }
 
-/// The same in a few words each.
+/// A few words for each setting that is not the default.
 pub(super) fn in_short(settings: &QueueSettings) -> impl Iterator<Item = String> {
     let hold = holds(settings).then(|| "key failure → held".to_owned());
     let ids = remembered(settings).map(|time| format!("ids {time}"));

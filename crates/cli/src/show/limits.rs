@@ -1,4 +1,4 @@
-//! How much a queue holds, for how long, how fast it delivers and when it ends, and what becomes of what is too much.
+//! A queue's limits: capacity, time to live, delivery rate, expiry and overflow policy.
 
 use ticketrail_client::{OverflowPolicy, QueueSettings};
 
@@ -6,7 +6,7 @@ use super::{duration, key, name};
 use crate::units::{show_count, show_duration, show_size};
 pub(crate) use ticketrail_console::json::queue::overflow_word;
 
-/// New messages are refused where there would be too many.
+/// Whether the queue refuses new messages when it is full.
 pub(crate) fn refuses(settings: &QueueSettings) -> bool {
     matches!(
         settings.overflow(),
@@ -14,7 +14,7 @@ pub(crate) fn refuses(settings: &QueueSettings) -> bool {
     )
 }
 
-/// A line for each that is set.
+/// One line for each limit that is set.
 pub(super) fn pairs(settings: &QueueSettings) -> Vec<(&'static str, String)> {
     let mut pairs = Vec::new();
     if let Some(ttl) = duration(settings.message_ttl.as_ref()) {
@@ -46,7 +46,7 @@ pub(super) fn pairs(settings: &QueueSettings) -> Vec<(&'static str, String)> {
     pairs
 }
 
-/// All of them in a few words, with what becomes of messages: `ttl 1h → late; 10,000 → refused; 100/s`.
+/// All limits in a few words, with what becomes of messages: `ttl 1h → late; 10,000 → refused; 100/s`.
 pub(super) fn in_short(settings: &QueueSettings) -> String {
     let target = settings.dead_letter.as_ref();
     let target = target.map(|target| match target.exchange.as_str() {
@@ -75,7 +75,7 @@ pub(super) fn in_short(settings: &QueueSettings) -> String {
     parts.join("; ")
 }
 
-/// The most messages, and the most bytes; `unit` stands behind the number of messages.
+/// The limits on messages and bytes; `unit` follows the number of messages.
 pub(super) fn most(settings: &QueueSettings, unit: &str) -> Vec<String> {
     let messages = settings.max_messages.map(|max| {
         let many = if max != 1 && !unit.is_empty() {

@@ -27,7 +27,7 @@ pub(crate) const PEEKED_TITLES: [&str; 7] = [
 
 /// How many characters of a body fit a line of a table.
 const BODY_CHARS: usize = 60;
-/// The same of headers that stand in a column of their own.
+/// How many characters of the headers fit their column.
 const HEADERS_CHARS: usize = 40;
 /// The priority of a message that names none.
 const PRIORITY: u32 = 4;
@@ -165,7 +165,7 @@ pub(crate) fn kept_line(kept: &PeekedMessage) -> String {
     line.replace(is_command, " ").trim_end().to_owned()
 }
 
-/// How urgent a message is, where it is not as urgent as any other.
+/// A message's priority, unless it is the default.
 fn priority(message: &Message) -> Option<String> {
     let priority = message.properties()?.priority?;
     (priority != PRIORITY).then(|| format!("priority {priority}"))
@@ -262,7 +262,7 @@ pub(super) fn beginning(peeked: &PeekedMessage) -> String {
     shorten(&body_text(body), BODY_CHARS)
 }
 
-/// The first ones of its headers, in one line.
+/// A message's first headers, in one line.
 pub(super) fn headers(peeked: &PeekedMessage) -> String {
     let message = Message::from(peeked.message.clone().unwrap_or_default());
     let headers = message.headers();
@@ -270,7 +270,7 @@ pub(super) fn headers(peeked: &PeekedMessage) -> String {
     shorten(&headers.collect::<Vec<_>>().join(" "), HEADERS_CHARS)
 }
 
-/// One line of at most so many characters.
+/// Shortens a text to one line of at most `most` characters.
 pub(super) fn shorten(text: &str, most: usize) -> String {
     let plain = |c: char| if is_command(c) { ' ' } else { c };
     let mut short: String = text.chars().take(most).map(plain).collect();

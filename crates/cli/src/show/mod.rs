@@ -75,8 +75,7 @@ impl Show {
         self.line(&object.to_string())
     }
 
-    /// A message as it is printed, and a line feed; only where `is_only` says that it is the one body that was asked for, by
-    /// --raw, exactly that.
+    /// Prints a message and a line feed. The line feed is omitted if `is_only` says that --raw asked for exactly one body.
     pub(crate) fn body(self, body: &[u8], is_only: bool) -> io::Result<()> {
         write(body, end(is_only))
     }
@@ -104,7 +103,7 @@ pub(crate) fn stderr_is_terminal() -> bool {
     io::stderr().is_terminal()
 }
 
-/// A line that changes, for people who wait.
+/// A progress spinner.
 pub(crate) fn spinner() -> Option<ProgressBar> {
     if !stderr_is_terminal() {
         return None;
@@ -132,7 +131,7 @@ pub(crate) fn table(titles: &[&str]) -> Table {
     table
 }
 
-/// The lines of a table, without the column of this title where that says nothing in any row.
+/// Renders a table, omitting the column with this title if it is empty in every row.
 pub(crate) fn table_of<const N: usize>(
     titles: &[&str; N],
     rows: &[[String; N]],
@@ -141,7 +140,7 @@ pub(crate) fn table_of<const N: usize>(
     table_with_optional(titles, rows, &[optional])
 }
 
-/// The same with several such columns.
+/// Renders a table with several optional columns.
 pub(crate) fn table_with_optional<const N: usize>(
     titles: &[&str; N],
     rows: &[[String; N]],

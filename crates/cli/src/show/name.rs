@@ -1,5 +1,5 @@
-//! Names in tables, where blanks cannot be seen at an end, and hardly counted in between. Routing keys and headers, too: they may
-//! hold anything, also what a terminal obeys.
+//! Escapes names for tables, where leading, trailing and repeated blanks are hard to see. Also for routing keys and headers,
+//! which may contain terminal control characters.
 
 /// A name as every table shows it: as it is, unless another one would look the same by its blanks. Then it is in quotes, and
 /// what is there but not seen, such as a no-break space, is written by its number. No two names are shown alike.
@@ -30,7 +30,7 @@ fn is_unseen(character: char) -> bool {
     is_blank || is_command(character) || zero_width.contains(&character)
 }
 
-/// What a terminal obeys instead of showing it: control characters, and those that turn the direction of the text after them.
+/// Whether a terminal interprets the character instead of showing it: control characters, and those that change the text direction.
 pub(super) fn is_command(character: char) -> bool {
     character.is_control() || matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
@@ -63,7 +63,7 @@ mod tests {
             ("orders\u{200b}", r#""orders\u{200b}""#),
             ("orders\u{1b}[2J", r#""orders\u{1b}[2J""#),
             ("\u{202e}sredro", r#""\u{202e}sredro""#),
-            // Somebody calls a queue what another one looks like.
+            // A queue's name may look like the escaped form of another.
             ("\" orders\"", r#""\" orders\"""#),
             (" \\u{a0}", r#"" \\u{a0}""#),
         ] {

@@ -1,4 +1,4 @@
-//! Nodes: what they are, and how they are.
+//! The roles and states of nodes.
 
 use ticketrail_client::overview::NodeState;
 pub(crate) use ticketrail_console::json::node::role;
@@ -20,7 +20,7 @@ pub(crate) fn state(state: &NodeState) -> String {
     }
 }
 
-/// The same for a table, which has no space for the reason.
+/// A node's state for a table, which has no space for the reason.
 pub(crate) fn state_cell(how: &NodeState, why_not_well: Option<&str>) -> String {
     match (how, why_not_well) {
         (NodeState::Up, Some(_)) => "up, not well".to_owned(),

@@ -1,4 +1,4 @@
-//! Fields of the API as somebody at a terminal knows them: by the options that fill them.
+//! Maps API fields to the command-line options that set them.
 
 /// Fields, and their options. A part of a field, such as `headers[3].key`, has the same one.
 const OPTIONS: &[(&str, &str)] = &[
@@ -81,7 +81,7 @@ const OPTIONS: &[(&str, &str)] = &[
     ("open.consumer_priority", "--consumer-priority"),
 ];
 
-/// What is said of fields, and how it is said of options.
+/// Phrases about fields, and their equivalents for options.
 const WORDS: [(&str, &str); 5] = [
     ("there is no dead_letter", "there is no --dead-letter"),
     ("`max_age` says", "--keep-age says"),
@@ -95,7 +95,7 @@ const WORDS: [(&str, &str); 5] = [
 
 /// The option that fills a field, such as `items[0].message.properties.delay`.
 pub(crate) fn option(field: &str) -> Option<&'static str> {
-    // What is wrong with an option is so in each message.
+    // A wrong option affects every message alike.
     let field = field
         .rsplit_once("message.")
         .map_or(field, |(_, in_it)| in_it);
@@ -123,7 +123,7 @@ pub(crate) fn in_options(sentence: &str, field: Option<&str>) -> String {
     }
 }
 
-/// The same text for a stream. Its limits have the fields of a work queue's, and other options.
+/// Rewrites the text for a stream, whose limits have the same fields as a work queue's but different options.
 pub(crate) fn of_a_stream(text: &str) -> String {
     text.replace("--max-bytes", "--keep-bytes")
         .replace("--max-messages", "--keep-messages")

@@ -7,15 +7,15 @@ use std::os::unix::fs::FileTypeExt;
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// How often it is looked without a pause whether a message was taken: a reader that waits for it takes it at once.
+/// How many times to poll without a pause whether a message was read: a waiting reader takes it at once.
 const LOOKS_AT_ONCE: u32 = 100;
-/// Then a pause is such a part of what was waited so far: one that works a little on each message waits little for the next.
+/// Later pauses are the time waited so far divided by this, so a fairly fast reader waits little for its next message.
 const PAUSE_PART: u32 = 8;
 const PAUSE_MAX: Duration = Duration::from_millis(50);
-/// How long a reader that is there may leave a message. Then it counts as arrived, since it was written in full: some read only
-/// after our end, as a program does that waits for that first.
+/// How long a live reader may leave a message unread. Then it counts as arrived, since it was written in full: some programs
+/// read only after this process has exited.
 pub(crate) const LEFT_MAX: Duration = Duration::from_secs(1);
-/// The same for all messages together, until it has taken one.
+/// The limit for all messages together, until the reader has taken one.
 const ALL_LEFT_MAX: Duration = Duration::from_secs(5);
 
 /// Standard output that knows when a message has arrived: in a file or a terminal once it is written, in a pipe or a socket once
@@ -24,9 +24,9 @@ const ALL_LEFT_MAX: Duration = Duration::from_secs(5);
 pub(crate) struct Output {
     file: File,
     kind: Kind,
-    /// How long its reader is still waited for, all messages together.
+    /// The remaining time to wait for the reader, over all messages.
     patience: Duration,
-    /// Follows each message.
+    /// The bytes written after each message.
     end: &'static [u8],
 }
 
@@ -34,7 +34,7 @@ pub(crate) struct Output {
 enum Kind {
     Pipe,
     Socket,
-    /// Nobody has to take what is written.
+    /// An output with no reader to wait for.
     Other,
 }
 
@@ -51,7 +51,7 @@ impl From<FileType> for Kind {
 }
 
 impl Output {
-    /// That of this process; `is_only` as in [`Show::body`](super::Show::body).
+    /// The standard output of this process; `is_only` as in [`Show::body`](super::Show::body).
     pub(crate) fn standard(is_only: bool) -> io::Result<Self> {
         let stdout = io::stdout().as_fd().try_clone_to_owned()?;
         Self::new(stdout.into(), super::end(is_only))
@@ -92,7 +92,7 @@ impl Output {
             match error.kind() {
                 io::ErrorKind::WouldBlock => self.until_writable(blocked_max)?,
                 io::ErrorKind::Interrupted => {}
-                // Of a socket whose reader went before it had read all.
+                // A socket returns this if its reader left before reading everything.
                 io::ErrorKind::ConnectionReset => return Err(io::ErrorKind::BrokenPipe.into()),
                 _ => return Err(error),
             }
@@ -112,11 +112,11 @@ impl Output {
         if poll(&self.file, libc::POLLOUT, Duration::ZERO) == 0 {
             return Err(io::ErrorKind::WouldBlock.into());
         }
-        // So much fits into a pipe wherever anything does.
+        // A writable pipe always has room for this many bytes.
         self.file.write(&bytes[..bytes.len().min(libc::PIPE_BUF)])
     }
 
-    /// Waits until something can be written, if only to hear that nobody is there.
+    /// Waits until a write would not block, even if it would fail because the reader is gone.
     fn until_writable(&self, at_most: Duration) -> io::Result<()> {
         let began = Instant::now();
         loop {
@@ -134,7 +134,7 @@ impl Output {
         let written = Instant::now();
         let mut looks = 0;
         loop {
-            // Asked first: who is gone takes nothing after that.
+            // Checked first: a reader that is gone reads nothing afterwards.
             let is_gone = is_gone(&self.file);
             if self.is_taken() {
                 self.patience = Duration::MAX;
@@ -156,7 +156,7 @@ impl Output {
         }
     }
 
-    /// Whether nothing is left of what was written.
+    /// Whether everything that was written has been read.
     fn is_taken(&self) -> bool {
         let request = match self.kind {
             Kind::Pipe => libc::FIONREAD,
@@ -167,13 +167,13 @@ impl Output {
         let mut left: libc::c_int = 0;
         // SAFETY: the file is open, and both requests write one `int`. Where it cannot be told, it counts as taken.
         unsafe { libc::ioctl(self.file.as_raw_fd(), request, &raw mut left) };
-        // What its reader leaves in a socket goes with it, and is told as an error.
+        // Unread data in a socket is discarded when its reader leaves, which is reported as an error.
         let went_with_reader = || poll(&self.file, 0, Duration::ZERO) & libc::POLLERR != 0;
         left == 0 && !(self.kind == Kind::Socket && went_with_reader())
     }
 }
 
-/// Whoever read the standard output of this process has gone: what writes there fails.
+/// Whether the reader of standard output has gone, so that writes fail.
 pub(crate) fn is_reader_gone() -> bool {
     is_gone(&io::stdout())
 }
@@ -182,7 +182,7 @@ fn is_gone(file: &impl AsRawFd) -> bool {
     poll(file, 0, Duration::ZERO) != 0
 }
 
-/// What is so of a file, of these events and of errors: nothing where none comes within this time, or the call is interrupted.
+/// Polls a file for these events and for errors. Returns 0 on a timeout or an interruption.
 fn poll(file: &impl AsRawFd, events: libc::c_short, at_most: Duration) -> libc::c_short {
     let mut look = libc::pollfd {
         fd: file.as_raw_fd(),
@@ -195,7 +195,7 @@ fn poll(file: &impl AsRawFd, events: libc::c_short, at_most: Duration) -> libc::
     look.revents
 }
 
-/// Whoever reads the output has not taken what it should in time.
+/// The error for a reader that did not take the output in time.
 pub(crate) fn too_slow() -> io::Error {
     let text = "the reader of this command's output has read nothing for too long";
     io::Error::new(io::ErrorKind::TimedOut, text)
@@ -232,7 +232,7 @@ mod tests {
                 line
             });
             output.deliver(b"one", PATIENCE).unwrap();
-            // It has what it wanted, and goes: before this is written, or while it is there to be read.
+            // The reader has what it wanted and leaves, either before this write or while it is unread.
             let error = output.deliver(b"two", PATIENCE).unwrap_err();
             assert_eq!(error.kind(), io::ErrorKind::BrokenPipe, "{output:?}");
             assert_eq!(reading.join().unwrap(), "one\n");

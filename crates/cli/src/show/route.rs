@@ -10,7 +10,7 @@ use super::{binding, name};
 use crate::units::{plural, show_count};
 pub(crate) use ticketrail_console::json::route::json;
 
-/// What bindings take stands in a column that is so wide at most: one may name 64 KiB of headers.
+/// The maximum width of the column for what bindings match: a binding may have 64 KiB of headers.
 const TAKEN_CHARS_MAX: usize = 60;
 
 /// The picture, and below it the queues.
@@ -49,7 +49,7 @@ fn queues(route: &ExplainRouteResponse) -> String {
     )
 }
 
-/// One way on from an exchange.
+/// An edge that leaves an exchange.
 struct Arrow<'a> {
     /// Why a message goes there; empty where the binding names nothing.
     taken: String,
@@ -63,9 +63,9 @@ enum Target<'a> {
 }
 
 struct Tree<'a> {
-    /// Those that are not drawn yet, by the exchange that they begin at.
+    /// The arrows that are not drawn yet, by source exchange.
     arrows: BTreeMap<&'a str, Vec<Arrow<'a>>>,
-    /// All hops were told: an exchange without arrows has none.
+    /// Whether all hops were reported, so that an exchange without arrows really has none.
     is_whole: bool,
     /// Exchanges that were drawn: several ways may lead to one.
     drawn: BTreeSet<&'a str>,
@@ -122,7 +122,7 @@ impl<'a> Tree<'a> {
     }
 }
 
-/// A hop, by the exchange that it begins at.
+/// A hop's source exchange and its arrow.
 fn arrow(hop: &RouteStep) -> Option<(&str, Arrow<'_>)> {
     Some(match hop.step.as_ref()? {
         Step::Binding(binding) => {

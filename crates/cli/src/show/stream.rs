@@ -1,4 +1,4 @@
-//! Streams: what they are to keep, and what they keep.
+//! Streams: their retention and their contents.
 
 use ticketrail_client::proto::StreamState;
 use ticketrail_client::{QueueSettings, QueueStats};

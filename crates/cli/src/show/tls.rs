@@ -9,7 +9,7 @@ use ticketrail_tls::{NODE_GRACE, time_text};
 use crate::units::plural;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-/// A certificate gets a remark so long before it expires.
+/// How long before its expiry a certificate gets a warning.
 const EXPIRES_SOON: Duration = Duration::from_secs(30 * DAY.as_secs());
 
 pub(crate) fn policy(policy: TlsPolicy) -> &'static str {
@@ -40,7 +40,7 @@ pub(crate) fn days_left(end: SystemTime, now: SystemTime) -> Option<u64> {
     Some(left.as_secs() / DAY.as_secs())
 }
 
-/// What somebody has to see to: certificates near their end, files that are not used, and peers that are reached without TLS.
+/// Warnings for the operator: certificates about to expire, unused files, and peers that are reached without TLS.
 pub(crate) fn remarks<'a>(
     nodes: impl IntoIterator<Item = (u64, &'a NodeTls)>,
     now: SystemTime,
@@ -118,7 +118,7 @@ fn expiry(
     ))
 }
 
-/// As the alerts have it: the last quarter of a short life, since cert-manager and certbot renew before that.
+/// The warning period, as in the alerts: the last quarter of a short lifetime, since cert-manager and certbot renew before that.
 fn soon(certificate: &CertificateInUse, end: SystemTime) -> Duration {
     let begin = certificate.valid_from.and_then(|time| time.try_into().ok());
     let life = begin.and_then(|begin| end.duration_since(begin).ok());

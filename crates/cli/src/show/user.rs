@@ -69,7 +69,7 @@ impl Grant<'_> {
         words
     }
 
-    /// The same for a reader who thinks of the namespace `here`. Beside another one, `default` is named, too.
+    /// Like `in_words`, seen from the namespace `here`. If that is not `default`, `default` is named, too.
     pub(crate) fn in_words_beside(&self, here: &str) -> String {
         let is_unnamed = self.namespace == "default" && !self.name.is_empty();
         match is_unnamed && !matches!(here, "" | "default") {
@@ -115,7 +115,7 @@ pub(crate) fn permission_in_words(permission: &Permission) -> String {
     grants([permission]).iter().map(Grant::in_words).collect()
 }
 
-/// What follows an empty line.
+/// A table of a user's permissions, or "no rights".
 pub(crate) fn permissions(user: &User) -> String {
     if user.permissions.is_empty() {
         return "no rights".to_owned();
@@ -150,7 +150,7 @@ pub(crate) fn list(users: &[User], clock: Clock) -> String {
     table_with_optional(&titles, &rows.collect::<Vec<_>>(), &titles[3..])
 }
 
-/// Those that still work: `2 tokens, 1 password`.
+/// Counts the secrets that are still valid: `2 tokens, 1 password`.
 fn secrets_in_short(user: &User, clock: Clock) -> String {
     let mut counts: BTreeMap<SecretKind, u64> = BTreeMap::new();
     for secret in user.secrets.iter().filter(|one| !has_ended(one, clock)) {
@@ -179,7 +179,7 @@ pub(crate) fn pairs(user: &User) -> Vec<(&'static str, String)> {
     pairs.into_iter().flatten().collect()
 }
 
-/// `uses`: the last one of each secret, by its id.
+/// Lists a user's secrets. `uses` has the last use of each, by its id.
 pub(crate) fn secrets(user: &User, uses: &BTreeMap<&str, &SecretUse>, clock: Clock) -> String {
     let rows = user.secrets.iter().map(|secret| {
         let used = uses.get(secret.id.as_str());

@@ -1,5 +1,5 @@
-//! A test: what errors and remarks advise can be typed. Each `--option` that the sources name is one of the command that it
-//! stands behind, else of the verb whose file this is, else of every verb.
+//! Tests that the commands suggested by errors and remarks are valid. Each `--option` in the sources must belong to the command
+//! that it follows, else to the verb of its file, else to every verb.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,7 +8,7 @@ use clap::{Command, CommandFactory};
 
 use crate::args::Arguments;
 
-/// The files and folders that speak for some verbs only.
+/// The files and folders that belong to specific verbs.
 const SPEAK_FOR: [(&str, &[&str]); 34] = [
     ("dev/", &["dev", "serve"]),
     ("show/user", &["user"]),
@@ -45,7 +45,7 @@ const SPEAK_FOR: [(&str, &[&str]); 34] = [
     ("verbs/queue", &["queue"]),
     ("verbs/receive", &["receive", "settle"]),
     ("environment.rs", &["serve"]),
-    // Also of the command that it advises.
+    // This file also names options of the command that it suggests.
     ("verbs/route", &["route", "binding"]),
     ("verbs/transact", &["transact"]),
     ("verbs/topology", &["topology"]),
@@ -102,7 +102,7 @@ fn files(folder: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// The options of a line that cannot be given where it says.
+/// The options in a line that their command does not accept.
 fn unknown(program: &Command, file: &str, line: &str) -> Vec<String> {
     let speaks_for = SPEAK_FOR.iter().find(|(name, _)| file.starts_with(name));
     let is_here = |option: &str| match speaks_for {
@@ -119,7 +119,7 @@ fn unknown(program: &Command, file: &str, line: &str) -> Vec<String> {
     for phrase in line
         .split(['`', '"', ';'])
         .flat_map(|part| part.split("ticketrail "))
-        // Another program's.
+        // These options belong to another program.
         .filter(|phrase| !phrase.contains("systemctl "))
     {
         let command = named(program, phrase);

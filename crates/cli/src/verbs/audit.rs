@@ -20,7 +20,7 @@ use crate::units::show_count;
 
 const FOLLOW_EVERY: Duration = Duration::from_secs(1);
 const PAGE_SIZE_MAX: u32 = 1_000;
-/// As many as the cluster keeps.
+/// The maximum number of entries that the cluster keeps.
 const ENTRIES_MAX: u32 = 100_000;
 /// Room for the usual values, since those of later entries are not known when the titles are printed.
 const FOLLOW_WIDTHS: [usize; 7] = [20, 12, 21, 17, 12, 24, 0];
@@ -29,7 +29,7 @@ pub(super) async fn run(context: &Context, args: &Audit) -> Result {
     let global = &context.global;
     let filter = ListAuditEntriesRequest {
         user: args.user.clone().unwrap_or_default(),
-        // That of a context would hide what was done to users and nodes.
+        // Filtering by a context's namespace would hide changes to users and nodes.
         namespace: match global.given.namespace {
             By::Flag => global.namespace.clone(),
             By::Variable | By::Nobody => String::new(),
@@ -55,7 +55,7 @@ async fn time(context: &Context, past: Option<Past>) -> Result<Option<Timestamp>
 }
 
 async fn changes(context: &Context, args: &Audit, mut filter: ListAuditEntriesRequest) -> Result {
-    // One more says whether any are left out.
+    // One extra entry shows whether any are left out.
     let (mut entries, kept_since) = newest(context, filter.clone(), args.limit + 1).await?;
     let is_cut = entries.len() > args.limit as usize;
     entries.truncate(args.limit as usize);
@@ -90,7 +90,7 @@ async fn changes(context: &Context, args: &Audit, mut filter: ListAuditEntriesRe
     }
 }
 
-/// Up to so many entries, the newest first; and since when entries are kept, if older ones were dropped.
+/// A limited number of entries, newest first; and since when entries are kept, if older ones were dropped.
 async fn newest(
     context: &Context,
     mut request: ListAuditEntriesRequest,
@@ -269,7 +269,7 @@ fn fits(count: &AccessCount, filter: &ListAuditEntriesRequest) -> bool {
         && (filter.until.is_none() || order(count.first_at) < order(filter.until))
 }
 
-/// A collector that follows must outlast an election, and says so once.
+/// Tracks an outage while following: a log collector must survive an election, which is reported once.
 #[derive(Default)]
 struct Outage {
     is_told: bool,

@@ -38,7 +38,7 @@ pub(super) async fn run(context: &Context, args: Backup) -> Result {
 
 async fn take(context: &Context, to: PathBuf) -> Result {
     let started = Instant::now();
-    // Before a node is asked for what would then be thrown away.
+    // Checked first, so that no node sends a backup that would be thrown away.
     BackupWriter::check_folder(&to).map_err(|error| written(&to, error))?;
     let copy = begin(context).await?;
     let node = copy.begun().node_id;
@@ -180,7 +180,7 @@ fn written(to: &Path, error: BackupError) -> Failure {
 }
 
 fn what_of(begun: &BackupBegun) -> (Identity, LogPosition) {
-    // An id that is none is noticed when the backup is read back.
+    // An invalid id is detected when the backup is read back.
     let cluster_id = <[u8; 16]>::try_from(&begun.cluster_id[..]).map_or(0, u128::from_be_bytes);
     let owner = Identity {
         cluster_id,

@@ -27,7 +27,7 @@ pub(super) async fn run(context: &Context, verb: Verb) -> Result {
     }
 }
 
-/// What the options say, in the words of the API.
+/// Converts the options to an API binding.
 fn declared(options: &BindingOptions) -> Result<proto::Binding> {
     let mut seen = BTreeSet::new();
     let mut keys = options.headers.iter().map(|(key, _)| key.as_str());
@@ -79,7 +79,7 @@ async fn create(context: &Context, options: &BindingOptions, labels: Labels) -> 
     Ok(())
 }
 
-/// What is allowed and yet is seldom meant.
+/// Warns of a key that is valid but probably a mistake.
 async fn look_at_key(context: &Context, options: &BindingOptions) {
     let remark = match &options.key {
         None if options.headers.is_empty() => {
@@ -90,7 +90,7 @@ async fn look_at_key(context: &Context, options: &BindingOptions) {
         }
         _ => return,
     };
-    // What was asked for is done, whatever comes of this.
+    // The command has succeeded, so a failure of this lookup is ignored.
     let Ok(found) = context.client.get_exchange(&options.exchange).await else {
         return;
     };

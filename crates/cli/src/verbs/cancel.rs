@@ -1,4 +1,4 @@
-//! `ticketrail cancel`: messages that wait for their time are taken back.
+//! `ticketrail cancel`: removes delayed messages before they are due.
 
 use std::collections::BTreeMap;
 
@@ -16,11 +16,11 @@ use crate::failure::{Effect, Failure, Result};
 use crate::show::{self, name};
 use crate::units::{plural, show_count};
 
-/// So many messages are cancelled by one command; more are a slip of the finger.
+/// The maximum number of messages that one command cancels; more are probably a typo.
 const CANCELLED_MAX: u64 = 1_000_000;
-/// So many ids are told one by one.
+/// The maximum number of ids that are listed individually.
 const TOLD_MAX: usize = 20;
-/// The copies of so many messages are looked for: one filter has no more ids.
+/// The maximum number of messages whose copies are looked up: a filter holds no more ids.
 const SOUGHT_MAX: usize = 1_000;
 
 pub(super) async fn run(context: &Context, args: Cancel) -> Result {

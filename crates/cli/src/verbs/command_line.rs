@@ -1,4 +1,4 @@
-//! The command as it was typed, with other options: a way on that can be pasted.
+//! Rebuilds the typed command with other options, as a suggestion that can be pasted.
 
 use crate::verbs::suggest::quoted;
 

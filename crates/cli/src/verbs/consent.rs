@@ -1,4 +1,4 @@
-//! Asks before something is done that matters.
+//! Asks for confirmation before an action with consequences.
 
 use std::io::{self, IsTerminal, Write};
 
@@ -6,7 +6,7 @@ use super::Context;
 use crate::failure::{Failure, Result};
 use crate::show;
 
-/// Asks at a terminal whether this is to be deleted; a script has to say so.
+/// Asks at a terminal to confirm a deletion; a script must confirm it in advance.
 pub(super) async fn to_delete(context: &Context, what: String) -> Result<bool> {
     if !can_ask() {
         return Err(Failure::Usage(format!(

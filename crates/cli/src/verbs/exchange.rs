@@ -69,7 +69,7 @@ async fn create(
     Ok(context.show.done(&sentence, &object)?)
 }
 
-/// How to go on where an exchange of this name is there with other settings.
+/// Advice for an exchange that already exists with other settings.
 fn differs(name: &str, error: &Error) -> String {
     let name = quoted(name);
     let mut settings = error.metadata("differs").unwrap_or_default().split(',');
@@ -153,7 +153,7 @@ async fn delete(context: &Context, name: &str, with_bindings: bool) -> Result {
         .done(&format!("exchange `{name}` deleted{with}"), &object)?)
 }
 
-/// How to go on where something still depends on an exchange.
+/// Advice for an exchange that something still depends on.
 fn in_use(error: &Error) -> String {
     let leading = error.metadata("exchanges").unwrap_or_default();
     match leading.split(',').find(|name| !name.is_empty()) {

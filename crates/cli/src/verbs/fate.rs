@@ -9,15 +9,15 @@ use super::source::Source;
 use super::target::{Target, obstacle};
 use crate::show::key::holds;
 
-/// For how long a queue is not asked again after it gave a message up.
+/// The minimum interval between lookups of a queue's settings after it gives a message up.
 const ASK_EVERY: Duration = Duration::from_secs(1);
 
 /// How the work on a message failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Failed {
-    /// It is to be tried again; this was its delivery of that number.
+    /// The message is to be retried; `delivery_count` is the number of the failed delivery.
     Nacked { delivery_count: u32 },
-    /// It is hopeless.
+    /// The message is not to be retried.
     Rejected,
 }
 
@@ -44,9 +44,9 @@ enum Fate {
     Dropped,
 }
 
-/// What the cluster does, in the words of its settings.
+/// Predicts from the queue's settings what the cluster does with the message.
 fn fate(settings: &QueueSettings, failed: Failed) -> Fate {
-    // 0 is never.
+    // 0 means no limit.
     let most = settings.max_deliveries.unwrap_or(0);
     match failed {
         Failed::Nacked { delivery_count } if most == 0 || delivery_count < most => Fate::GivenBack,
@@ -59,7 +59,7 @@ fn fate(settings: &QueueSettings, failed: Failed) -> Fate {
     }
 }
 
-/// Tells where the messages of one queue are that it gave up.
+/// Reports what became of the messages that one queue gave up.
 pub(super) struct Fates {
     client: Client,
     source: Source,
@@ -88,9 +88,9 @@ impl Fates {
         }
     }
 
-    /// That a message was given up, and where it is now; `None` where it is delivered again. `has_key` is absent if that is not known.
+    /// A sentence that says where a given-up message is now; `None` if it is redelivered. `has_key` is `None` if unknown.
     ///
-    /// Most failures cost no call: only where the settings that are known say that it is given up are they asked for again.
+    /// Most failures cost no call: the settings are fetched again only if the cached ones say that the message is given up.
     pub(super) async fn given_up(&self, failed: Failed, has_key: Option<bool>) -> Option<String> {
         let mut known = self.lock().clone();
         if fate(&known.settings, failed) == Fate::GivenBack {
@@ -114,7 +114,7 @@ impl Fates {
         })
     }
 
-    /// Without an answer, what is known already has to do.
+    /// Refreshes the cached settings, and keeps them if the lookup fails.
     async fn ask(&self, mut known: Known) -> Known {
         if let Ok(queue) = self.source.get(&self.client).await {
             known.settings = queue.settings.unwrap_or_default();

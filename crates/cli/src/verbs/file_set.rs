@@ -19,13 +19,13 @@ const FILE_MIB_MAX: u64 = 4;
 /// Who may read a new file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Readers {
-    /// Whom the umask allows.
+    /// Anyone whom the umask allows.
     Anybody,
     /// Only its owner, from its first byte on.
     Owner,
 }
 
-/// See the top of the file. It has no `Debug`, since the texts contain keys.
+/// A set of files that are written all or none. It has no `Debug`, since the texts contain keys.
 #[derive(Default)]
 pub(super) struct FileSet {
     changes: Vec<Change>,
@@ -42,7 +42,7 @@ enum Before {
     Text(String),
 }
 
-/// A whole file under a temporary name, which is removed with this.
+/// A complete file under a temporary name, removed on drop.
 struct Staged(PathBuf);
 
 impl FileSet {
@@ -124,12 +124,12 @@ pub(super) fn folder_of(path: &Path) -> &Path {
     folder.unwrap_or(Path::new("."))
 }
 
-/// A link that leads nowhere is there, too.
+/// Whether the path exists. A dangling symlink counts, too.
 pub(super) fn is_there(path: &Path) -> bool {
     path.symlink_metadata().is_ok()
 }
 
-/// As the shell wants it.
+/// Quotes a path for the shell.
 pub(super) fn quoted_path(path: &Path) -> String {
     quoted(&path.display().to_string())
 }

@@ -1,4 +1,4 @@
-//! `ticketrail health`: asks every endpoint how it is.
+//! `ticketrail health`: checks the health of every endpoint.
 
 use std::time::{Duration, Instant};
 
@@ -15,7 +15,7 @@ use crate::args::Health;
 use crate::contexts;
 use crate::failure::{Failure, Result, tls_advice};
 
-/// How long one node may take: who checks health wants to know soon.
+/// The timeout per node: a health check should answer quickly.
 const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
@@ -23,9 +23,9 @@ const LOOK_EVERY: Duration = Duration::from_millis(250);
 struct Said {
     endpoint: String,
     is_well: Result<bool, Error>,
-    /// It is well, and takes no messages all the same.
+    /// Set if the node is healthy but refuses publishes.
     refuses: Option<PublishesRefused>,
-    /// Why it is not well, where it says.
+    /// Why the node is unhealthy, if it reports a reason.
     why: Option<String>,
 }
 
@@ -111,7 +111,7 @@ async fn ask(client: &Client, of: HealthOf) -> (Result<bool, Error>, Option<GetC
     let seen = match (&is_well, of) {
         // A probe without a login would be among the refusals for ever.
         (Ok(true), HealthOf::Readiness) if is_shut_out(client).await => None,
-        // Whoever cannot say more has answered all the same.
+        // A node that cannot report details has still answered.
         (Ok(_), HealthOf::Readiness) => client.cluster().await.ok(),
         _ => None,
     };
@@ -123,7 +123,7 @@ impl Said {
         matches!(self.is_well, Ok(true))
     }
 
-    /// Something answers there, so the node is not down.
+    /// Whether TLS failed. Something answers there, so the node is not down.
     fn fails_tls(&self) -> bool {
         matches!(&self.is_well, Err(error) if error.reason() == "TLS_FAILED")
     }

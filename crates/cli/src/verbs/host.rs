@@ -5,7 +5,7 @@ use super::suggest::quoted;
 const CLIENT_PORT: u16 = 7_400;
 /// Where the package's service has its settings.
 pub(super) const SETTINGS_FOLDER: &str = "/etc/ticketrail";
-/// Their name there.
+/// The name of the settings file in that folder.
 pub(super) const SETTINGS: &str = "ticketrail.toml";
 
 /// Reads `HOST` or `HOST:PORT`.
@@ -34,12 +34,12 @@ pub(super) fn quoted_address(text: &str) -> String {
     }
 }
 
-/// For ssh, which does not take the brackets of an IPv6 address.
+/// The destination for ssh, which does not take the brackets of an IPv6 address.
 pub(super) fn login(host: &str) -> String {
     quoted_address(&format!("root@{}", host.trim_matches(['[', ']'])))
 }
 
-/// For scp, which wants them: a file beside the service's settings.
+/// The scp destination of a file beside the service's settings. scp needs the brackets of an IPv6 address.
 pub(super) fn beside_settings(host: &str, name: &str) -> String {
     quoted_address(&format!("root@{host}:{SETTINGS_FOLDER}/{name}"))
 }

@@ -22,7 +22,7 @@ pub(super) fn given(typed: &[(String, String)]) -> Result<Labels> {
     Ok(labels)
 }
 
-/// What `create` adds to its sentence where the thing was there.
+/// What `create` adds to its output if the object already existed.
 pub(super) fn also_set(labels: &Labels) -> &'static str {
     if labels.is_empty() {
         ""
@@ -31,7 +31,7 @@ pub(super) fn also_set(labels: &Labels) -> &'static str {
     }
 }
 
-/// Changes labels, and shows all that there are then.
+/// Changes labels, and shows the resulting set.
 pub(super) async fn run(
     context: &Context,
     client: &Client,

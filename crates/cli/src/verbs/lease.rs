@@ -28,7 +28,7 @@ pub(super) async fn run(context: &Context, verb: Lease) -> Result {
     }
 }
 
-/// Somebody who holds messages, and the queue or group that they are of.
+/// A lease holder, with the queue or group of its messages.
 type Held = (Source, LeaseHolder);
 
 async fn list(context: &Context, queue: Option<&Source>) -> Result {
@@ -65,7 +65,7 @@ async fn list(context: &Context, queue: Option<&Source>) -> Result {
     Ok(())
 }
 
-/// Who holds messages of a queue, those first who have had them for the longest time; and how many others do.
+/// A queue's lease holders, longest-holding first, and the number of holders not listed.
 async fn held(context: &Context, source: &Source) -> Result<(Vec<Held>, u64), Error> {
     let found = source.calls(&context.client).lease_holders().await?;
     let others = u64::from(found.holder_count).saturating_sub(found.holders.len() as u64);
@@ -95,7 +95,7 @@ async fn groups_with_leases(context: &Context, stream: &str) -> Result<Vec<Sourc
     Ok(busy.map(Source::from).collect())
 }
 
-/// Who holds messages of these, as [`held`] tells it of one.
+/// Like [`held`], for several queues or groups.
 async fn all_held(context: &Context, sources: Vec<Source>) -> Result<(Vec<Held>, u64)> {
     let (mut all, mut others) = (Vec::new(), 0);
     for source in sources {
@@ -113,7 +113,7 @@ async fn all_held(context: &Context, sources: Vec<Source>) -> Result<(Vec<Held>,
     Ok((all, others))
 }
 
-/// The longest time first, and last what was not recorded.
+/// The sort key: the longest holding time first, unrecorded times last.
 fn held_for((_, holder): &Held) -> Reverse<Option<(i64, i32)>> {
     Reverse(holder.held_for.map(|time| (time.seconds, time.nanos)))
 }
@@ -265,7 +265,7 @@ mod tests {
         let all = held(holders());
         let text = in_words(&all, 0, Some(&"late".into()));
         assert!(text.starts_with("5 messages held; "), "{text}");
-        // Whoever is first may be a healthy one.
+        // The first holder may be a healthy one.
         let command = "ticketrail lease end late --holder HOLDER";
         assert!(text.ends_with(command), "{text}");
         let text = in_words(&all[..1], 0, None);

@@ -16,7 +16,7 @@ use crate::failure::{Failure, Result};
 use crate::show::user::{self as shown, ANONYMOUS};
 use crate::show::{self, name, second, time_json};
 
-/// The longest that users may give themselves.
+/// The longest session that users may give themselves.
 const SESSION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 pub(super) async fn log_in(context: &Context, args: LogIn) -> Result {
@@ -63,7 +63,7 @@ pub(super) async fn log_in(context: &Context, args: LogIn) -> Result {
     };
     store(context_name, Some(login))?;
     if let Some(old) = replaced {
-        // Nobody has it any more, and it ends by itself. Ending it keeps the user's list of secrets short.
+        // The old token is no longer stored, and expires anyway. Revoking it keeps the user's list of secrets short.
         let _ = end_session(context, &old.token).await;
     }
     tell(

@@ -139,7 +139,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result {
         Err(_) => (failure, global),
     };
     let failure = failure.with_advice(|text| suggest::in_same_place(text, &global));
-    // What the verb itself said of it holds: that a job is followed no more, say, does not end it.
+    // An effect that the verb set itself is kept: for example, a job does not end when it is no longer followed.
     let says_nothing = matches!(
         &failure,
         Failure::Cluster {
@@ -153,7 +153,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result {
     })
 }
 
-/// What was perhaps meant where somebody gives NAME, an exchange, to a verb that wants a queue.
+/// The command to suggest if the user passes the exchange NAME to a verb that needs a queue.
 fn with_exchange(verb: &Verb) -> &'static str {
     match verb {
         Verb::Publish(_) => "publish --exchange NAME KEY BODY",
@@ -162,7 +162,7 @@ fn with_exchange(verb: &Verb) -> &'static str {
         Verb::Binding(Binding::Label { .. }) => "binding label FROM NAME --to-exchange",
         Verb::Queue(Queue::Delete { .. }) => "exchange delete NAME",
         Verb::Queue(Queue::Label { .. }) => "exchange label NAME",
-        // It says which queues have the messages.
+        // The bindings show which queues have the messages.
         _ => "binding list --exchange NAME",
     }
 }
@@ -176,7 +176,7 @@ fn with_group(verb: &Verb) -> &'static str {
     }
 }
 
-/// A queue that is missing has to be a stream.
+/// Whether the verb needs a stream, so that a missing queue should be created as one.
 fn wants_stream(verb: &Verb) -> bool {
     match verb {
         Verb::Group(_) | Verb::Stream(_) => true,
@@ -186,7 +186,7 @@ fn wants_stream(verb: &Verb) -> bool {
     }
 }
 
-/// What is not there need not be created for it.
+/// Whether the verb removes something, so that creating a missing object would not help.
 fn removes(verb: &Verb) -> bool {
     matches!(
         verb,
@@ -208,14 +208,14 @@ fn removes(verb: &Verb) -> bool {
     )
 }
 
-/// Doing it twice is doing it once.
+/// Whether the verb is idempotent.
 fn is_repeatable(verb: &Verb) -> bool {
     match verb {
         Verb::Cancel(_) | Verb::Settle(_) | Verb::Message(_) => true,
         Verb::Cluster(_) | Verb::Route(_) | Verb::Topology(_) => true,
         Verb::Queue(verb) => !matches!(verb, Queue::Delete { .. } | Queue::Purge { .. }),
         Verb::Group(verb) => !matches!(verb, Group::Seek(_) | Group::Delete { .. }),
-        // What came since would be sent or deleted, too, or taken from whoever works on it.
+        // A retry would also redrive or delete newer messages, or take them from their consumer.
         Verb::Dead(verb) => !matches!(verb, Dead::Redrive(_) | Dead::Delete { .. }),
         Verb::Lease(verb) => !matches!(verb, Lease::End { .. }),
         Verb::Exchange(verb) => !matches!(verb, Exchange::Delete { .. }),

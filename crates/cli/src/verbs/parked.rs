@@ -1,4 +1,4 @@
-//! Messages that are parked, and what they wait for: whatever is done with a queue says so.
+//! Remarks about parked messages and what they wait for, which commands on a queue print.
 
 use ticketrail_client::QueueStats;
 use ticketrail_client::proto::Queue;
@@ -58,7 +58,7 @@ fn reason(source: &Source, target: Option<Target<'_>>, until: Option<&str>) -> S
     format!("messages that {source} gave up on are parked in it: {why}")
 }
 
-/// The same in one line for many queues: their names, and how many messages are parked in each.
+/// One line for many queues: their names, and how many messages are parked in each.
 pub(super) fn summary<'a>(queues: impl Iterator<Item = (&'a str, u64)>) -> Option<String> {
     let parking: Vec<(&str, u64)> = queues.filter(|(_, parked)| *parked > 0).collect();
     let parked = messages(parking.iter().map(|(_, parked)| parked).sum());

@@ -1,4 +1,4 @@
-//! From a place in a stream as it was typed to the one that the cluster is asked for.
+//! Converts a typed stream position to that of the API.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -10,7 +10,7 @@ use crate::args::Position;
 use crate::failure::{Effect, Failure, Result};
 use crate::times;
 
-/// What time it is now, only the cluster says. Calls on groups take no stream id, so a read checks it.
+/// Resolves a position by the cluster's clock. Calls on groups take no stream id, so a read checks it.
 pub(super) async fn meant(
     context: &Context,
     stream: &str,
@@ -36,7 +36,7 @@ pub(super) fn at(time: Timestamp) -> StreamPosition {
     StreamPosition::Time(time.max(UNIX_EPOCH))
 }
 
-/// The time of a position that is one, with the zone of this machine.
+/// The position's time in the local zone, if the position is a time.
 pub(super) fn time_shown(position: StreamPosition) -> Option<String> {
     match position {
         StreamPosition::Time(time) => times::show_with_zone(&time.into()),

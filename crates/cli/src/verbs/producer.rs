@@ -36,7 +36,7 @@ async fn list(context: &Context, prefix: &str) -> Result {
     Ok(context.show.line(&producer::table(&producers))?)
 }
 
-/// Deletes those that there are; refused where one is not.
+/// Deletes the producers that exist, and fails if any does not.
 async fn delete(context: &Context, names: &[String]) -> Result {
     let mut missing: Option<Failure> = None;
     for name in names {

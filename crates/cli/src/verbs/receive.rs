@@ -72,12 +72,12 @@ fn printed(context: &Context, args: &Receive, delivery: &Delivery) -> Vec<u8> {
     message::printed(delivery, (context.show, args.raw), message::delivery_block)
 }
 
-/// One body was asked for, and nothing else.
+/// Whether the output is exactly one body and nothing else.
 fn is_only(args: &Receive) -> bool {
     args.raw && args.count == 1
 }
 
-/// Acknowledges what arrived at whoever reads it; the rest goes back, not counted.
+/// Acknowledges the messages that reach the reader, and releases the rest without counting their deliveries.
 async fn print_and_acknowledge(
     context: &Context,
     args: &Receive,
@@ -89,7 +89,7 @@ async fn print_and_acknowledge(
     let all_printed = deliveries.iter().try_for_each(|delivery| {
         let left = delivery.lease_remaining();
         if is_leased && left.is_zero() {
-            // Somebody else may have it.
+            // Another consumer may have the message by now.
             return Err(too_slow());
         }
         output.deliver(&printed(context, args, delivery), left.max(PATIENCE_MIN))?;
@@ -135,11 +135,11 @@ pub(super) async fn settle(context: &Context, args: Settle) -> Result {
     let receipts: Vec<Receipt> = receipts.collect::<Result<_>>()?;
     let source = Source::given(&args.queue, &args.in_group);
     let settings = match args.how.nack || args.how.reject {
-        // Only to say more; without an answer it is settled all the same.
+        // The settings only add detail to the output; settling goes ahead without them.
         true => source.get(&context.client).await.ok(),
         false => None,
     };
-    // A receipt tells its group to the cluster, but not to us.
+    // The cluster can derive the group from a receipt, but we cannot.
     let settings = settings.filter(|queue| queue.stream.is_none());
     let settings = settings.and_then(|queue| queue.settings);
     let failures = match &settings {
@@ -157,7 +157,7 @@ pub(super) async fn settle(context: &Context, args: Settle) -> Result {
                 .field()
                 .is_some_and(|field| field.ends_with(".receipt")) =>
         {
-            // A receipt of another queue: is there one of this name at all?
+            // The receipt belongs to another queue, so check whether the named queue exists at all.
             context.client.get_queue(&args.queue).await?;
             return Err(error.into());
         }
@@ -200,14 +200,14 @@ async fn failures(
     counts.map(|count| count.map(failed)).collect()
 }
 
-/// How often each of these messages was delivered, as far as its lease lasts.
+/// The delivery count of each of these messages that is still leased.
 async fn delivery_counts(
     context: &Context,
     source: &Source,
     receipts: &[Receipt],
 ) -> Result<Vec<Option<u32>>, Error> {
-    // To other programs a receipt is opaque. This one is released with the nodes that make them, and does without where it
-    // cannot read one.
+    // Receipts are opaque to other programs. This program is released together with the nodes that issue them, and skips any
+    // that it cannot decode.
     let offset = |receipt: &Receipt| {
         let read = ticketrail_proto::receipt::Receipt::unchecked_offset(receipt.as_bytes());
         read.map(|offset| offset.0)
@@ -215,7 +215,7 @@ async fn delivery_counts(
     let offsets: Vec<Option<u64>> = receipts.iter().map(offset).collect();
     let mut left: BTreeSet<u64> = offsets.iter().flatten().copied().collect();
     let mut counts = BTreeMap::new();
-    // What was received together are mostly neighbours, of which one page has many.
+    // Messages that were received together are mostly adjacent, so one page covers many.
     while let Some(first) = left.pop_first() {
         let request = PeekRequest {
             states: vec![MessageState::InFlight.into()],
@@ -233,7 +233,7 @@ async fn delivery_counts(
     Ok(offsets.iter().map(count).collect())
 }
 
-/// Says where messages are that were given up, in a line for all that are in one place.
+/// Reports where given-up messages went, with one line per destination.
 async fn tell_given_up(fates: &Fates, failures: impl Iterator<Item = Failed>) {
     let mut told: BTreeMap<String, u64> = BTreeMap::new();
     for failed in failures {
@@ -247,7 +247,7 @@ async fn tell_given_up(fates: &Fates, failures: impl Iterator<Item = Failed>) {
     }
 }
 
-/// Refused unless every wish is fulfilled.
+/// Fails unless every settlement succeeded.
 fn all_settled(outcomes: &[SettleOutcome]) -> Result {
     let lost = outcomes
         .iter()

@@ -5,7 +5,7 @@
 use ticketrail_client::Client;
 use ticketrail_client::proto::{Permission, Right, WhoAmIResponse};
 
-/// See the top of the file. `None` if the cluster does not say, as a release without users does not.
+/// The caller's permissions. `None` if the cluster does not report them, as in a release without users.
 pub(super) struct OwnRights(Option<Vec<Permission>>);
 
 impl OwnRights {
@@ -21,7 +21,7 @@ impl OwnRights {
     }
 }
 
-/// One question about a name in the client's namespace.
+/// Checks one permission on a name in the client's namespace.
 pub(super) async fn may_here(client: &Client, right: Right, name: &str, group: &str) -> bool {
     let rights = OwnRights::ask(client).await;
     rights.may(right, client.namespace(), name, group)
@@ -50,7 +50,7 @@ pub(super) fn permission(right: Right, namespace: &str, name: &str, group: &str)
 
 /// Whether `own` allows all that `wanted` does.
 pub(super) fn covers(own: &Permission, wanted: &Permission) -> bool {
-    // Who works in some groups may watch their stream.
+    // A user with rights on some groups may watch their stream.
     let is_stream_watched = wanted.right() == Right::Watch && wanted.group.is_empty();
     let is_in_groups = !wanted.group.is_empty() && matches(&own.group, &wanted.group);
     own.right().includes(wanted.right())

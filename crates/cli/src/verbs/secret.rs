@@ -60,7 +60,7 @@ pub(super) async fn read(what: &str) -> Result<String> {
     }
 }
 
-/// At a terminal it is asked for twice, since nobody sees a slip.
+/// Reads a new secret. A terminal asks twice, since a typo is invisible.
 pub(super) async fn read_new(what: &str) -> Result<String> {
     let first = read(what).await?;
     if io::stdin().is_terminal() && read("the same again").await? != first {
@@ -87,7 +87,7 @@ fn line(input: impl BufRead) -> io::Result<String> {
         .to_owned())
 }
 
-/// The terminal shows nothing that is typed, while this lives.
+/// A guard that turns off the terminal's echo.
 struct Quiet(libc::termios);
 
 impl Quiet {
@@ -123,7 +123,7 @@ impl Drop for Quiet {
 pub(super) struct TokenFile(PathBuf);
 
 impl TokenFile {
-    /// For a new user: the file may be another one's.
+    /// The token file of a new user. An existing file may belong to another user.
     pub(super) fn new(path: &Path) -> Result<Self> {
         if is_there(path) {
             return Err(Failure::Refused(format!(
@@ -134,7 +134,7 @@ impl TokenFile {
         Self::writable(path)
     }
 
-    /// It may be there, if it has a token.
+    /// A token file that may already exist, provided that it contains a token.
     pub(super) fn replacing(path: &Path) -> Result<Self> {
         if is_there(path) && !(path.is_file() && Token::of_file(path).is_ok()) {
             return Err(Failure::Refused(format!(

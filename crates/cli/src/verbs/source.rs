@@ -31,7 +31,7 @@ impl Source {
         Self::new(queue, option.group.as_deref().unwrap_or_default())
     }
 
-    /// As the beginning of a sentence names it.
+    /// Its name with a noun, for the beginning of a sentence.
     pub(super) fn with_noun(&self) -> String {
         match self.group.is_empty() {
             true => format!("queue {self}"),

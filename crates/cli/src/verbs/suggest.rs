@@ -1,4 +1,4 @@
-//! What may help after a refusal: names close to the one that does not exist, most of all.
+//! Hints after a refusal, mainly names that are similar to one that does not exist.
 
 use std::path::Path;
 
@@ -22,13 +22,13 @@ const IN_A_NAMESPACE: [&str; 12] = [
 const CREATE_STREAM: &str =
     "create a stream: ticketrail queue create NAME --kind stream --keep-age 7d";
 
-/// So many namespaces are asked for a queue that is missing.
+/// The maximum number of namespaces that are searched for a missing queue.
 const NAMESPACES_ASKED_MAX: usize = 20;
 
-/// What of a verb matters where something is not there.
+/// The properties of a verb that determine the hint for a missing object.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct OfVerb {
-    /// Whether it helps to create it.
+    /// Whether creating the missing object would help.
     pub(super) may_create: bool,
     /// The command for an exchange, NAME, that was given as a queue.
     pub(super) with_exchange: &'static str,
@@ -46,7 +46,7 @@ pub(super) async fn explained(context: &Context, failure: Failure, verb: OfVerb)
     let may_create = verb.may_create;
     let hint = match error.reason() {
         "QUEUE_NOT_FOUND" => queue(context, error, "queue", verb).await,
-        // Of an exchange the key is no queue's name.
+        // With an exchange, the routing key is not a queue name.
         "UNROUTABLE" if has(error, "exchange") => None,
         "UNROUTABLE" => queue(context, error, "routing_key", verb).await,
         "EXCHANGE_NOT_FOUND" => exchange(context, error, may_create).await,
@@ -66,12 +66,12 @@ pub(super) async fn explained(context: &Context, failure: Failure, verb: OfVerb)
     }
 }
 
-/// Whether the refusal has a name there.
+/// Whether the error has a name under this key.
 fn has(error: &Error, key: &str) -> bool {
     error.metadata(key).is_some_and(|name| !name.is_empty())
 }
 
-/// `key`: where the refusal has the name.
+/// The hint for a missing queue, whose name is under `key` in the error.
 async fn queue(context: &Context, error: &Error, key: &str, verb: OfVerb) -> Option<String> {
     let wanted = error.metadata(key)?;
     // The default exchange has no name, and a second failure would only hide the first.
@@ -99,7 +99,7 @@ async fn queue(context: &Context, error: &Error, key: &str, verb: OfVerb) -> Opt
         .reduce(|one, other| format!("{one}\n  {other}"))
 }
 
-/// The refusal itself has the nearest name.
+/// The hint for a missing group. The error itself has the nearest name.
 fn group(error: &Error, may_create: bool) -> Option<String> {
     let (stream, group) = (
         quoted(error.metadata("queue")?),
@@ -126,7 +126,7 @@ fn group_required(error: &Error, with_group: &str) -> Option<String> {
     ))
 }
 
-/// Who names no namespace may have forgotten it.
+/// Looks for the queue in other namespaces, in case the user forgot to name one.
 async fn in_other_namespace(context: &Context, wanted: &str) -> Option<String> {
     if is_elsewhere(context) {
         return None;
@@ -158,7 +158,7 @@ async fn may_watch_in_default(context: &Context, name: &str) -> bool {
     rights.may(Right::Watch, "default", name, "")
 }
 
-/// What is missing here is in `default`, where the commands of `consume --exec` worked up to release 0.2.0.
+/// The hint that the missing object is in `default`, where the commands of `consume --exec` worked up to release 0.2.0.
 fn in_default(what: &str, name: &str) -> String {
     let why = match is_in_a_command() {
         true => "; a command of `consume --exec` inherits the namespace of its parent",
@@ -176,7 +176,7 @@ fn is_exchange(name: &str, command: &str) -> String {
     )
 }
 
-/// What may help where there is no queue of this name, and `told` is said already.
+/// The hint for a queue name that does not exist. `told` is what the user has been told already.
 pub(super) async fn missing_queue(
     context: &Context,
     wanted: &str,
@@ -214,7 +214,7 @@ async fn namespace(context: &Context, error: &Error, may_create: bool) -> Option
 
 async fn producer(context: &Context, error: &Error) -> Option<String> {
     let wanted = error.metadata("name")?;
-    // There may be a million of them: the first thousand have to do.
+    // There may be a million producers, so only the first thousand are compared.
     let page = context.client.list_producers_page("", "").await;
     let producers = page.unwrap_or_default().producers;
     let names = producers.iter().map(|producer| producer.name.as_str());
@@ -229,7 +229,7 @@ async fn user(context: &Context, error: &Error, may_create: bool) -> Option<Stri
     hint("user", wanted, nearest, may_create)
 }
 
-/// Only for the quota of a namespace.
+/// The hint for a namespace's quota; `None` for other limits.
 fn quota(error: &Error) -> Option<String> {
     let option = error.metadata("quota")?.replace('_', "-");
     let namespace = quoted(error.metadata("namespace")?);
@@ -243,7 +243,7 @@ fn is_told(sentence: &str, nearest: &str) -> bool {
     sentence.contains("did you mean") || sentence.contains(&format!("`{nearest}`"))
 }
 
-/// Numbers are not near each other because they look alike: all of them are told.
+/// Lists all members, since similar-looking node ids are not related.
 async fn members(context: &Context) -> Option<String> {
     let cluster = context.client.cluster().await.ok()?;
     let nodes: Vec<_> = cluster
@@ -270,7 +270,7 @@ fn hint(what: &str, wanted: &str, nearest: Option<&str>, may_create: bool) -> Op
     }
 }
 
-/// A text with the commands that it advises, made so that they act where the one did that failed.
+/// Adds options to the commands suggested in a text, so that they target the same cluster and namespace as this one.
 pub(super) fn in_same_place(text: &str, global: &Global) -> String {
     let variable = |name| std::env::var(name).ok();
     let given = global.given;
@@ -282,7 +282,7 @@ pub(super) fn in_same_place(text: &str, global: &Global) -> String {
     let endpoints =
         Some(&global.endpoints).filter(|these| Some(*these) != usual_endpoints.as_ref());
     let context = global.context.clone().unwrap_or_default();
-    // That of a pipe is its text by now.
+    // A CA that was read from a pipe is PEM text by now.
     let ca = global.ca.as_ref().filter(|ca| !ca.contains('\n'));
     let flags = [
         ("context", given.context, Some(&context)),
@@ -296,7 +296,7 @@ pub(super) fn in_same_place(text: &str, global: &Global) -> String {
     ];
     let flags = flags.into_iter().filter(|(_, by, _)| *by == By::Flag);
     let token_file = global.token_file.as_ref().and_then(|path| path.to_str());
-    // What is no file may be a token that was typed in its place.
+    // A value that is not a file may be a token that was typed in its place.
     let token_file = token_file.filter(|path| Path::new(path).is_file());
     let cluster: Vec<_> = flags
         .filter_map(|(name, _, value)| Some((name, value?.as_str())))
@@ -329,7 +329,7 @@ fn with_options(text: &str, cluster: &[(&str, &str)], namespace: Option<&str>) -
     })
 }
 
-/// As the shell wants it.
+/// Quotes a name for the shell.
 pub(crate) fn quoted(name: &str) -> String {
     let plain = |c: char| c.is_alphanumeric() || "-_./:".contains(c);
     if !name.is_empty() && name.chars().all(plain) {

@@ -34,7 +34,7 @@ impl fmt::Display for Target<'_> {
     }
 }
 
-/// What dead letters for this target wait for, parked, as far as can be told: the end of a sentence with "until".
+/// What parked dead letters for this target wait for, if known, as the end of a sentence with "until".
 pub(super) async fn obstacle(client: &Client, target: Target<'_>) -> Option<String> {
     let (Target::Queue(name) | Target::Exchange(name)) = target;
     if !may_here(client, Right::Watch, name, "").await {

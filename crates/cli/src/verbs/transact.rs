@@ -49,7 +49,7 @@ pub(super) async fn run(context: &Context, args: Transact) -> Result {
     Ok(context.show.done(&in_words(&args, &done), &object)?)
 }
 
-/// In their order in the transaction.
+/// The settlements, in their order in the transaction.
 fn settlements(args: &Transact) -> impl Iterator<Item = Settled<'_>> {
     let options = [
         ("--ack", &args.ack, Settlement::Ack),
@@ -66,7 +66,7 @@ fn settlements(args: &Transact) -> impl Iterator<Item = Settled<'_>> {
     })
 }
 
-/// The queue and the body of each.
+/// The queue and the body of each message.
 fn messages(args: &Transact) -> impl Iterator<Item = (&str, &str)> {
     let words = args.publish.iter().map(String::as_str);
     words.clone().step_by(2).zip(words.skip(1).step_by(2))

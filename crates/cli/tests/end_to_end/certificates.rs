@@ -13,7 +13,7 @@ use self::operator::Operator;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// A CA that is valid for so many days, and a node's certificate of it.
+/// A CA that is valid for `days` days, and a node certificate that it issued.
 fn ca_and_node(days: u32) -> (Issued, Issued) {
     let valid = SystemTime::now() - DAY..SystemTime::now() + DAY * days;
     let (ca, of_ca) = Ca::create(valid.clone()).unwrap();

@@ -1,4 +1,4 @@
-//! Whoever chooses one message gets that one, a correction changes nothing else, and only the cluster's clock counts.
+//! Commands act on exactly the chosen message, a correction changes nothing else, and only the cluster's clock counts.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -40,7 +40,7 @@ async fn what_is_chosen_is_what_is_worked_on() {
 
 const SERVICES: [&str; 2] = ["billing", "shipping"];
 
-/// Publishes an event that both services reject; its two letters.
+/// Publishes an event that both services reject, and returns its two dead letters.
 async fn failed_in_both(dev: &Dev, client: &Client, message: Message) -> [PeekedMessage; 2] {
     let event = Publication::to_exchange("events", "order.paid", message);
     client.publish([event]).await.unwrap();

@@ -47,7 +47,7 @@ async fn a_refused_message_fails_alone_and_the_others_keep_their_order(client: &
         let message = match number {
             300 => Message::new("").group_key("k".repeat(129)),
             400 => Message::new(vec![0; 2 << 20]),
-            // More than a frame may have: nobody looks into it.
+            // Larger than the frame limit, so it is never decoded.
             401 => Message::new(vec![0; 7 << 20]),
             _ => number.to_string().into(),
         };
@@ -118,7 +118,7 @@ async fn a_producer_waits_while_its_queue_is_full(client: &Client) {
         delivery.ack();
     }
     for (number, confirm) in confirms.into_iter().enumerate() {
-        // One that never fits is refused, and the others do not wait for it.
+        // A message that can never fit is refused, and the others do not wait for it.
         let refused = confirm.await.err().map(|error| error.reason().to_owned());
         let too_small = (number == 7).then_some("QUEUE_TOO_SMALL");
         assert_eq!(refused.as_deref(), too_small);
@@ -185,7 +185,7 @@ async fn a_batch_that_is_repeated_by_its_id_is_stored_once(client: &Client) {
     assert!(!first[0].duplicate && again[0].duplicate);
     let other = publish("5 euros").await.unwrap_err();
     assert!(other.is(Reason::RequestIdReused), "{other}");
-    // Without an id of the program's own each call is another wish.
+    // Without a caller-supplied id, each call is a separate request.
     for _ in 0..2 {
         client.publish(batch("4 euros")).await.unwrap();
     }
@@ -215,9 +215,9 @@ async fn closing_gives_back_without_counting(client: &Client) {
     assert_eq!(*all[0].body(), "1");
 }
 
-/// It extends nothing, and the last message waits longer than a lease.
+/// The consumer extends no lease, and the last message waits longer than a lease lasts.
 async fn a_slow_consumer_keeps_what_it_has_not_begun(client: &Client) {
-    // Each message leaves two seconds of it for a process that stalls.
+    // Each message leaves two seconds of the lease for a process that stalls.
     let (queue, lease) = ("slow", Duration::from_secs(5));
     let settings = QueueSettings::default();
     client.create_queue(queue, settings).await.unwrap();

@@ -117,13 +117,13 @@ impl Shop {
     }
 }
 
-/// One field of each in a list.
+/// One field of each item in a list.
 fn each(list: &Value, field: &str) -> Vec<Value> {
     let list = list.as_array().unwrap();
     list.iter().map(|one| one[field].clone()).collect()
 }
 
-/// These fields are so; there may be others.
+/// Asserts that these fields have these values; there may be others.
 #[track_caller]
 fn has(found: &Value, fields: Value) {
     for (name, value) in fields.as_object().unwrap() {

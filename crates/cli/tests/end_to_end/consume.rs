@@ -22,7 +22,7 @@ fn no_message_is_lost_to_whoever_consumes_it() {
     commands_that_write_to_nobody_fail_no_message(&place);
     idle_is_not_who_works(&place);
     a_signal_lets_the_command_end_that_runs(&place, "stopped", &[libc::SIGINT]);
-    // The shell and the kernel both tell that a terminal has ended.
+    // Both the shell and the kernel send SIGHUP when a terminal closes.
     let hangups = [libc::SIGHUP; 2];
     a_signal_lets_the_command_end_that_runs(&place, "hung-up", &hangups);
     signals_at_the_same_time_are_one(&place);
@@ -52,7 +52,7 @@ impl Place {
         self.folder.path().join(name)
     }
 
-    /// A queue that holds so many messages: `1`, `2` and so on.
+    /// Creates a queue with `messages` messages: `1`, `2` and so on.
     fn queue(&self, name: &str, settings: &[&str], messages: u32) {
         self.dev
             .ok(&[&["queue", "create", name], settings].concat());
@@ -67,7 +67,7 @@ impl Place {
         self.dev.json(&["queue", "show", queue])[0]["stats"]["acknowledged"].clone()
     }
 
-    /// So many messages are in the queue, all of them ready, and none of them counts a delivery.
+    /// Asserts that the queue has `messages` messages, all ready and with no delivery counted.
     fn is_untouched(&self, queue: &str, messages: usize) {
         let left = self.dev.json(&["queue", "peek", queue, "-n", "1000"]);
         let untouched =
@@ -90,7 +90,7 @@ impl Place {
         (code, text(output.stdout), text(output.stderr))
     }
 
-    /// What a verb prints, and what it says beside that; it must succeed.
+    /// Standard output and standard error of a verb that must succeed.
     fn says(&self, args: &[&str]) -> (String, String) {
         let output = self.dev.run(args);
         let text = |bytes| String::from_utf8(bytes).unwrap();
@@ -104,7 +104,7 @@ fn text(path: &Path) -> &str {
     path.to_str().unwrap()
 }
 
-/// Looks until it is so.
+/// Polls until the condition holds.
 fn until(what: &str, mut is_so: impl FnMut() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(30);
     while !is_so() {
@@ -113,18 +113,18 @@ fn until(what: &str, mut is_so: impl FnMut() -> bool) {
     }
 }
 
-/// Whether the process runs whose number a command wrote to this file.
+/// Whether the process whose pid is in this file is running.
 fn is_running(file: &Path) -> bool {
     let pid = std::fs::read_to_string(file).unwrap();
     let stat = std::fs::read_to_string(format!("/proc/{}/stat", pid.trim()));
-    // One that has ended may still wait to be noticed.
+    // A process that has exited may still be a zombie.
     stat.is_ok_and(|stat| !stat.contains(") Z "))
 }
 
 /// `ticketrail consume` with a command that goes on until a file is there.
 struct Consuming {
     process: Child,
-    /// Has the number of the command's process.
+    /// The file with the command's pid.
     command: PathBuf,
     may_end: PathBuf,
 }
@@ -144,7 +144,7 @@ impl Consuming {
             .env("TICKETRAIL_ENDPOINTS", &place.dev.endpoints)
             .stderr(Stdio::piped())
             .process_group(0);
-        // SAFETY: it touches no memory. Who runs the tests may ignore that signal.
+        // SAFETY: it touches no memory. The test runner may ignore that signal.
         unsafe {
             consume.pre_exec(|| {
                 libc::signal(libc::SIGHUP, libc::SIG_DFL);
@@ -187,7 +187,7 @@ impl Drop for Consuming {
 
 fn a_look_gives_back_what_it_showed(place: &Place) {
     let queue = "looked-at";
-    // It is extended each second, which leaves two for a process that stalls.
+    // The lease is extended every second, which leaves two for a process that stalls.
     place.queue(queue, &["--lease", "3s"], 25);
     // Longer than a lease.
     let look = format!("consume {queue} --raw --hold 5s");
@@ -199,7 +199,7 @@ fn a_look_gives_back_what_it_showed(place: &Place) {
     let released = format!("10 messages released to `{queue}`");
     assert!(seen.contains(&released), "{seen}");
 
-    // Where there is no terminal, somebody may want all of it.
+    // Without a terminal, the user may want all messages.
     let (code, printed, said) = place.shell(&format!("$t {look}"));
     place.is_untouched(queue, 25);
     assert_eq!((code, printed.lines().count()), (0, 25), "{printed}{said}");
@@ -231,7 +231,7 @@ fn who_reads_one_message_costs_one(place: &Place) {
 
 fn what_nobody_took_is_not_acknowledged(place: &Place) {
     place.queue("unread", &[], 9);
-    // All of it fits into the pipe, and nobody looks into that.
+    // All output fits into the pipe, which is never read.
     let (_, _, said) = place.shell("$t consume unread --ack | sleep 0.3");
     assert!(said.starts_with("0 messages acknowledged, "), "{said}");
     for verb in ["consume", "receive"] {
@@ -261,7 +261,7 @@ fn who_stops_reading_keeps_nothing_from_others(place: &Place) {
     place
         .dev
         .ok(&["queue", "create", "unread-yet", "--lease", "1s"]);
-    // None of them fits into a pipe.
+    // None of these messages fits into a pipe.
     let lines = format!("{}\n", "x".repeat(100_000)).repeat(3);
     let input = place.file("long");
     std::fs::write(&input, &lines).unwrap();
@@ -273,7 +273,7 @@ fn who_stops_reading_keeps_nothing_from_others(place: &Place) {
     let mut process = command.spawn().unwrap();
     let stats = || place.dev.json(&["queue", "show", "unread-yet"])[0]["stats"].clone();
     until("the others to be back", || stats()["ready"] == 2);
-    // It reads on.
+    // The reader resumes.
     let printed = std::io::read_to_string(process.stdout.take().unwrap());
     assert!(printed.unwrap() == lines, "all of them, once");
     assert!(process.wait().unwrap().success());
@@ -313,7 +313,7 @@ fn a_signal_lets_the_command_end_that_runs(place: &Place, queue: &str, signals: 
     consuming.signal(signals[0]);
     let said = consuming.says();
     assert!(said.starts_with("stopping: 1 command may end"), "{said}");
-    // What was not begun is back already.
+    // The messages that were not started are already released.
     let ready = || place.dev.json(&["queue", "show", queue])[0]["stats"]["ready"].clone();
     until("the others to be back", || ready() == 2);
     for signal in &signals[1..] {
@@ -326,7 +326,7 @@ fn a_signal_lets_the_command_end_that_runs(place: &Place, queue: &str, signals: 
     place.is_untouched(queue, 2);
 }
 
-/// `timeout` sends one to its command and one to the group.
+/// `timeout` sends one signal to its command and one to the group.
 fn signals_at_the_same_time_are_one(place: &Place) {
     place.queue("timed-out", &[], 1);
     let mut consuming = Consuming::start(place, "timed-out");

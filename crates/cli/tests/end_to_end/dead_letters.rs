@@ -86,7 +86,7 @@ fn they_are_sent_back_and_taken_back(dev: &Dev) {
     assert_eq!(ready.len(), 2);
     assert_eq!(ready[0]["delivery_count"], 0);
 
-    // One is done before somebody regrets it.
+    // One message is acknowledged before the undo.
     dev.ok(&["receive", "sent", "--ack"]);
     let output = dev.run(&["dead", "undo", &job["job"].to_string()]);
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
@@ -145,7 +145,7 @@ fn where_they_would_go_is_looked_at_before(dev: &Dev) {
         let (code, text) = dev.refused(&line.split(' ').collect::<Vec<_>>());
         assert!(code == 1 && text.contains(told), "{text}");
     }
-    // A slip of the finger begins no job.
+    // A typo starts no job.
     let nothing = &dev.json(&["dead", "redrive", "aimed", "--from", "amied"])[0];
     assert_eq!(
         (&nothing["job"], &nothing["moved"]),

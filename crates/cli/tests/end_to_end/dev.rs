@@ -160,7 +160,7 @@ pub(crate) fn base_port() -> u16 {
     let all_free = |base: u16| (0..3).all(|n| free(base + n) && free(base + 100 + n));
     let process = u16::try_from(std::process::id() % 100).unwrap() * 200;
     let start = process + CALLS.fetch_add(1, Ordering::Relaxed) * 1_000;
-    // From 10,000 on, and round again.
+    // Ports start at 10,000 and wrap around.
     let mut bases = (0..21_800)
         .step_by(7)
         .map(|n| 10_000 + (start + n) % 21_800);

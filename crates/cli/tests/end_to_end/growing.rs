@@ -17,7 +17,7 @@ pub(crate) fn each_line_is_published_once(dev: &Dev, folder: &Path) {
     a_file_that_comes_again_has_its_ways_on(&Import::new(dev, folder, "again"));
 }
 
-/// A file, and a queue and a producer name that are called as it is.
+/// A file, with a queue and a producer of the same name.
 struct Import<'a> {
     dev: &'a Dev,
     name: &'a str,
@@ -54,7 +54,7 @@ impl<'a> Import<'a> {
         said
     }
 
-    /// Gives a shell the command below the line with these words, twice.
+    /// Runs the command below the line with these words in a shell, twice.
     fn paste(&self, refusal: &str, below: &str) {
         let mut lines = refusal.lines().skip_while(|line| !line.contains(below));
         let command = lines.nth(1).unwrap_or_else(|| panic!("{refusal}"));
@@ -116,7 +116,7 @@ fn half_a_line_is_corrected_once(import: &Import) {
 }
 
 fn a_line_too_long_to_be_shown_is_corrected_too(import: &Import) {
-    // Not the last one, so its beginnings are not tried.
+    // This is not the last line, so its prefixes are not tried.
     let line = "x".repeat(10_000);
     import.stores(format!("{}\ntwo\n", &line[..9_000]), &[]);
     import.bodies();
@@ -146,7 +146,7 @@ fn a_file_that_comes_again_has_its_ways_on(import: &Import) {
     assert!(!said.contains("--correct"), "{said}");
     import.paste(&said, "if only old messages were edited");
     assert_eq!(import.bodies(), ["d"]);
-    // Who asks again is given the same name.
+    // A repeated run suggests the same name.
     for _ in 0..2 {
         let said = import.refuses("x\ny\n");
         import.paste(&said, "if this is another input");

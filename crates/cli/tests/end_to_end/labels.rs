@@ -1,4 +1,4 @@
-//! Labels, from the command line and the library; and that `bench` and the demo touch nothing of others for its name.
+//! Labels, from the command line and the library; and that `bench` and the demo leave others' queues of the same name alone.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -11,7 +11,7 @@ use ticketrail_client::{Binding, Client, ExchangeType, Labelled, Labels, QueueSe
 
 use crate::dev::{Dev, PROGRAM, base_port};
 
-/// With full labels so many are more than an answer holds.
+/// With full labels, this many items do not fit one response.
 const MANY: usize = 130;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -99,7 +99,7 @@ fn each_owner_changes_its_own_keys(dev: &Dev) {
 
 fn what_is_wrong_is_named_and_changes_nothing(dev: &Dev) {
     let before = dev.ok(&words("topology export"));
-    // Small enough alone, and too much beside those that are there.
+    // This label fits alone, but not together with the existing ones.
     let large = format!("k={}", "x".repeat((32 << 10) - 1));
     for (line, code, told) in [
         ("queue create new --label team", 2, "KEY=VALUE"),

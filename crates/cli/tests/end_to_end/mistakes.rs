@@ -73,7 +73,7 @@ fn what_is_empty_by_accident_is_refused(dev: &Dev) {
         let (code, text) = dev.refused(&words);
         assert!(code == 2 && text.contains(says), "{line}: {text}");
     }
-    // What the environment says has not to be typed.
+    // Options that the environment sets need not be typed.
     let (code, text) = dev.refused(&["queue", "create"]);
     assert!(code == 2 && !text.contains("--endpoints"), "{text}");
     let (code, text) = dev.refused(&["publish", "orders", "--file", "/"]);

@@ -1,4 +1,4 @@
-//! Names that are not there: whatever verb is told one says which may have been meant.
+//! Every verb that is given an unknown name suggests the one that may have been meant.
 
 use crate::dev::{Dev, base_port};
 
@@ -138,10 +138,10 @@ fn every_verb_tells_the_nearest_name() {
     for line in OF_A_NODE {
         says(line, 1, "its members are 1, 2, 3");
     }
-    // Far from every name: how to create it, and no guess.
+    // For a name unlike any other, the hint says how to create it, and makes no guess.
     let text = says("receive xyz", 1, "ticketrail queue create xyz");
     assert!(!text.contains("did you mean"), "{text}");
-    // Verbs are told by the command line itself.
+    // The argument parser itself suggests verbs.
     for (line, meant) in [("publsh orders x", "publish"), ("queue crate x", "create")] {
         says(line, 2, &format!("'{meant}'"));
     }

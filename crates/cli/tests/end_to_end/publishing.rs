@@ -44,7 +44,7 @@ fn one_name_is_for_one_input(dev: &Dev, folder: &Path) {
     fs::write(&input, orders(1, 2_000)).unwrap();
     assert_eq!(dev.json(&publish)[0]["stored"], 2_000);
 
-    // It grew: the new ones are stored, and it is said how many were there.
+    // The file grew: the new lines are stored, and the number of earlier ones is reported.
     fs::write(&input, orders(1, 2_003)).unwrap();
     let output = dev.run(&publish);
     let (said, remarked) = (
@@ -108,14 +108,14 @@ fn a_name_is_as_a_script_knows_it_until_somebody_deletes_it(dev: &Dev) {
     assert!(dev.ok(&["producer", "list"]).contains("\ntill-1 "));
     let (_, text) = dev.refused(&["producer", "delete", "tll-1"]);
     assert!(text.contains("did you mean `till-1`?"), "{text}");
-    // The others go all the same.
+    // The other producers are still deleted.
     let (code, _) = dev.refused(&["producer", "delete", "nobody", "till-1"]);
     assert_eq!(code, 1);
     assert_eq!(names(), [0; 0]);
     assert_eq!(dev.json(&must_be("new"))[0]["stored"], 1);
 }
 
-/// It stored lines as they stand in their file, with its mark and the line ends of Windows.
+/// Release 0.1.0 stored lines verbatim, with the byte order mark and Windows line ends.
 fn what_release_0_1_stored_is_known_again(dev: &Dev, folder: &Path) {
     dev.ok(&["queue", "create", "windows"]);
     let input = folder.join("windows");
@@ -182,7 +182,7 @@ fn a_full_queue_leaves_word_how_to_go_on(dev: &Dev, folder: &Path) {
     assert_eq!(rest[0]["stored"], 2);
     assert_eq!(bodies(), ["3", "4"]);
 
-    // At a terminal of its own somebody sees why nothing moves.
+    // At a terminal, the user sees why publishing has stalled.
     let patient = [&publish[..], &["--timeout", "3s"]].concat();
     let line = format!("{PROGRAM} {}", patient.join(" "));
     let mut shell = Command::new("sh");

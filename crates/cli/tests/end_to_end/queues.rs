@@ -29,7 +29,7 @@ fn an_update_changes_what_it_names(dev: &Dev) {
     dev.ok(&["queue", "create", "usual"]);
     let usual = settings(dev, "usual");
     assert_eq!(usual["max_deliveries"], 0);
-    // Who says a part as it is, says nothing: this program knows the defaults of the cluster.
+    // Setting a part to its default changes nothing: this program knows the cluster's defaults.
     let same = ["--retry-backoff-jitter", "25", "--max-deliveries", "never"];
     dev.ok(&[&["queue", "create", "same"], &same[..]].concat());
     assert_eq!(settings(dev, "same"), usual);
@@ -60,7 +60,7 @@ fn an_update_changes_what_it_names(dev: &Dev) {
         *expected.pointer_mut(pointer).unwrap() = value;
         assert_eq!(settings(dev, "usual"), expected, "{line}");
     }
-    // The longest wait stays, and is too short.
+    // The maximum backoff is unchanged, and is too short.
     let longer = ["queue", "update", "usual", "--retry-backoff", "10m"];
     let (code, text) = dev.refused(&longer);
     assert!(code == 1 && text.contains("--retry-backoff-max"), "{text}");
@@ -81,7 +81,7 @@ fn a_script_of_release_0_1_means_what_it_meant(dev: &Dev) {
     let show = dev.ok(&["queue", "show", "old"]);
     let backoff = show.lines().find(|line| line.starts_with("retry backoff"));
     assert!(backoff.unwrap().ends_with(" none"), "{show}");
-    // There is no part of it that could stay as it is.
+    // This queue has no backoff parts to keep.
     dev.ok(&["queue", "update", "old", "--retry-backoff-max", "1m"]);
     let backoff = &settings(dev, "old")["retry_backoff"];
     assert_eq!(backoff, &settings(dev, "same")["retry_backoff"]);
@@ -145,7 +145,7 @@ fn limits_are_set_told_and_taken_away(dev: &Dev) {
 fn a_queue_that_nobody_uses_ends(dev: &Dev) {
     dev.ok(&["queue", "create", "fleeting", "--idle-expiry", "1s"]);
     let deadline = Instant::now() + Duration::from_secs(30);
-    // To look at it is not to use it.
+    // Showing a queue does not count as using it.
     while dev.run(&["queue", "show", "fleeting"]).status.success() {
         assert!(Instant::now() < deadline, "it is still there");
     }
@@ -153,7 +153,7 @@ fn a_queue_that_nobody_uses_ends(dev: &Dev) {
     assert!(code == 1 && text.contains("QUEUE_NOT_FOUND"), "{text}");
 }
 
-/// A queue with so many parked messages: `1`, `2` and so on.
+/// Creates a queue with `messages` parked messages: `1`, `2` and so on.
 pub(crate) fn parking(dev: &Dev, queue: &str, messages: u32) {
     dev.ok(&["queue", "create", queue, "--on-reject", "park"]);
     for number in 1..=messages {

@@ -54,7 +54,7 @@ fn a_topic_sends_a_message_to_each_queue_that_wants_it(dev: &Dev) {
         (&json!("logs"), &json!("kern.error"))
     );
 
-    // Nobody wants this one: it is refused, unless that may be.
+    // No binding matches this message: it is refused, unless unroutable messages are allowed.
     let (code, text) = dev.refused(&words("publish --exchange logs mail.info sent"));
     let advised = "ticketrail route explain logs mail.info";
     assert!(code == 1 && text.contains(advised), "{text}");
@@ -76,7 +76,7 @@ fn a_way_is_explained_and_a_missing_one_corrected(dev: &Dev) {
     );
 }
 
-/// On a direct exchange they are plain letters.
+/// On a direct exchange, wildcards are ordinary characters.
 fn a_pattern_wants_a_topic_exchange(dev: &Dev) {
     dev.ok(&words("exchange create severity --type direct"));
     let bound = dev.run(&words("binding create severity errors --key kern.*"));
@@ -137,7 +137,7 @@ fn a_file_keeps_what_was_made_by_hand(dev: &Dev, folder: &Path) {
     dev.ok(&apply);
     assert_eq!(dev.ok(&["topology", "export"]).matches("audit").count(), 2);
 
-    // Back to the first one: what is deleted has to be agreed to.
+    // Back to the first file: deletions must be confirmed.
     std::fs::write(&path, &exported).unwrap();
     let delete = [&apply[..], &["--delete-others"]].concat();
     let (code, text) = dev.refused(&delete);

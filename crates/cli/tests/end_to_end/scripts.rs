@@ -72,7 +72,7 @@ fn first_line(from: Option<&mut impl Read>) -> String {
         .unwrap()
 }
 
-/// Looks until there is something.
+/// Polls until `look` returns a value.
 fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + Duration::from_secs(40);
     loop {

@@ -174,7 +174,7 @@ fn a_killed_leader_is_told_and_comes_back(dev: &mut Dev) {
     );
     let down = |node: &&Value| node["up"] == false;
     let status = dev.json(&["cluster", "status"]);
-    // Who answers tells what it takes of its disk.
+    // Each node that answers reports its disk usage.
     for node in status[0]["nodes"].as_array().unwrap() {
         let log_bytes = node["disk"]["log_bytes"].as_u64();
         assert_eq!(
@@ -201,7 +201,7 @@ fn a_killed_leader_is_told_and_comes_back(dev: &mut Dev) {
 fn before_and_after_a_stop(mut dev: Dev, folder: &Path, port: u16) {
     let pids = dev.pids();
     assert_eq!(pids.len(), 3);
-    // The end of its input ends nothing; a signal does, and takes the nodes along.
+    // Closing its input does not stop `dev`; a signal does, and stops the nodes, too.
     drop(dev.stdin.take());
     dev.ok(&["cluster", "status"]);
     let own = dev.process.id().to_string();

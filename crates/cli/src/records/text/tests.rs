@@ -5,10 +5,10 @@ use std::io::{self, BufRead, Read};
 
 use crate::records::{Records, Split};
 
-/// An input of which so many bytes are there at a time.
+/// An input that yields a fixed number of bytes at a time.
 struct Slow {
     chunks: VecDeque<Vec<u8>>,
-    /// Whether it ends behind them; otherwise nobody may want more.
+    /// Whether the input ends after its bytes; if not, reading further is a bug.
     ends: bool,
 }
 
@@ -41,7 +41,7 @@ impl Read for Slow {
     }
 }
 
-/// The messages, and what went wrong behind them.
+/// The messages, and the error that followed them.
 fn cut(input: Slow, split: Split) -> (Vec<Vec<u8>>, Option<String>) {
     let (mut bodies, mut wrong) = (Vec::new(), None);
     for record in Records::new(Box::new(input), split) {
@@ -109,7 +109,7 @@ fn marks_encodings_and_line_ends_change_no_message() {
             let (bodies, wrong) = cut(Slow::new(text.as_bytes(), usize::MAX), split.clone());
             assert_eq!(wrong, None);
             for (name, mark, write) in SAVED {
-                // Without a mark, what is there of the first message must tell.
+                // Without a byte order mark, the encoding is detected from the available part of the first message.
                 let paces = match name {
                     "UTF-16 LE" | "UTF-16 BE" if split == separator("; ") => &PACES[4..],
                     "UTF-16 LE" | "UTF-16 BE" => &PACES[1..],

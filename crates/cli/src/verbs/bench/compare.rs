@@ -9,7 +9,7 @@ use super::report::FORMAT;
 use crate::failure::{Failure, Result};
 use crate::show::{self, Show};
 
-/// A difference below this share is none.
+/// A relative difference below this counts as equal.
 const SAME: f64 = 0.02;
 /// The largest file that is read as a result.
 const FILE_BYTES_MAX: u64 = 1024 * 1024;

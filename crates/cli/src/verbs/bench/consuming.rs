@@ -14,7 +14,7 @@ use crate::verbs::receive::is_settled;
 pub(super) struct Consuming {
     pub(super) consumer: Consumer,
     pub(super) queue: String,
-    /// Among the consumers, from 0.
+    /// This consumer's index, from 0.
     pub(super) place: usize,
     pub(super) prefetch: u32,
     pub(super) counts: Arc<Counts>,
@@ -78,7 +78,7 @@ async fn take(
         let Some(at) = stamps.at(delivery.body()) else {
             let id = delivery.message_id();
             delivery.release();
-            // What was asked for is settled; why it ends is known.
+            // The requested settlements are done, and the reason for stopping is already known.
             let _ = consumer.close().await;
             return Err(Failure::Refused(format!(
                 "message {id} of queue `{queue}` is not of this run: somebody else publishes to it"

@@ -7,11 +7,11 @@ use std::time::Instant;
 use hdrhistogram::Histogram;
 use serde_json::{Value, json};
 
-/// The longest latency that is told apart, in microseconds: ten minutes.
+/// The maximum latency that the histogram records, in microseconds: ten minutes.
 const LATENCY_US_MAX: u64 = 600_000_000;
 /// Significant digits of a latency.
 const DIGITS: u8 = 3;
-/// Tasks share a histogram, but not all of them one.
+/// The number of histograms over which the tasks are spread.
 const SHARDS: usize = 8;
 
 #[derive(Debug)]
@@ -20,14 +20,14 @@ pub(super) struct Counts {
     /// Messages that may still be published.
     left: AtomicU64,
     measuring: AtomicBool,
-    /// Confirmed.
+    /// Messages whose publish is confirmed.
     pub(super) published: AtomicU64,
     pub(super) received: AtomicU64,
-    /// Received, and had been delivered before.
+    /// Messages that were received as redeliveries.
     pub(super) redelivered: AtomicU64,
-    /// The acknowledgement is confirmed.
+    /// Messages whose acknowledgement is confirmed.
     pub(super) acknowledged: AtomicU64,
-    /// The lease was over before the acknowledgement.
+    /// Messages whose lease ended before the acknowledgement.
     pub(super) lost: AtomicU64,
     pub(super) refused_for_load: AtomicU64,
     pub(super) told_to_pause: AtomicU64,
@@ -61,7 +61,7 @@ impl Counts {
         }
     }
 
-    /// Takes up to so many of the messages that may be published.
+    /// Reserves up to `wanted` of the messages that may still be published.
     pub(super) fn take(&self, wanted: u32) -> u32 {
         let wanted = u64::from(wanted);
         let before = self
@@ -87,7 +87,7 @@ impl Counts {
         }
     }
 
-    /// Anything that moves while all is well.
+    /// A number that changes as long as the run makes progress.
     pub(super) fn movement(&self) -> u64 {
         let all = [&self.published, &self.received, &self.acknowledged];
         all.iter().map(|counter| counter.load(Relaxed)).sum()

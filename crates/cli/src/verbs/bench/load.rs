@@ -20,9 +20,9 @@ use super::usage::Usage;
 use crate::failure::{Effect, Failure, Result};
 use crate::verbs::Context;
 
-/// How often it is looked whether a part of the run is over.
+/// How often to check whether a phase of the run is over.
 const LOOK_EVERY: Duration = Duration::from_millis(5);
-/// A run in which nothing moves for so long is over: longer than a lease, after which a lost message comes again.
+/// A run without progress for this long is aborted. It is longer than a lease, after which a lost message is redelivered.
 const STALLED_AFTER: Duration = Duration::from_secs(60);
 /// How long tasks may take to end when nothing is waited for any more.
 const END_WITHIN: Duration = Duration::from_secs(12);
@@ -52,7 +52,7 @@ pub(super) struct Measured {
     pub(super) filled: Option<(u64, f64)>,
 }
 
-/// How a run ended; what was measured until then is told in any case.
+/// How a run ended. The measurements so far are reported in any case.
 #[derive(Debug)]
 pub(super) struct Outcome {
     pub(super) measured: Measured,
@@ -154,7 +154,7 @@ impl<'a> LoadRun<'a> {
         cut
     }
 
-    /// What the figures count: what went all the way.
+    /// The number of messages that went all the way, which is what the figures count.
     fn done(&self) -> u64 {
         done(self.plan.mode, &self.counts)
     }
@@ -193,7 +193,7 @@ impl<'a> LoadRun<'a> {
         self.wait_until("finishing", published).await
     }
 
-    /// Ends what still runs: cleanly, or after a time not at all.
+    /// Stops the remaining tasks cleanly, and gives up after a timeout.
     async fn end_tasks(&mut self) -> Result {
         self.progress.phase("ending", 0);
         self.stop_producers.send_replace(true);
@@ -243,7 +243,7 @@ impl<'a> LoadRun<'a> {
         .await
     }
 
-    /// Until the share is 1; `look` gives the count to show, and the share. Its second argument is how many producers run.
+    /// Waits until progress is 1. `look` returns the count to show and the progress; its second argument is how many producers run.
     async fn wait(
         &mut self,
         phase: &'static str,
@@ -278,7 +278,7 @@ impl<'a> LoadRun<'a> {
 
     async fn start_producers(&mut self) -> Result<(), Cut> {
         let count = self.plan.producers;
-        // Opened by other connections than those that publish, which so take the nodes in turn.
+        // Producers are opened on separate connections, so that the publishing connections take the nodes in turn.
         let opening = stream::iter(0..count)
             .map(|_| self.context.client.open_producer(""))
             .buffered(OPEN_AT_ONCE)
@@ -333,8 +333,8 @@ impl<'a> LoadRun<'a> {
         Ok(())
     }
 
-    /// A connection for each of so many, spread over the nodes evenly: a client takes its endpoints in turn, so as many
-    /// streams as there are endpoints share one, each of them to another node.
+    /// Returns a client for each of `count` streams, spread evenly over the nodes. A client takes its endpoints in turn, so it is
+    /// shared by as many streams as there are endpoints, each going to a different node.
     fn clients(&self, count: usize) -> Result<Vec<Client>> {
         let nodes = self.context.client.endpoints().count().max(1);
         let mut clients = Vec::with_capacity(count);

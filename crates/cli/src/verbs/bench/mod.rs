@@ -56,15 +56,15 @@ pub(super) async fn run(context: &Context, verb: Bench) -> Result {
         counts: &counts,
         measured: &outcome.measured,
         interrupted: outcome.interrupted,
-        // Without them the figures are still worth telling.
+        // The figures are worth reporting even without the broker's counts.
         broker: queues.counted().await.ok(),
     };
-    // A run that failed before it measured anything has nothing to tell but that.
+    // A run that failed before it measured anything reports only the failure.
     let told = match &outcome.failure {
         Some(_) if outcome.measured.seconds == 0.0 => Ok(()),
         _ => report.tell(context.show),
     };
-    // Whatever else failed, the queues go.
+    // The queues are cleaned up even after a failure.
     let removed = queues.remove(plan.keep).await;
     if let Some(failure) = outcome.failure {
         if let Err(left) = removed {
@@ -83,7 +83,7 @@ fn interruption() -> watch::Receiver<bool> {
     tokio::spawn(async move {
         signals::to_stop_or_end().await;
         told.send_replace(true);
-        // Who waits must not see the end of the channel.
+        // Keeps the sender alive, so that receivers never see a closed channel.
         std::future::pending::<()>().await;
     });
     interrupted

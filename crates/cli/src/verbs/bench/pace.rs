@@ -1,4 +1,4 @@
-//! When batches are due that are to come at a steady rate.
+//! Schedules batches at a steady rate.
 //!
 //! The runtime's timers count whole milliseconds, which is more than a confirm takes. So a thread waits for each turn: it
 //! wakes within some tens of microseconds.
@@ -11,7 +11,7 @@ use tokio::sync::Semaphore;
 
 use crate::failure::{Failure, Result};
 
-/// When messages are due that are to come at a steady rate.
+/// The schedule for publishing at a steady rate.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Pace {
     pub(super) producers: u64,

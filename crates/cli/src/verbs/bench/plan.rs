@@ -11,7 +11,7 @@ use crate::units::{show_bytes, show_count};
 
 /// Bytes of bodies that producers, or consumers, may hold together.
 const HELD_BYTES_MAX: u64 = 1024 * 1024 * 1024;
-/// The same where the command line does not say how many messages.
+/// The bytes that they hold if the command line sets no number of messages.
 const HELD_BYTES: u64 = 256 * 1024 * 1024;
 const WINDOW: u32 = 500;
 const PREFETCH: u32 = 1_000;
@@ -55,7 +55,7 @@ pub(super) struct Plan {
     pub(super) extent: Extent,
     pub(super) size: usize,
     pub(super) producers: usize,
-    /// None where nothing is consumed.
+    /// 0 if nothing is consumed.
     pub(super) consumers: usize,
     pub(super) queues: Vec<String>,
     /// Unconfirmed messages of one producer.
@@ -74,7 +74,7 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    /// Nothing for what is no run.
+    /// `None` for a subcommand that is not a run.
     pub(super) fn of(verb: Bench) -> Result<Option<Self>> {
         let (mode, extent, load) = match verb {
             Bench::Compare { .. } => return Ok(None),
@@ -177,7 +177,7 @@ impl Plan {
         })
     }
 
-    /// The same for people.
+    /// The run's settings as a sentence.
     pub(super) fn sentence(&self) -> String {
         let plural = crate::units::plural;
         let mut text = format!(
@@ -210,7 +210,7 @@ fn extent(count: Option<u64>, args: &crate::args::Timed) -> Extent {
     }
 }
 
-/// How many messages each of so many may hold.
+/// How many messages each of the `holders` may hold.
 fn held(name: &str, wanted: Option<u32>, otherwise: u32, holders: u64, size: u64) -> Result<u32> {
     let each = holders * size;
     match wanted {

@@ -16,7 +16,7 @@ use crate::failure::Result;
 pub(super) struct Producing {
     pub(super) client: Client,
     pub(super) opened: OpenedProducer,
-    /// Among the producers, from 0.
+    /// This producer's index, from 0.
     pub(super) place: usize,
     pub(super) plan: Arc<Plan>,
     pub(super) counts: Arc<Counts>,
@@ -72,7 +72,7 @@ impl Producing {
             if let Some(turns) = &turns {
                 tokio::select! {
                     () = turns.next() => {}
-                    // Nobody is left to stop it: it is over.
+                    // A dropped sender also means stop.
                     _ = stopped.wait_for(|stop| *stop) => return Ok(()),
                 }
             }

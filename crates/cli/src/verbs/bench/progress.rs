@@ -7,13 +7,13 @@ use indicatif::{ProgressBar, ProgressStyle};
 use crate::show;
 use crate::units::show_count;
 
-/// How often it is drawn.
+/// How often the progress bar is drawn.
 const DRAW_EVERY: Duration = Duration::from_millis(250);
 const BAR_LENGTH: u64 = 1_000;
 
 #[derive(Debug)]
 pub(super) struct Progress {
-    /// None where nobody looks.
+    /// `None` if progress is not shown.
     bar: Option<ProgressBar>,
     drawn: Instant,
     drawn_count: u64,
@@ -45,7 +45,7 @@ impl Progress {
         (self.drawn, self.drawn_count) = (Instant::now(), count);
     }
 
-    /// So much of this part is done, with so many messages.
+    /// Sets the completed fraction of this phase, and the message count.
     pub(super) fn at(&mut self, share: f64, count: u64) {
         let elapsed = self.drawn.elapsed();
         let Some(bar) = self.bar.as_ref().filter(|_| elapsed >= DRAW_EVERY) else {

@@ -13,7 +13,7 @@ use crate::failure::{Failure, Result};
 const AT_ONCE: usize = 16;
 /// How long one queue may take to be deleted: it may hold many messages.
 const DELETE_WITHIN: Duration = Duration::from_secs(120);
-/// The same while no node answers.
+/// How long a deletion may take while no node answers.
 const DELETE_UNANSWERED: Duration = Duration::from_secs(10);
 /// The pause after a deletion that failed.
 const DELETE_PAUSE: Duration = Duration::from_millis(500);
@@ -49,14 +49,14 @@ impl Queues {
         };
         queues.look(plan.reuse).await?;
         if let Err(failure) = queues.make(plan.reuse).await {
-            // The first failure is the one to tell.
+            // The first failure is the one to report.
             let _ = queues.remove(false).await;
             return Err(failure);
         }
         Ok(queues)
     }
 
-    /// Refuses to touch what it must not.
+    /// Checks for existing queues that the run must not touch.
     async fn look(&mut self, reuse: bool) -> Result {
         let client = &self.client;
         let found: Vec<Option<QueueStats>> = stream::iter(&self.names)
@@ -108,7 +108,7 @@ impl Queues {
             })
             .buffered(AT_ONCE);
         let mut failed = None;
-        // To the end, so that it is known what was made.
+        // Waits for all answers, to know which queues were created.
         while let Some((name, answer)) = making.next().await {
             match answer {
                 Ok(answer) if answer.already_existed && !reuse => {

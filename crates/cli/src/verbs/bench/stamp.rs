@@ -1,16 +1,16 @@
-//! Bodies that tell which run they are of, and when they were published.
+//! Message bodies that carry their run's id and their publish time.
 
 use bytes::Bytes;
 
 const RUN_BYTES: usize = 8;
-/// What a body holds at least.
+/// The minimum size of a body.
 const STAMP_BYTES: usize = RUN_BYTES + 8;
 
 /// Makes the bodies of one run, and reads them.
 #[derive(Debug, Clone)]
 pub(super) struct Stamps {
     run: [u8; RUN_BYTES],
-    /// What follows the stamp, random once: nothing on the way can make it smaller for all that is known.
+    /// The padding after the stamp. It is random, generated once, so it should not be compressible on the way.
     rest: Bytes,
 }
 

@@ -15,7 +15,7 @@ pub(super) struct Usage {
     /// None where no process was named, or one of them is gone.
     server_cpu_us: Option<f64>,
     own_cpu_us: Option<f64>,
-    /// Of each process, as long as it is there.
+    /// The resident memory of each process that still exists.
     resident_mib: Vec<u64>,
     written_bytes: Option<u64>,
 }
@@ -49,7 +49,7 @@ impl Usage {
         }
     }
 
-    /// The figures of so many messages, `bytes` of bodies together.
+    /// The usage since `before`, for `messages` messages whose bodies total `bytes`.
     pub(super) fn since(&self, before: &Self, seconds: f64, messages: u64, bytes: u64) -> Value {
         let server = difference(self.server_cpu_us, before.server_cpu_us);
         let own = difference(self.own_cpu_us, before.own_cpu_us);

@@ -17,7 +17,7 @@ const BUNDLE: &str = "ticketrail-ca.pem";
 const KEY: &str = "ticketrail-ca.key";
 const NEXT_KEY: &str = "ticketrail-ca.next.key";
 
-/// See the top of the file.
+/// The operator's CA folder: the trusted CAs, and the keys that it holds.
 pub(in crate::verbs) struct CaFolder {
     folder: PathBuf,
     /// The text of `trusted`, and nothing else of its file.
@@ -170,7 +170,7 @@ impl CaFolder {
         format!("but `{}` has {names}", self.bundle_file().display())
     }
 
-    /// The same for a folder without a CA.
+    /// The end of a sentence that has named a CA, for a folder that has none.
     pub(super) fn absent(folder: &Path) -> String {
         format!("there is no `{}`", in_folder(folder, BUNDLE).display())
     }

@@ -33,7 +33,7 @@ use crate::show::{Show, time_json};
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 const CA_DAYS: u32 = 3_653;
 const NODE_DAYS: u32 = 730;
-/// If the date is forgotten, clients lose one node and not all at once.
+/// Expiry dates are staggered, so that a forgotten renewal takes out one node and not all at once.
 const DAYS_BETWEEN_NODES: u32 = 7;
 
 /// The names of a node's files beside the service's settings.
@@ -116,9 +116,9 @@ pub(super) fn warn_of_end<'a>(ca: &Ca, issued: impl IntoIterator<Item = &'a Cert
 /// The cluster that a context is advised for.
 #[derive(Clone, Copy)]
 pub(super) enum Advised<'a> {
-    /// With the file of its first token.
+    /// A new cluster, with the file of its first token.
     New(Option<&'a Path>),
-    /// With the context by which the command has reached it.
+    /// A running cluster, with the context by which the command reached it.
     Running(Option<&'a str>),
 }
 
@@ -176,7 +176,7 @@ fn context_name(file: &ContextsFile, addresses: &[String], advised: Advised<'_>)
     name
 }
 
-/// From a day ago, for machines whose clocks are behind.
+/// The validity period. It starts a day ago, for machines whose clocks are behind.
 fn valid_for(days: u32) -> Range<SystemTime> {
     let now = SystemTime::now();
     now - DAY..now + DAY * days

@@ -12,11 +12,11 @@ use super::ca_folder::unreadable;
 use super::{New, refused};
 use crate::failure::{Failure, Result};
 
-/// See the top of the file.
+/// The locations of the certificates and keys in a node's settings or PEM file.
 pub(super) struct NodeFile {
     pub(super) path: PathBuf,
     pub(super) is_settings: bool,
-    /// What the node shows to other nodes, and to clients unless there is `for_clients`.
+    /// The certificate that the node presents to peers, and to clients unless there is `for_clients`.
     pub(super) own: Pair,
     pub(super) for_clients: Option<Pair>,
     pub(super) ca: Option<Place>,
@@ -55,7 +55,7 @@ impl NodeFile {
         let text = files.read(path)?;
         let place = |name: &'static str| -> Result<Option<Place>> {
             let value = setting(path, &text, name)?;
-            // As a node tells text from a path.
+            // The same rule by which a node distinguishes PEM text from a path.
             let is_text = |value: &str| value.contains("-----") || value.trim().contains('\n');
             Ok(value.map(|(_, value)| match is_text(&value) {
                 true => Place {
@@ -111,7 +111,7 @@ impl Pair {
     /// The node's certificate, and its place among those of its chain.
     pub(super) fn leaf(&self, files: &FileSet) -> Result<(usize, Certificate)> {
         let mut chain = self.certificate.certificates(files)?;
-        // Of `openssl req -x509`, the only one says that it is a CA.
+        // A lone certificate from `openssl req -x509` is marked as a CA.
         let place = chain.iter().position(|one| !one.is_ca).unwrap_or(0);
         Ok((place, chain.swap_remove(place)))
     }
@@ -131,7 +131,7 @@ impl Pair {
         self.key.change(files, |text| {
             blocks::replaced(text, Kind::Key, 0, &new.pem.key)
         })?;
-        // As the node will read them.
+        // Checks the certificate and key as the node will load them.
         let settings = Settings {
             for_clients: KeyPair {
                 certificate: self.certificate.pem(files)?,

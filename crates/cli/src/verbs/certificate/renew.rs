@@ -18,7 +18,7 @@ use crate::show::{self, Show};
 /// The file of a node whose certificate the operator's CA has issued.
 pub(super) struct Node {
     pub(super) file: NodeFile,
-    /// What it shows to other nodes; after a renewal the new one.
+    /// The certificate that it presents to peers; after a renewal, the new one.
     pub(super) certificate: Certificate,
     /// The files that its settings name and that are changed.
     changed: Vec<String>,
@@ -188,7 +188,7 @@ impl Node {
         if let Some(pair) = &self.file.for_clients {
             let is_own =
                 |issuer: &str| issuer == self.certificate.issuer || folder.named(issuer).is_ok();
-            // That of certbot may be on the node's machine only.
+            // A certificate from certbot may exist only on the node's machine.
             match pair.leaf(files) {
                 Ok((_, old)) if is_own(&old.issuer) => drop(renew(pair, &old, files)?),
                 _ => show::remark(&format!(
@@ -201,7 +201,7 @@ impl Node {
         Ok(())
     }
 
-    /// None where the files are in their places already, or where nobody knows these places.
+    /// The install commands. Empty if the files are already in place, or their destination is unknown.
     fn commands(&self, folder: &CaFolder, wanted: Install) -> Vec<String> {
         let path = &self.file.path;
         let is_installed =

@@ -16,21 +16,21 @@ use crate::units::show_count;
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// How long a node may take to read its files again. After that its last check counts.
 const CHECK_WAIT_MAX: Duration = Duration::from_secs(10);
-/// A node that did not speak to the leader for so long is away.
+/// A node that has not contacted the leader for this long counts as down.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
-/// One that lags by more would not help at once.
+/// A node that lags by more entries would not help at once.
 const LAG_MAX: u64 = 1_000;
-/// So much may a node still have to apply and serve clients.
+/// The maximum number of unapplied entries with which a node can serve clients.
 const BEHIND_MAX: u64 = 10_000;
 
 /// What becomes of the cluster without the node.
 #[derive(Debug, PartialEq, Eq)]
 enum Verdict {
-    /// It goes on. `next`: and would without one more.
+    /// The cluster stays available. `next`: it would also survive the loss of one more node.
     Yes { next: bool },
-    /// It does not, and this is why.
+    /// The cluster would not stay available, for this reason.
     No(String),
-    /// There is no such node; these are there.
+    /// There is no such node; these are the existing ones.
     NoSuchNode(Vec<u64>),
 }
 
@@ -159,7 +159,7 @@ fn why_missing(member: &Node, answers: &Answers) -> Option<String> {
             "node {id} cannot be asked at `{address}` whether it is well; if it is reached elsewhere, name that in --endpoints"
         ));
     };
-    // Releases up to 0.2.0 do not say that they are not well.
+    // Releases up to 0.2.0 do not report that they are unhealthy.
     let behind = own.commit_index.saturating_sub(own.applied_index);
     (behind > BEHIND_MAX).then(|| {
         format!(

@@ -1,4 +1,4 @@
-//! `cluster clients`: who is connected, to which node, and what of.
+//! `cluster clients`: which clients are connected, to which node, and what they use.
 
 use std::time::Duration;
 

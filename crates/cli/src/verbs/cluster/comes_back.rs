@@ -6,7 +6,7 @@ use ticketrail_client::proto::{CertificateUse, GetClusterResponse, NodeTls, TlsP
 
 use crate::show;
 
-/// A node names at most so many of its CAs.
+/// The maximum number of CAs that a node reports.
 const CAS_TOLD_MAX: usize = 16;
 
 /// Whether the node has read its files within this time, or does not check them.
@@ -18,7 +18,7 @@ pub(super) fn is_checked_within(own: &GetClusterResponse, time: Duration) -> boo
     show::duration(age).is_none_or(|age| age <= time)
 }
 
-/// `own`: the node's answer. `all`: those of all nodes.
+/// Why the node would not rejoin. `own` is its answer, and `all` has the answers of all nodes.
 pub(super) fn why_not<'a>(
     own: &GetClusterResponse,
     all: impl Iterator<Item = &'a GetClusterResponse>,

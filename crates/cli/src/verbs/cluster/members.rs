@@ -132,7 +132,7 @@ fn told(
     Ok(())
 }
 
-/// Waits until the leader says that a node has nearly all, and tells how far it is.
+/// Waits until the leader reports that a node has nearly caught up, and shows its progress.
 async fn caught_up(context: &Context, node: u64) -> Result {
     let until = Instant::now() + context.global.timeout;
     let mut told = None;
@@ -159,7 +159,7 @@ async fn caught_up(context: &Context, node: u64) -> Result {
     }
 }
 
-/// As the leader sees it, where it is among the endpoints.
+/// A node's lag according to the leader, if the leader is among the endpoints.
 async fn lag(context: &Context, node: u64) -> Option<u64> {
     super::status::ask_all(context).await.lag_entries(node)
 }

@@ -19,10 +19,10 @@ use crate::units::{plural, show_bytes, show_count};
 /// How long one node may take: a node that hangs should be shown as such, soon.
 const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A watched cluster is shown so often.
+/// The refresh interval when watching a cluster.
 const WATCH_EVERY: Duration = Duration::from_secs(1);
 
-/// Shows it again and again.
+/// Shows the status repeatedly.
 pub(super) async fn watch(context: &Context) -> Result {
     loop {
         show(context).await?;
@@ -39,7 +39,7 @@ pub(super) async fn ask_all(context: &Context) -> Answers {
     overview::ask_all(&context.client, timeout).await
 }
 
-/// What each endpoint says, and each other member that one of them tells of.
+/// Asks each endpoint, and each other member that one of them reports.
 pub(in crate::verbs) async fn ask_members(context: &Context) -> Answers {
     let timeout = context.global.timeout.min(NODE_TIMEOUT);
     overview::ask_members(&context.client, timeout).await
@@ -135,7 +135,7 @@ fn table(answers: &Answers) -> String {
     let has_tls = answers.seen().any(|seen| seen.tls.is_some());
     let mut rows = Vec::new();
     for row in answers.nodes() {
-        // The role of a node that is down is what it was.
+        // For a node that is down, the known role is out of date.
         let role = if row.error.is_some() {
             "-"
         } else {
@@ -169,7 +169,7 @@ fn table(answers: &Answers) -> String {
     show::table_of(&titles, &rows, "TLS")
 }
 
-/// What each node that answers takes of its disk; none where none says.
+/// The disk usage of each node that answers; `None` if none reports it.
 fn disks(answers: &Answers) -> Option<String> {
     let mut table = show::table(&[
         "#NODE",
@@ -233,7 +233,7 @@ fn disk_json(disk: &DiskUse) -> Value {
     })
 }
 
-/// What the table does not say: endpoints that are no known node, why nodes are not well, and a majority that is missing.
+/// What the table does not show: endpoints that are no known node, why nodes are unhealthy, and a missing majority.
 fn remarks(newest: &GetClusterResponse, answers: &Answers) -> Vec<String> {
     let rows = answers.nodes();
     let shown: Vec<_> = rows.iter().filter_map(|row| row.endpoint).collect();

@@ -1,4 +1,4 @@
-//! Printing messages, and acknowledging each that has arrived at whoever reads it.
+//! Prints messages, and acknowledges each once it has reached the reader.
 
 use std::collections::VecDeque;
 use std::io;
@@ -20,14 +20,14 @@ use crate::failure::Result;
 use crate::show::output::{LEFT_MAX, Output};
 use crate::show::remark;
 
-/// The most messages that are held, unless said otherwise.
+/// The default maximum of messages held at a time.
 pub(super) const PREFETCH: u32 = 200;
-/// How long the reader may block the output of a message: as long as a command may take, unless said otherwise.
+/// How long the reader may block the output of a message: the same as a command's default time limit.
 const BLOCKED_MAX: Duration = Duration::from_secs(60 * 60);
-/// How long the message that is being printed may take at the end: longer than it may be left by a reader that is there.
+/// How long to wait at shutdown for the message being printed: longer than a live reader may leave it unread.
 const LAST_MAX: Duration = LEFT_MAX.saturating_mul(2);
 
-/// How many messages it acknowledged.
+/// Returns how many messages were acknowledged.
 pub(super) async fn run(
     context: &Context,
     args: &Consume,
@@ -52,7 +52,7 @@ pub(super) async fn run(
         lost: 0,
     };
     let taken = messages.take(&mut consumer, &mut printer, stop).await;
-    // First: what goes back would otherwise come again.
+    // Stop first, or the released messages would be delivered here again.
     consumer.stop();
     let (arrived, all_printed) = printer.end().await;
     messages.acknowledge(arrived);
@@ -72,22 +72,22 @@ pub(super) async fn run(
 struct Messages<'a> {
     context: &'a Context,
     args: &'a Consume,
-    /// The most that are held at a time, and what the consumer was told of that.
+    /// The maximum number of messages held at a time, and the limit last set on the consumer.
     prefetch: u32,
     asked_for: u32,
     /// How many were taken to be printed.
     seen: u64,
-    /// Those that have not arrived.
+    /// The messages that have not reached the reader yet.
     held: VecDeque<Leased>,
     /// How long a lease lasts.
     lease: Duration,
-    /// When the last one arrived, or was taken while there was no other.
+    /// When the last message reached the reader, or one was received while none was held.
     moved: Instant,
-    /// None has arrived for so long that only the one is held that is being printed.
+    /// Whether the reader has stalled, so that only the message being printed is held.
     is_stuck: bool,
-    /// How many have arrived.
+    /// How many messages have reached the reader.
     arrived: u64,
-    /// What becomes of their acknowledgements.
+    /// The pending acknowledgements.
     answers: FuturesUnordered<Settling>,
     acknowledged: u64,
     lost: u64,
@@ -114,7 +114,7 @@ impl Messages<'_> {
             tokio::select! {
                 delivery = consumer.next(), if can_print || !takes => match delivery {
                     Some(delivery) if takes => self.print(delivery?, printer),
-                    // It was on its way.
+                    // This delivery was already on its way.
                     Some(delivery) => drop(delivery?.release()),
                     None => return Ok(()),
                 },
@@ -123,7 +123,7 @@ impl Messages<'_> {
                         let arrived = *printer.arrived.borrow();
                         self.acknowledge(arrived);
                     }
-                    // It cannot print any more, and says why when it is ended.
+                    // The printer has stopped; ending it returns the reason.
                     Err(_) => return Ok(()),
                 },
                 Some(answer) = self.answers.next(), if !self.answers.is_empty() => {
@@ -138,7 +138,7 @@ impl Messages<'_> {
         }
     }
 
-    /// Who holds that many gets no more.
+    /// Limits the consumer to `count` held messages.
     fn hold_at_most(&mut self, count: u32, consumer: &Consumer) {
         if self.asked_for != count {
             self.asked_for = count;
@@ -146,16 +146,16 @@ impl Messages<'_> {
         }
     }
 
-    /// When whoever reads has taken nothing for a lease, if nothing moves before.
+    /// When the reader counts as stalled: after one lease duration without progress.
     fn stuck_at(&self) -> Option<Instant> {
         let waits = !self.held.is_empty() && !self.is_stuck;
         waits.then(|| self.moved + self.lease.max(LAST_MAX))
     }
 
-    /// Others get what nobody reads here. Only what is being printed stays, until that goes on.
+    /// Releases the unprinted messages to other consumers. Only the one being printed is kept, until the reader resumes.
     fn give_back_unprinted(&mut self, printer: &Printer, consumer: &Consumer) {
         self.is_stuck = true;
-        // First: what is given back would otherwise come again.
+        // Lower the limit first, or the released messages would be delivered here again.
         self.hold_at_most(1, consumer);
         let begun = self.held.len().saturating_sub(printer.withdraw());
         for delivery in self.held.drain(begun..) {
@@ -176,7 +176,7 @@ impl Messages<'_> {
         let _ = printer.texts.try_send(text);
     }
 
-    /// So many have arrived by now.
+    /// Acknowledges the messages that have reached the reader; `arrived` is the running total.
     fn acknowledge(&mut self, arrived: u64) {
         self.moved = Instant::now();
         self.is_stuck = false;
@@ -204,12 +204,12 @@ impl Messages<'_> {
     }
 }
 
-/// A thread that prints: whoever reads may be slow, and meanwhile leases are extended and signals heard.
+/// A thread that prints, so that leases are extended and signals handled while the reader is slow.
 struct Printer {
     texts: mpsc::Sender<Vec<u8>>,
-    /// Those that it has not begun with.
+    /// The texts that the thread has not started to print.
     waiting: Arc<Mutex<mpsc::Receiver<Vec<u8>>>>,
-    /// How many of them have arrived.
+    /// How many texts have reached the reader.
     arrived: watch::Receiver<u64>,
     /// Nothing more is to be printed.
     ended: CancellationToken,
@@ -236,22 +236,22 @@ impl Printer {
         }
     }
 
-    /// Takes back what it has not begun with; how many texts.
+    /// Withdraws the texts that are not being printed yet, and returns their number.
     fn withdraw(&self) -> usize {
-        // Where it waits for the next text itself, there is none.
+        // If the thread holds the lock, it is waiting for a text, so none is queued.
         let Ok(mut waiting) = self.waiting.try_lock() else {
             return 0;
         };
         std::iter::from_fn(|| waiting.try_recv().ok()).count()
     }
 
-    /// Prints nothing more; how many texts have arrived, and what went wrong with the next one.
+    /// Stops printing. Returns how many texts reached the reader, and the error of the next one.
     async fn end(self) -> (u64, io::Result<()>) {
         self.ended.cancel();
         drop(self.texts);
         let result = match timeout(LAST_MAX, self.thread).await {
             Ok(ended) => ended.unwrap_or_else(|error| Err(io::Error::other(error))),
-            // Somebody may still read it, and somebody else gets it again.
+            // The reader may still read this message, and it is also redelivered.
             Err(_) => Ok(()),
         };
         let arrived = *self.arrived.borrow();

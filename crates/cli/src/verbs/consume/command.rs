@@ -1,7 +1,7 @@
 //! Commands in sessions of their own, which have a time limit.
 //!
-//! Ctrl-C in a terminal goes to the processes in its foreground, which a command is none of: one that has begun may end. And
-//! whatever a command starts can be ended with it.
+//! Ctrl-C goes to the terminal's foreground processes. A command is not among them, so one that has started can finish. Its
+//! session also lets us stop everything that it started.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -21,7 +21,7 @@ use crate::units::show_duration;
 
 /// How long a command may take to end by itself when its time is over.
 const END_MAX: Duration = Duration::from_secs(5);
-/// How often it is looked at meanwhile.
+/// How often to check meanwhile whether it has exited.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// The open files of this process for one command: its three streams, both ends of them while it starts, and the process itself.
 const FILES_PER_COMMAND: libc::rlim_t = 8;
@@ -33,7 +33,7 @@ const FILES_BESIDES: libc::rlim_t = 64;
 pub(super) enum Ended {
     Code(i32),
     BySignal,
-    /// It did not end within this time, and was ended.
+    /// It exceeded this time limit, and was stopped.
     After(Duration),
     /// It ended with 0, but its standard output could not be passed on.
     OutputLost,
@@ -47,7 +47,7 @@ pub(super) struct Ran {
 }
 
 impl Ran {
-    /// Why it failed: its own last words, unless this process knows better.
+    /// Why the command failed: its last line of output, unless this process knows better.
     pub(super) fn reason(&self) -> String {
         match (self.ended, &self.last_line) {
             (Ended::Code(_) | Ended::BySignal, Some(line)) => line.clone(),
@@ -61,7 +61,7 @@ impl Ran {
 pub(super) struct Commands(Arc<Mutex<BTreeSet<libc::pid_t>>>);
 
 impl Commands {
-    /// Runs a command with this input, for so long at most.
+    /// Runs a command with this input and a time limit.
     pub(super) async fn run(
         &self,
         mut command: Command,
@@ -104,7 +104,7 @@ impl Commands {
         }
     }
 
-    /// Kills all that run, with what they started.
+    /// Kills all running commands and the processes that they started.
     pub(super) fn kill(&self) {
         for group in self.lock().iter() {
             signal(*group, libc::SIGKILL);
@@ -125,7 +125,7 @@ impl Commands {
     }
 }
 
-/// Raises the limit of open files as far as so many commands at a time need, and no further: they inherit it.
+/// Raises the open-file limit as far as this many concurrent commands need, and no further: they inherit it.
 pub(super) fn allow_files_for(commands: u16) {
     let wanted = FILES_BESIDES + FILES_PER_COMMAND * libc::rlim_t::from(commands);
     let mut limit = libc::rlimit {
@@ -144,8 +144,8 @@ pub(super) fn allow_files_for(commands: u16) {
 
 /// Starts a command as the first process of a session, and of a process group of the same number.
 ///
-/// It has no terminal then, and what asks there for a password fails at once. In the background of ours it would be stopped, and
-/// hang.
+/// The command then has no terminal, so a password prompt fails at once. In the background of our terminal it would be
+/// stopped, and hang.
 pub(super) fn in_own_session(command: &mut Command) {
     // SAFETY: setsid is async-signal-safe and touches no memory of the parent.
     unsafe {
@@ -161,7 +161,7 @@ async fn end_of(child: &mut Child, input: &[u8]) -> io::Result<ExitStatus> {
     let stdin = child.stdin.take();
     let feeding = async move {
         if let Some(mut stdin) = stdin {
-            // Who has read enough may go.
+            // The command may exit without reading all of its input.
             let _ = stdin.write_all(input).await;
         }
         std::future::pending::<io::Result<ExitStatus>>().await
@@ -179,7 +179,7 @@ struct Group<'a> {
 }
 
 impl Group<'_> {
-    /// Asks all of them to end, and kills those that have not after a while.
+    /// Asks all processes of the group to exit, and kills those that remain after a while.
     async fn end(&self, child: &mut Child) -> io::Result<()> {
         signal(self.id, libc::SIGTERM);
         let all_ended = async {
@@ -204,7 +204,7 @@ impl Drop for Group<'_> {
     }
 }
 
-/// Sends a signal to a process group, 0 for none; whether there is anybody to get it.
+/// Sends a signal to a process group; 0 only probes. Returns whether the group has any process.
 fn signal(group: libc::pid_t, number: libc::c_int) -> bool {
     // SAFETY: it touches no memory. The group has the number of a process that we started, which no other process gets
     // while anybody is left in the group.

@@ -23,7 +23,7 @@ pub(super) fn watch(
     });
     let lost = CancellationToken::new();
     let (is_lost, stop) = (lost.clone(), stop.clone());
-    // It ends with the consumer.
+    // The task ends with the consumer.
     tokio::spawn(async move {
         if queue.replaced().await.is_some() {
             is_lost.cancel();

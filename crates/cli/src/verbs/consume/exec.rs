@@ -25,7 +25,7 @@ use crate::units::{plural, show_duration};
 
 /// The exit code with which a command says that a message is hopeless: EX_DATAERR of sysexits.h.
 const EXIT_REJECT: i32 = 65;
-/// The exit code with which a command says "not now", where it may: EX_TEMPFAIL.
+/// The exit code with which a command postpones a message, if that is enabled: EX_TEMPFAIL.
 const EXIT_NOT_NOW: i32 = 75;
 /// The exit codes with which the shell says that there is no such command, or that it cannot be run.
 const EXIT_NO_COMMAND: RangeInclusive<i32> = 126..=127;
@@ -43,15 +43,15 @@ pub(super) struct Work<'a> {
     lost: u64,
 }
 
-/// What came of a message.
+/// The result of processing a message.
 struct Done {
     message_id: u64,
     key: Option<String>,
     is_acknowledged: bool,
     began: Instant,
-    /// The command works: it did what it should, or found the message hopeless.
+    /// Whether the command is healthy: it succeeded, or rejected the message.
     is_well: bool,
-    /// The lease was still there.
+    /// Whether the message was settled while its lease was valid.
     is_settled: bool,
 }
 
@@ -92,14 +92,14 @@ impl<'a> Work<'a> {
         }
     }
 
-    /// How many messages it worked on.
+    /// Returns how many messages were processed.
     pub(super) async fn run(
         mut self,
         mut consumer: Consumer,
         stop: &CancellationToken,
     ) -> Result<u64> {
         let taken = self.take(&mut consumer, stop).await;
-        // What was not begun goes back at once, however long the others take.
+        // Messages that were not started are released at once, however long the others take.
         consumer.stop();
         let waiting = self.keys.take_waiting();
         let (_, ended) = tokio::join!(give_back(waiting.into_iter()), self.all_ended(stop));
@@ -171,7 +171,7 @@ impl<'a> Work<'a> {
         Ok(())
     }
 
-    /// Lets the commands end that run; the first thing that goes wrong.
+    /// Waits for the running commands, and returns the first error.
     async fn all_ended(&mut self, stop: &CancellationToken) -> Result {
         let mut result = Ok(());
         let mut is_told = false;
@@ -192,7 +192,7 @@ impl<'a> Work<'a> {
     }
 }
 
-/// What is the same for each message.
+/// The settings and state shared by all messages.
 struct Worker {
     command: String,
     global: Global,
@@ -201,13 +201,13 @@ struct Worker {
     source: Source,
     /// How long the command may take.
     limit: Duration,
-    /// How long a message waits whose command failed, if it is not for the queue to say.
+    /// The retry delay after a failed command, if it overrides the queue's.
     retry_after: Option<Duration>,
-    /// How long one waits whose command says "not now", if it may.
+    /// The delay of a message whose command says "not now", if that is enabled.
     not_now: Option<Duration>,
     commands: Commands,
     fates: Fates,
-    /// The command has ended well once: so it can be run.
+    /// Whether the command has worked once, which proves that it can be run.
     has_run: AtomicBool,
 }
 
@@ -242,7 +242,7 @@ impl Worker {
                 Some(Failed::Rejected),
                 delivery.reject_because(ran.reason()),
             ),
-            // It died of that, as far as can be told.
+            // The command most likely failed because the reader of its output is gone.
             Ended::Code(_) | Ended::BySignal | Ended::OutputLost if is_reader_gone() => {
                 return Err(unread(delivery).await);
             }
@@ -273,7 +273,7 @@ impl Worker {
         })
     }
 
-    /// There is no such command, as far as can be told: one that has worked may end with any code.
+    /// Whether the exit code means that the command does not exist. One that has worked before may exit with any code.
     fn is_missing(&self, code: i32) -> bool {
         EXIT_NO_COMMAND.contains(&code) && !self.has_run.load(Ordering::Relaxed)
     }
@@ -303,7 +303,7 @@ impl Worker {
     }
 }
 
-/// The command works, and cannot begin with this message yet.
+/// Postpones a message that the command cannot process yet.
 async fn postpone(delivery: Leased, delay: Duration, began: Instant) -> Result<Done> {
     let message_id = delivery.message_id();
     let key = delivery.group_key().map(str::to_owned);
@@ -328,7 +328,7 @@ async fn postpone(delivery: Leased, delay: Duration, began: Instant) -> Result<D
     })
 }
 
-/// A command that writes to nobody fails whatever its message is: that one goes back, not counted.
+/// Releases the message without counting the delivery: a command whose output has no reader fails on any message.
 async fn unread(delivery: Leased) -> Failure {
     match delivery.release().await {
         Ok(_) => Failure::BrokenPipe,

@@ -57,7 +57,7 @@ impl KeyOrder {
         }
     }
 
-    /// The settlement of the key's message is answered.
+    /// Records that the settlement of the key's message was answered.
     pub(super) fn ended(&mut self, key: String, is_acknowledged: bool) {
         self.busy.remove(&key);
         let mut waiting = self.waiting.iter();

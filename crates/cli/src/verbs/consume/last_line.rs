@@ -25,7 +25,7 @@ impl LastLine {
     }
 }
 
-/// Without colours and other control sequences, and without blanks at its ends.
+/// Strips colours and other control sequences, and trims the line.
 fn plain(line: &str) -> String {
     let mut text = String::new();
     let mut characters = line.chars().peekable();

@@ -32,11 +32,11 @@ use key_order::KeyOrder;
 
 /// The largest prefetch that is chosen here.
 const PREFETCH_MAX: u32 = 10_000;
-/// The lease of a queue that could not be asked for its own.
+/// The lease duration that is assumed if the queue's own cannot be fetched.
 const LEASE: Duration = Duration::from_secs(30);
 
 pub(super) async fn run(context: &Context, mut args: Consume) -> Result {
-    // A look would keep messages for others, and there are none.
+    // Viewing would keep the messages for other consumers, and an exclusive queue has none.
     args.ack |= args.exclusive && args.exec.is_none();
     let commands = Commands::default();
     let running = commands.clone();
@@ -86,7 +86,7 @@ async fn start(context: &Context, args: &Consume) -> Result<Consumer> {
     started.map_err(|error| exclusive::refused(&args.queue, error))
 }
 
-/// How many messages it was done with.
+/// Returns how many messages were handled.
 async fn consume(
     context: &Context,
     args: &Consume,
@@ -94,9 +94,9 @@ async fn consume(
     commands: Commands,
     stop: &CancellationToken,
 ) -> Result<u64> {
-    // Without an answer it is taken for one with the usual settings: they only say what is told of it.
+    // If the lookup fails, default settings are assumed: they only affect what is reported.
     let source = source(args);
-    // Who may publish may have an exclusive queue, without a right on its name.
+    // A user who may publish may have an exclusive queue, without a permission on its name.
     let queue =
         match !args.exclusive || may_here(&context.client, Right::Watch, &args.queue, "").await {
             true => source.get(&context.client).await.unwrap_or_default(),
@@ -120,7 +120,7 @@ async fn consume(
     }
 }
 
-/// A signal is the usual end of a consumer, but not of one that was to do so many messages and has done fewer.
+/// A signal is the usual end of a consumer, but a failure if it has handled fewer messages than --count asks for.
 fn all_counted(args: &Consume, done: u64) -> Result {
     match (args.count, signals::first()) {
         (Some(count), Some(by)) if done < count => Err(Failure::Stopped {
@@ -136,9 +136,9 @@ fn all_counted(args: &Consume, done: u64) -> Result {
     }
 }
 
-/// An end because nothing came reads as if all was done: says what is still to come.
+/// Reports the delayed messages, because an idle exit looks as if all work was done.
 async fn tell_delayed(context: &Context, source: &Source) {
-    // What was asked for is done, whatever comes of this.
+    // The command has succeeded, so a failure of this lookup is ignored.
     let stats = source.calls(&context.client).stats().await;
     let stats = stats.unwrap_or_default();
     if let Some(text) = super::queue::keys::all_wait(context, source, &stats) {
@@ -176,12 +176,12 @@ fn printed(context: &Context, args: &Consume, delivery: &Leased) -> Vec<u8> {
     message::printed(delivery, (context.show, args.raw), message::delivery_line)
 }
 
-/// One body was asked for, and nothing else.
+/// Whether the output is exactly one body and nothing else.
 fn is_only(args: &Consume) -> bool {
     args.raw && args.count == Some(1)
 }
 
-/// Gives messages back, not counted; how many it were.
+/// Releases messages without counting their deliveries, and returns their number.
 async fn give_back(held: impl Iterator<Item = Leased>) -> u64 {
     let releases: Vec<Settling> = held.map(Leased::release).collect();
     let mut given_back = 0;
@@ -191,7 +191,7 @@ async fn give_back(held: impl Iterator<Item = Leased>) -> u64 {
     given_back
 }
 
-/// Refused where settlements came too late.
+/// Fails if any settlement came too late.
 fn all_in_time(lost: u64) -> Result {
     match lost {
         0 => Ok(()),

@@ -1,5 +1,4 @@
-//! How fast commands are begun: after several messages in a row that failed the next one waits, since what they all need may be
-//! away.
+//! Backoff for starting commands: after several messages in a row have failed, the next one waits, since a dependency may be down.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -8,7 +7,7 @@ use tokio::time::Instant;
 
 use crate::units::show_duration;
 
-/// So many messages in a row that failed are no accident. One that always does is no outage.
+/// The number of different messages that must fail in a row to start the backoff. One that always fails is no outage.
 const MESSAGES: usize = 3;
 /// How long the next message waits then; twice as long after each further message that fails.
 const WAIT: Duration = Duration::from_secs(1);
@@ -23,7 +22,7 @@ pub(super) struct Pace {
     slow: Option<Slow>,
 }
 
-/// One command is begun per `wait`, until one ends well.
+/// The backoff state: one command starts per `wait`, until one succeeds.
 #[derive(Debug)]
 struct Slow {
     since: Instant,
@@ -48,14 +47,14 @@ impl Pace {
         *self = Self::default();
     }
 
-    /// A command that began then has failed with this message; true where that slows down what was fast.
+    /// Records that the command started at `began` failed on this message. Returns true if that starts the backoff.
     pub(super) fn failed(&mut self, message_id: u64, began: Instant, now: Instant) -> bool {
         let is_new = self.failed.len() < REMEMBERED_MAX && self.failed.insert(message_id);
         match &mut self.slow {
             // It is one of many that failed for the same reason at the same time.
             Some(slow) if began < slow.since => false,
             Some(slow) => {
-                // Else a few that always fail would be ready again at the end of each wait, and keep all others waiting.
+                // Otherwise a few messages that always fail would be ready again after each wait, and keep all others waiting.
                 if is_new {
                     slow.wait = (slow.wait * 2).min(WAIT_MAX);
                 }
@@ -74,7 +73,7 @@ impl Pace {
         }
     }
 
-    /// What to say where it slows down.
+    /// The remark printed when the backoff starts.
     pub(super) fn told() -> String {
         format!(
             "{MESSAGES} messages in a row failed: the next one waits {}, then longer and longer, up to {}, until a command succeeds",

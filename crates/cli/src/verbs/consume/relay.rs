@@ -37,7 +37,7 @@ struct Stream {
     pipe: Option<pipe::Receiver>,
     target: Target,
     last_line: LastLine,
-    /// Some of it could not be passed on.
+    /// Whether some output could not be passed on.
     is_lost: bool,
 }
 
@@ -53,7 +53,7 @@ impl Relay {
         Ok(Self { output, errors })
     }
 
-    /// Passes on what comes until `end` is there, and then what is left. `end` is not polled while a chunk is written.
+    /// Forwards output until `end` resolves, and then the remainder. `end` is not polled while a chunk is written.
     pub(super) async fn pass_on_until(&mut self, end: impl Future) {
         let mut end = std::pin::pin!(end);
         loop {
@@ -90,7 +90,7 @@ impl Stream {
         }
     }
 
-    /// Makes the pipe, and gives the command's end of it.
+    /// Creates the pipe, and returns the command's end of it.
     fn open(&mut self) -> io::Result<Stdio> {
         let (sender, receiver) = pipe::pipe()?;
         self.pipe = Some(receiver);

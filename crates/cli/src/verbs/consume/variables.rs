@@ -1,4 +1,4 @@
-//! What the environment tells a command: where its parent works, and all of its message but the body.
+//! A command's environment variables: its parent's connection settings, and everything about its message but the body.
 
 use std::ffi::OsString;
 
@@ -13,7 +13,7 @@ use crate::verbs::source::Source;
 const MESSAGE_ID: &str = "TICKETRAIL_MESSAGE_ID";
 const PASSWORD_FILE: &str = "TICKETRAIL_PASSWORD_FILE";
 const HEADER: &str = "TICKETRAIL_HEADER_";
-/// Each is set for each message, empty where it has no such thing: none is left over from a `consume` around this one.
+/// These variables are set for every message, if need be to empty, so that none is inherited from an enclosing `consume`.
 const OF_A_MESSAGE: [&str; 12] = [
     MESSAGE_ID,
     "TICKETRAIL_QUEUE",
@@ -34,7 +34,7 @@ pub(crate) fn is_in_a_command() -> bool {
     std::env::var_os(MESSAGE_ID).is_some()
 }
 
-/// Whether a variable is one by which a command is told of its message.
+/// Whether a variable is one of those that describe a command's message.
 pub(crate) fn is_of_a_message(name: &str) -> bool {
     name.starts_with(HEADER) || OF_A_MESSAGE.contains(&name)
 }
@@ -99,7 +99,7 @@ pub(super) fn set(
 
 /// What a command gets of its parent's login. Commands log their environment, and so do the programs that they start.
 struct HandedOn {
-    /// Those of a login that are set here.
+    /// Whether the command inherits the login variables of this process.
     keeps_variables: bool,
     variable: Option<(&'static str, OsString)>,
     names_context: bool,

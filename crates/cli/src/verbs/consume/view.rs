@@ -18,9 +18,9 @@ use crate::units::{plural, show_count, show_duration};
 const SCREENFUL: u32 = 20;
 /// Lines of a terminal that are left for what is said below the messages.
 const ROWS_SAID: u16 = 2;
-/// The most messages that are held, unless said otherwise.
+/// The default maximum of messages held.
 const HELD_MAX: u32 = 10_000;
-/// Once nothing came for so long, all is shown that is there.
+/// After this long without a message, all available messages count as shown.
 const PAUSE: Duration = Duration::from_millis(500);
 /// How long it may take to find out how many more are ready.
 const ASK_MAX: Duration = Duration::from_secs(1);
@@ -30,7 +30,7 @@ pub(super) fn held_max(args: &Consume) -> u32 {
     most(screenful(), args.count, args.prefetch)
 }
 
-/// `screenful`: of the terminal, if there is one.
+/// The number of messages to hold. `screenful` is how many fit the terminal, if there is one.
 fn most(screenful: Option<u32>, count: Option<u64>, prefetch: Option<u32>) -> u32 {
     let count = count.map(|count| u32::try_from(count).unwrap_or(u32::MAX).max(1));
     match (prefetch, count) {
@@ -49,7 +49,7 @@ fn screenful() -> Option<u32> {
     io::stdout().is_terminal().then(rows)
 }
 
-/// Shows what comes until `held_max` are held; how many it showed.
+/// Shows messages until `held_max` are held, and returns how many were shown.
 pub(super) async fn run(
     context: &Context,
     args: &Consume,
@@ -66,7 +66,7 @@ pub(super) async fn run(
     };
     let seen = look.take(&mut consumer, stop).await;
     let shown = look.shown.len() as u64;
-    // First: what goes back would otherwise come again.
+    // Stop first, or the released messages would be delivered here again.
     consumer.stop();
     let given_back = give_back(look.shown.drain(..)).await;
     let closed = consumer.close().await;
@@ -88,14 +88,14 @@ struct Look<'a> {
     args: &'a Consume,
     held_max: usize,
     shown: Vec<Leased>,
-    /// It was said that they are held.
+    /// Whether the user was told that the messages are held.
     is_told: bool,
 }
 
 impl Look<'_> {
     async fn take(&mut self, consumer: &mut Consumer, stop: &CancellationToken) -> Result {
         let mut last = Instant::now();
-        // From the first message on: nobody else gets it meanwhile.
+        // The hold time starts with the first message, since no other consumer gets it meanwhile.
         let mut until = None;
         while self
             .args

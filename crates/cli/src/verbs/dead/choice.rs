@@ -1,4 +1,4 @@
-//! Whoever chooses a dead letter gets that one. The copies of a message have one id and may lie in one queue, so only the offset names a letter.
+//! Selects exactly the dead letter that the user means. Copies of a message share an id, even in one queue; only the offset is unique.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
@@ -16,9 +16,9 @@ use crate::verbs::command_line::again;
 use crate::verbs::queue::each_message;
 use crate::verbs::source::Source;
 
-/// So many letters of one id are offered to choose from.
+/// The maximum number of dead letters with one id that are offered as choices.
 const OFFERED_MAX: u32 = 50;
-/// So many letters that ids name are looked at.
+/// The maximum number of dead letters that are looked up by id.
 const NAMED_MAX: u32 = 10_000;
 
 /// The one letter that the command is for. Where several fit, the refusal has the whole command for each.
@@ -98,7 +98,7 @@ pub(super) async fn named(
     Ok(!found.is_empty())
 }
 
-/// A filter for the letters that were counted, and none that was given up since: somebody may take long to say yes to their number.
+/// A filter for the dead letters that were counted, excluding later ones: the user may take long to confirm their number.
 pub(super) fn as_counted(
     filter: Option<MessageFilter>,
     counted: &DeadLetterSummary,

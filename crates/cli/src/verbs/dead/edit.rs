@@ -53,7 +53,7 @@ pub(super) async fn run(context: &Context, args: &Edit) -> Result {
     let calls = source.calls(&context.client);
     let replaced = calls.correct_dead_letter(&letter, publication);
     let published = replaced.await.map_err(|error| match draft {
-        // Nobody likes to write it again.
+        // Keeps the draft, so that the user need not write it again.
         Some(draft) => {
             let kept = draft.kept();
             Failure::from(error).hint(format!("what you wrote is in {}", kept.display()))
@@ -95,7 +95,7 @@ fn changes_nothing(args: &Edit) -> bool {
     args.headers.is_empty() && args.remove_header.is_empty() && args.to.is_none()
 }
 
-/// The message as the options want it.
+/// The message with the changes from the options applied.
 fn corrected(old: proto::Message, body: Option<Bytes>, args: &Edit) -> Result<proto::Message> {
     let headers = args.headers.iter();
     let headers = headers.map(|(key, value)| (key.clone(), value.as_str().into()));
@@ -132,7 +132,7 @@ fn read(path: &Path) -> Result<Bytes> {
         .unwrap_or_default())
 }
 
-/// The body as somebody leaves it in an editor, and the file with it; none where it is as it was.
+/// Opens the body in an editor. Returns the draft file and the new body, which is `None` if unchanged.
 async fn edited(body: &[u8]) -> Result<(Draft, Option<Bytes>)> {
     if !consent::can_ask() {
         let text =
@@ -147,7 +147,7 @@ async fn edited(body: &[u8]) -> Result<(Draft, Option<Bytes>)> {
     let set = ["VISUAL", "EDITOR"].map(|name| std::env::var(name).unwrap_or_default());
     let editor = set.into_iter().find(|editor| !editor.is_empty());
     let editor = editor.unwrap_or_else(|| "vi".to_owned());
-    // It may have options, as in `code --wait`.
+    // The editor command may have options, as in `code --wait`.
     let ended = Command::new("sh")
         .args(["-c", &format!("{editor} \"$1\""), "sh"])
         .arg(&file.0)
@@ -184,7 +184,7 @@ fn as_left(before: &str, left: Vec<u8>) -> Option<Bytes> {
     (left != before).then(|| left.into())
 }
 
-/// A file that only its owner reads, and that goes with this.
+/// A file that only its owner can read, removed on drop.
 struct Draft(PathBuf);
 
 impl Draft {
@@ -201,7 +201,7 @@ impl Draft {
         Ok(draft)
     }
 
-    /// The path of the file, which stays.
+    /// Keeps the file, and returns its path.
     fn kept(mut self) -> PathBuf {
         std::mem::take(&mut self.0)
     }
@@ -209,7 +209,7 @@ impl Draft {
 
 impl Drop for Draft {
     fn drop(&mut self) {
-        // It stays, or whoever cleans the folder of temporary files was faster.
+        // An error means that the draft is kept, or that a cleaner of temporary files was faster.
         let _ = fs::remove_file(&self.0);
     }
 }

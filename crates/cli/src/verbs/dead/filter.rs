@@ -1,4 +1,4 @@
-//! Which dead letters: from the options to what the cluster is asked for, and back to options that can be pasted.
+//! Converts the options that select dead letters to an API filter, and back to options that can be pasted.
 
 use ticketrail_client::proto::{Header, header_value};
 use ticketrail_client::{Clock, DeathReason, FailureKind, MessageFilter};
@@ -11,10 +11,10 @@ use crate::show::message;
 use crate::units::{show_count, show_duration};
 use crate::verbs::suggest::quoted;
 
-/// So many ids one filter has at most, and offsets.
+/// The maximum number of ids, and of offsets, in one filter.
 const IDS_MAX: u64 = 1_000;
 
-/// None where all are meant. Ages count from now by the cluster's clock, so that whoever counts first and acts then means the same letters.
+/// The API filter; `None` means all. Ages are resolved now, by the cluster's clock, so a count and a later action match the same letters.
 pub(super) async fn wanted(
     context: &Context,
     filter: &LetterFilter,

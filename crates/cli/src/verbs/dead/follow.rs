@@ -14,7 +14,7 @@ use crate::units::{show_count, show_duration};
 use crate::verbs::source::Source;
 use crate::verbs::suggest::{in_same_place, quoted};
 
-/// Waits until a job has ended, or has itself waited for as long as --timeout says. Whoever stops waiting leaves it running.
+/// Waits until a job ends, or has been blocked for as long as --timeout says. The job keeps running if the caller stops waiting.
 pub(super) async fn to_its_end(context: &Context, job_id: u64) -> Result {
     let mut progress = Progress {
         context,
@@ -59,7 +59,7 @@ pub(super) async fn to_its_end(context: &Context, job_id: u64) -> Result {
     }
 }
 
-/// That a job does not need anybody, and what can be done with it.
+/// The remark that a job continues unattended, and what can be done with it.
 fn goes_on(job_id: u64) -> String {
     format!(
         "job {job_id} goes on without you\n  \
@@ -69,7 +69,7 @@ fn goes_on(job_id: u64) -> String {
     )
 }
 
-/// Tells an undo against what the other job had sent.
+/// Reports the result of an undo, compared with what the original job sent.
 async fn tell_undone(context: &Context, ended: &Job) -> Result {
     // Without an answer there is only what the undo saw itself.
     let jobs = context.client.jobs().await.unwrap_or_default();
@@ -117,7 +117,7 @@ fn tell(context: &Context, ended: &Job, done: &str, count: u64) -> Result {
     }
 }
 
-/// Why some were left alone.
+/// Why the job skipped some dead letters.
 fn left(ended: &Job, count: u64) -> String {
     let letters = dead_letter::letters(count);
     let source = Source::new(&ended.queue, &ended.group);
@@ -156,17 +156,17 @@ fn left(ended: &Job, count: u64) -> String {
     }
 }
 
-/// How far a job is, for people who wait.
+/// Shows a job's progress.
 struct Progress<'a> {
     context: &'a Context,
-    /// At a terminal.
+    /// The progress bar; only at a terminal.
     bar: Option<ProgressBar>,
     wait: Option<Wait>,
-    /// It has waited for too long.
+    /// Cancelled when the job has been blocked for too long.
     is_stuck: CancellationToken,
 }
 
-/// A job cannot go on.
+/// A period during which a job is blocked.
 struct Wait {
     /// What it waits for.
     text: String,
@@ -198,7 +198,7 @@ impl Progress<'_> {
 }
 
 impl Wait {
-    /// `before`: what was so at the last look. Where something moved since, the waiting begins again.
+    /// `before` is the wait at the previous poll. If the job has moved anything since, the wait starts again.
     fn new(text: String, moved: u64, before: Option<Self>) -> Self {
         let before = before.filter(|before| before.text == text && before.moved == moved);
         let since = before.map_or_else(Instant::now, |before| before.since);
@@ -247,7 +247,7 @@ mod tests {
     fn a_job_that_moves_something_is_not_stuck() {
         let text = || "waits until `jobs` is no longer full".to_owned();
         let mut first = Wait::new(text(), 7, None);
-        // No other look is at this time.
+        // A start time that no other poll can have.
         first.since += Duration::from_secs(60);
         let since = first.since;
         let still = Wait::new(text(), 7, Some(first));

@@ -36,7 +36,7 @@ pub(super) async fn list(
     })
     .await?;
     if context.show.is_json() {
-        // What was asked for is shown, whatever comes of this.
+        // The list is shown even if this lookup fails.
         if rest.is_some()
             && let Ok(summary) = counted(context, source, wanted).await
         {
@@ -106,7 +106,7 @@ pub(super) fn look(source: &Source, filter: Option<MessageFilter>) -> PeekReques
     }
 }
 
-/// Counts those that fit.
+/// Counts the dead letters that match.
 pub(super) async fn counted(
     context: &Context,
     source: &Source,
@@ -127,7 +127,7 @@ async fn counting(
     if let Some(bar) = bar {
         bar.finish_and_clear();
     }
-    // Whatever is done with them comes after this.
+    // Counting comes before any change to the dead letters.
     summary.map_err(|error| Failure::from(error).with_effect(Effect::Incomplete))
 }
 
@@ -141,7 +141,7 @@ fn tell_more(context: &Context, summary: &DeadLetterSummary, shown: u32) {
     }
 }
 
-/// Says how many there are, from where and why, and how many of them nobody can move.
+/// Reports how many dead letters there are, from where and why, and how many cannot be moved.
 pub(super) fn tell(context: &Context, source: &Source, summary: &DeadLetterSummary) {
     remark(
         context,
@@ -161,7 +161,7 @@ pub(super) fn tell(context: &Context, source: &Source, summary: &DeadLetterSumma
     }
 }
 
-/// There are none: says so, and where else to look.
+/// Reports that there are no dead letters, and where else to look.
 pub(super) async fn tell_none(context: &Context, source: &Source, filter: &LetterFilter) -> Result {
     if !filter::typed(filter).is_empty() {
         let all = counted(context, source, None).await?;

@@ -56,7 +56,7 @@ pub(super) async fn run(context: &Context, verb: Dead) -> Result {
     }
 }
 
-/// Says something to people, with commands that act where this one does.
+/// Prints a remark whose suggested commands target the same cluster and namespace.
 fn remark(context: &Context, text: &str) {
     show::remark(&in_same_place(text, &context.global));
 }

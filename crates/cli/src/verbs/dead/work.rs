@@ -69,7 +69,7 @@ async fn chosen(
     Ok((wanted, Some(summary)))
 }
 
-/// Where no letter fits there is no job.
+/// Reports that no dead letter matches, so that no job is started.
 async fn nothing(context: &Context, source: &Source, filter: &LetterFilter) -> Result {
     if context.show.is_json() {
         let object = json!({ "job": null, "queue": source.queue, "moved": 0, "left": 0 });
@@ -78,7 +78,7 @@ async fn nothing(context: &Context, source: &Source, filter: &LetterFilter) -> R
     tell_none(context, source, filter).await
 }
 
-/// Refuses a target that is something else than it is said to be, or that sends no letter anywhere.
+/// Refuses a target that is not of the stated kind, or that routes no dead letter anywhere.
 async fn check_target(context: &Context, args: &Redrive) -> Result {
     if let Some(queue) = &args.to {
         let Err(error) = context.client.get_queue(queue).await else {
@@ -189,7 +189,7 @@ pub(super) async fn undo(context: &Context, job_id: u64) -> Result {
                 context,
                 &format!("job {job_id} is cancelled: it sends no more"),
             ),
-            // It was faster.
+            // The job has already ended.
             Err(error) if error.reason() == "JOB_ENDED" => {}
             Err(error) => return Err(error.into()),
         }
@@ -198,7 +198,7 @@ pub(super) async fn undo(context: &Context, job_id: u64) -> Result {
     wait_for(context, &job, false).await
 }
 
-/// Why a job did not begin; it may have, where nobody answered.
+/// Explains why a job did not start. If no answer came, it may have started.
 fn not_begun(error: Error) -> Failure {
     let is_unknown = error.is_outcome_unknown();
     let failure = Failure::from(error);

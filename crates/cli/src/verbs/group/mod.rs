@@ -83,7 +83,7 @@ async fn create(
     Ok(())
 }
 
-/// The cluster would refuse it, too, but by other names.
+/// Refuses retention options on a group. The cluster would, too, but under other names.
 fn refuse_retention(source: &Source, options: &QueueOptions) -> Result {
     match options.retention.first_given() {
         Some(option) => Err(Failure::Usage(format!(
@@ -126,7 +126,7 @@ async fn list(context: &Context, stream: Option<&str>) -> Result {
     Ok(())
 }
 
-/// That a stream has no groups, or that no stream has any; and the next step.
+/// The remark that a stream has no groups, or that no stream has any, with the next step.
 pub(super) fn none_yet(stream: Option<&str>) -> String {
     let (what, name) = match stream {
         Some(stream) => (format!("`{stream}` has no groups"), quoted(stream)),
@@ -239,7 +239,7 @@ async fn set_paused(context: &Context, source: &Source, paused: bool) -> Result 
 
 async fn delete(context: &Context, source: &Source, consent: Consent) -> Result {
     let calls = source.calls(&context.client);
-    // Before: afterwards nobody knows.
+    // Fetched first, because this is not available afterwards.
     let group = calls.get().await.map_err(before_anything)?;
     let losses = [Contents::from(&group).deleted()];
     if !loss::confirm(context, consent, &losses).await? {
@@ -285,7 +285,7 @@ fn before_anything(error: Error) -> Failure {
     Failure::from(error).with_effect(Effect::Nothing)
 }
 
-/// Says something to people, with commands that act where this one does.
+/// Prints a remark whose suggested commands target the same cluster and namespace.
 fn remark(context: &Context, text: &str) {
     if !context.show.is_json() {
         show::remark(&in_same_place(text, &context.global));

@@ -9,10 +9,10 @@ use super::{Node, PEERS_ABOVE, quoted_in_toml};
 use crate::failure::{Failure, Result};
 use crate::show;
 
-/// Any one of them that is up is enough.
+/// The maximum number of members to join through. One that is up is enough.
 const THROUGH_MAX: usize = 5;
 
-/// See the top of the file.
+/// What is known about the running cluster that new nodes join.
 pub(super) struct Cluster {
     pub(super) members: Vec<Member>,
     /// The lowest number that no node ever had there.
@@ -22,7 +22,7 @@ pub(super) struct Cluster {
     pub(super) closed_id: Option<String>,
 }
 
-/// A node that is there, or should be.
+/// A member of the cluster, whether it is up or not.
 pub(super) struct Member {
     pub(super) id: u64,
     /// Where clients reach it, `host:port`.
@@ -60,7 +60,7 @@ impl Cluster {
                 id: known.node_id,
                 address: address.to_owned(),
                 endpoint: asked.map_or(address, |(_, asked)| asked).to_owned(),
-                // An empty disk that waits for its number answers, too.
+                // A node with an empty disk that waits for its id answers, too.
                 is_up: known.own.is_some_and(|own| own.commit_index > 0),
             })
         });
@@ -112,7 +112,7 @@ impl Cluster {
         up.all(|member| self.tls.has(member.id))
     }
 
-    /// The lines of the settings for whoever comes in here.
+    /// The lines of settings with which a node joins this cluster.
     pub(super) fn entrance(&self) -> String {
         format!(
             "\

@@ -8,7 +8,7 @@ use crate::show;
 
 pub(super) const TOKEN_FILE: &str = "admin.token";
 
-/// See the top of the file.
+/// The first administrator of a new cluster.
 pub(super) struct FirstAdmin {
     pub(super) token_file: PathBuf,
     /// The token's id and hash: all that the nodes get.

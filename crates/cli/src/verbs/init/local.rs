@@ -9,12 +9,12 @@ use super::quoted_in_toml;
 use crate::args::Validity;
 use crate::failure::Result;
 
-/// Where they are in the data folder.
+/// The location of the files of `dev --secure` in the data folder.
 #[derive(Debug)]
 pub(crate) struct SecureFiles(PathBuf);
 
 impl SecureFiles {
-    /// Writes them for the nodes from 1 to `nodes`, unless an earlier start has.
+    /// Writes the files for nodes 1 to `nodes`, unless an earlier start has.
     pub(crate) fn in_folder(folder: &Path, nodes: u64) -> Result<Self> {
         let own = Self(folder.to_owned());
         if is_there(&own.settings(1)) {

@@ -23,7 +23,7 @@ use crate::args::Init;
 use crate::failure::{Failure, Result};
 use crate::show;
 
-/// As `ticketrail dev` has them.
+/// The port offsets are the same as in `ticketrail dev`.
 const PEERS_ABOVE: u16 = 100;
 const METRICS_ABOVE: u16 = 200;
 const PORT_MAX: u16 = u16::MAX - METRICS_ABOVE;
@@ -134,7 +134,7 @@ pub(super) async fn run(context: &Context, args: &Init) -> Result {
     Ok(())
 }
 
-/// How to reach the nodes, and what is unwise about them.
+/// Prints how to reach the nodes, and warnings about the setup.
 fn tell_the_rest(
     nodes: &[Node],
     cluster: Option<&Cluster>,
@@ -212,7 +212,7 @@ fn next(node: &Node, file: &str, has_key: bool) -> Vec<String> {
         true => vec![format!("ticketrail serve --config {file}")],
         false => service::commands(node, file, has_key),
     };
-    // The old one goes when the new one votes, and not before.
+    // The old node is removed only once the new one is a voter.
     let then = node.replaces.map(|lost| {
         format!(
             "ticketrail cluster promote {} --wait --timeout 24h && ticketrail cluster remove {lost}",
@@ -315,7 +315,7 @@ listen = {metrics}
     )
 }
 
-/// As the node will read it.
+/// Validates the settings as the node will read them.
 fn check(text: &str) -> Result {
     let written = toml::from_str::<WrittenConfig>(text).map_err(|error| error.to_string());
     let checked = written.and_then(|written| written.validate().map_err(|error| error.to_string()));

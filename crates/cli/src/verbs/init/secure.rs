@@ -16,9 +16,9 @@ use crate::failure::{Failure, Result};
 /// The TLS of the new nodes.
 pub(super) struct Secure {
     pub(super) folder: CaFolder,
-    /// One for each node, in their order.
+    /// One certificate for each node, in order.
     issued: Vec<New>,
-    /// Only a new cluster, or one that requires TLS already. Else the new node would refuse its peers and their clients.
+    /// Whether TLS is required: only if the cluster is new or requires it already. Else the node would refuse its peers and their clients.
     requires: bool,
     between_nodes: bool,
 }
@@ -42,7 +42,7 @@ impl Secure {
     }
 
     fn of_new_cluster(args: &Init, nodes: &[Node], files: &mut FileSet) -> Result<Self> {
-        // A node of one cluster would be a node of the other.
+        // With a shared CA, a node of one cluster would be accepted by the other.
         if let (None, Some(there)) = (&args.ca_dir, CaFolder::file_in(&args.to)) {
             return Err(Failure::Refused(format!(
                 "`{}` is there already, and each cluster should have a CA of its own: name another folder with --to. To use this CA \

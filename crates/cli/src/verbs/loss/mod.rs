@@ -155,7 +155,7 @@ impl Contents {
         self.loss(count, std::iter::repeat(count))
     }
 
-    /// The loss of so many messages, among them all that a stream keeps. Any others are delayed, so no group has got them yet.
+    /// The loss of `messages` messages, including all that a stream keeps. Any others are delayed, so no group has got them yet.
     pub(super) fn with_all_kept(&self, messages: u64) -> Loss {
         let kept = self.stats.kept;
         let groups = self.groups.iter().map(|group| {

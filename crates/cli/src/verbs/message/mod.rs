@@ -51,7 +51,7 @@ async fn events(context: &Context, id: u64) -> Result {
     Ok(())
 }
 
-/// Says something to people, with commands that act where this one does.
+/// Prints a remark whose suggested commands target the same cluster and namespace.
 fn remark(context: &Context, text: &str) {
     show::remark(&in_same_place(text, &context.global));
 }

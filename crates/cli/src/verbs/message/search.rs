@@ -34,7 +34,7 @@ pub(super) async fn run(context: &Context, args: &Search) -> Result {
     if let Some(bar) = bar {
         bar.finish_and_clear();
     }
-    // Also what was found before an error or a signal.
+    // Matches found before an error or a signal are printed, too.
     if !progress.rows.is_empty() {
         let table = found::table(&progress.rows, args.all_namespaces);
         context.show.line(&table)?;

@@ -13,16 +13,16 @@ use crate::failure::{Effect, Failure, Result};
 use crate::show;
 use crate::units::{plural, show_count};
 
-/// So many of the first messages of a name the cluster knows again for ever.
+/// How many of a producer's first messages the cluster recognises for ever.
 const FIRST_KNOWN: u64 = 4;
-/// So many of the last ones it knows at most; a few of them for ever.
+/// The maximum number of its last messages that the cluster recognises; a few of them for ever.
 const LAST_KNOWN_MAX: u64 = 1_024;
-/// How many of them are compared at a time.
+/// How many messages are compared at a time.
 const AT_A_TIME: usize = 16;
-/// What some editors put before a text in UTF-8.
+/// The UTF-8 byte order mark, which some editors write.
 const MARK: &[u8] = b"\xEF\xBB\xBF";
 
-/// Opens the name, if it is as it must be. Without one it is a producer for this run alone.
+/// Opens the named producer, if it is in the required state. Without a name, the producer is for this run only.
 pub(super) async fn open(context: &Context, args: &Publish) -> Result<OpenedProducer> {
     let name = args.idempotent.as_deref().unwrap_or_default();
     let expected = match args.name_must_be {
@@ -47,7 +47,7 @@ pub(super) async fn open(context: &Context, args: &Publish) -> Result<OpenedProd
     })
 }
 
-/// The name that is published under, as it is now.
+/// The current state of the named producer.
 pub(super) struct Before<'a> {
     pub(super) context: &'a Context,
     pub(super) args: &'a Publish,
@@ -61,10 +61,10 @@ pub(super) struct Changed {
 }
 
 impl Before<'_> {
-    /// Takes as many messages from the input as were stored before, and sends those again that the cluster may know: it says
-    /// which is another one, and stores none of them. Then publishes those that --correct names; how many.
+    /// Reads as many messages as were stored before, and resends those that the cluster may recognise: it reports which differ, and
+    /// stores none of them. Then publishes those that --correct names, and returns their number.
     ///
-    /// Nothing behind them is sent before all of this is answered, since the cluster would take it.
+    /// No later message is sent until all of this is answered, since the cluster would store it.
     pub(super) async fn compare(&self, input: &mut Input<'_>) -> Result<u64> {
         let args = self.args;
         let is_stored = |number: &u64| *number > args.skip && *number <= self.last();
@@ -111,7 +111,7 @@ impl Before<'_> {
         place.number - self.args.skip
     }
 
-    /// Those that differ, up to the second one that --correct does not name: that is another input.
+    /// The messages that differ. Stops at the second one that --correct does not name, which indicates a different input.
     async fn changed(&self, input: &mut Input<'_>) -> Result<Vec<Changed>> {
         let mut checks = FuturesOrdered::new();
         let (mut changed, mut unnamed) = (Vec::new(), 0);
@@ -141,7 +141,7 @@ impl Before<'_> {
         self.sequence(place) <= FIRST_KNOWN || self.last() - place.number < LAST_KNOWN_MAX
     }
 
-    /// The message, where the cluster knows another one in its place, and not this one as its correction.
+    /// Returns the message if the cluster has a different one in its place, and this one is not its correction.
     async fn check(&self, place: Place, body: Bytes) -> Result<Option<Changed>> {
         let forms = undecoded(&body, place.number == 1);
         for form in std::iter::once(body.clone()).chain(forms) {
@@ -153,13 +153,13 @@ impl Before<'_> {
         Ok((!self.is_corrected(&changed).await?).then_some(changed))
     }
 
-    /// Sends this body again under its old sequence: nothing where the cluster knows another one.
+    /// Resends this body under its old sequence. Returns `None` if the cluster knows a different one.
     pub(super) async fn known(&self, place: Place, body: Bytes) -> Result<Option<Published>> {
         self.send(self.producer, self.sequence(place), place, body)
             .await
     }
 
-    /// Publishes a body under a sequence: nothing where another one is stored under it.
+    /// Publishes a body under a sequence. Returns `None` if a different one is stored under it.
     pub(super) async fn send(
         &self,
         producer: &OpenedProducer,
@@ -191,7 +191,7 @@ fn undecoded(body: &[u8], is_first: bool) -> Vec<Bytes> {
         }
         lines.push(*byte);
     }
-    // Only the last message of a file may end without one.
+    // Only the last message of a file may lack a line end.
     let ended = [&lines[..], b"\r"].concat();
     let mut forms = vec![ended, lines, body.to_vec()];
     if is_first {
@@ -206,7 +206,7 @@ fn undecoded(body: &[u8], is_first: bool) -> Vec<Bytes> {
     forms.into_iter().map(Bytes::from).collect()
 }
 
-/// Says how far the name is, before new messages are sent: who misspelt it may still stop them.
+/// Reports the producer's progress before new messages are sent, so that a user who misspelt its name can still stop them.
 pub(super) fn tell(context: &Context, args: &Publish, stored_before: u64) {
     let Some(name) = args.idempotent.as_deref() else {
         return;

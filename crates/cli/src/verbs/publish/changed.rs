@@ -1,4 +1,4 @@
-//! An input that is not what its --idempotent name stored: what differs, and the commands that go on.
+//! Errors for an input that differs from what its --idempotent name stored: what differs, and the commands to continue.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -15,18 +15,18 @@ use crate::records::Split;
 use crate::units::{plural, show_count};
 use crate::verbs::command_line::again;
 
-/// The cluster keeps only a digest of a message, so each beginning of a line is tried: up to this length, which are 8 MiB in all.
+/// The longest prefix of a line that is tried, 8 MiB in all. The cluster keeps only a digest of a message, so every prefix is tried.
 const PART_BYTES_MAX: usize = 4_096;
-/// How many of them are tried at a time.
+/// How many prefixes are tried at a time.
 const AT_A_TIME: usize = 64;
-/// So many characters are shown of each end of a long message.
+/// How many characters are shown at each end of a long message.
 const END_CHARS: usize = 60;
 
 const BELONGS: &str = "a name is for one input, which may only grow at its end; the queue or exchange, the headers and the \
                        properties belong to it";
 
 impl Before<'_> {
-    /// One message differs, and the others that can be compared do not.
+    /// The error for one message that differs while all other comparable ones match.
     pub(super) async fn one_changed(&self, changed: &Changed) -> Failure {
         let number = changed.place.number.to_string();
         let mut correct = vec!["--correct", &number];
@@ -41,7 +41,7 @@ impl Before<'_> {
                 ))
                 .hint(self.under_another_name(changed));
         };
-        // What has grown in the middle of a line may end in the middle of another one now.
+        // A file that has grown from the middle of a line may now end in the middle of another.
         if !self.args.whole_lines && split(self.args) != Split::Whole {
             correct.push("--whole-lines");
         }
@@ -67,11 +67,11 @@ impl Before<'_> {
         }
     }
 
-    /// Several messages differ, and this is the first.
+    /// The error for several messages that differ, starting with `first`.
     pub(super) fn another_input(&self, first: &Changed) -> Failure {
         let refusal = self.differs(first).hint(BELONGS);
         let refusal = refusal.hint(self.under_another_name(first));
-        // What differs from its first message on is hardly an edited input, and skipping would lose its beginning.
+        // An input that differs from its first message on is hardly an edited one, and skipping would lose its beginning.
         if self.sequence(first.place) == 1 {
             return refusal;
         }
@@ -83,7 +83,7 @@ impl Before<'_> {
         ))
     }
 
-    /// The input ends after so many messages, and none that can be compared differs.
+    /// The error for an input that ends early, after `found` messages, with no comparable one differing.
     pub(super) fn shorter(&self, found: u64) -> Failure {
         let stored = self.producer.last_sequence();
         let refusal = refusal(&format!(
@@ -136,7 +136,7 @@ impl Before<'_> {
         )
     }
 
-    /// The same each time for the same input: who follows the advice twice publishes once.
+    /// Suggests a new name. It is stable for the same input, so following the advice twice publishes once.
     fn another_name(&self, changed: &Changed) -> String {
         let mut hasher = DefaultHasher::new();
         (&self.args.key, changed.place.number, &changed.body).hash(&mut hasher);
@@ -152,7 +152,7 @@ impl Before<'_> {
     }
 }
 
-/// With the reason that the cluster gives for another message under an old sequence.
+/// An error with the reason that the cluster returns for a different message under an old sequence.
 fn refusal(what: &str) -> Failure {
     let refusal = Refusal {
         code: Code::FailedPrecondition as i32,
@@ -163,7 +163,7 @@ fn refusal(what: &str) -> Failure {
     Error::from(&refusal).into()
 }
 
-/// A body in one line, with half a character as its bytes; of a long one both ends.
+/// A body in one line. A partial character is shown as bytes, and a long body by its two ends.
 fn shown(body: &[u8]) -> String {
     let mut characters: Vec<char> = Vec::new();
     for chunk in body.utf8_chunks() {

@@ -10,7 +10,7 @@ use super::go_on::refused;
 use crate::failure::Result;
 use crate::show;
 
-/// So much of a name stands in that of a correction, which may have 255 bytes.
+/// How many bytes of a producer's name go into the name of a correction, which may have 255 bytes.
 const NAME_BYTES_MAX: usize = 200;
 
 impl Before<'_> {
@@ -21,7 +21,7 @@ impl Before<'_> {
         let producer = match opened.await {
             Ok(producer) if producer.last_sequence() > 0 => producer,
             Ok(_) => return Ok(false),
-            // A cluster that is being upgraded from release 0.1.0 cannot be asked so.
+            // A cluster that is being upgraded from release 0.1.0 does not support this query.
             Err(error) if error.is(Reason::ProducerNotFound) || error.is(Reason::NotYet) => {
                 return Ok(false);
             }
@@ -32,7 +32,7 @@ impl Before<'_> {
         Ok(known.await?.is_some())
     }
 
-    /// Publishes these messages; how many they are.
+    /// Publishes these corrections, and returns their number.
     pub(super) async fn correct(&self, all: &[Changed]) -> Result<u64> {
         for changed in all {
             let place = changed.place;
@@ -63,7 +63,7 @@ impl Before<'_> {
         }
     }
 
-    /// With a part of the producer's id: a name that is deleted and used again has no corrections.
+    /// The name includes part of the producer's id, so a name that is deleted and reused has no corrections.
     fn name_of_correction(&self, changed: &Changed) -> String {
         let id = show::hex(self.producer.id());
         format!(
@@ -75,7 +75,7 @@ impl Before<'_> {
     }
 }
 
-/// A name that leaves space for an ending.
+/// Truncates a name to leave room for a suffix.
 pub(super) fn shortened(name: &str) -> &str {
     let mut ends = (0..=name.len().min(NAME_BYTES_MAX)).rev();
     &name[..ends.find(|end| name.is_char_boundary(*end)).unwrap_or(0)]

@@ -1,4 +1,4 @@
-//! Messages that wait for their time: when that is, and how they are taken back until then.
+//! Delayed messages: when they are due, and how to cancel them until then.
 
 use serde_json::Value;
 use ticketrail_client::Published;
@@ -11,10 +11,10 @@ use crate::times::show_local;
 use crate::units::{show_about, show_duration};
 use crate::verbs::suggest::in_same_place;
 
-/// So many ranges of ids stand in a remark.
+/// The maximum number of id ranges in a remark.
 const TOLD_MAX: usize = 20;
 
-/// The ids of messages, neighbours together.
+/// Message ids, with consecutive ones merged into ranges.
 #[derive(Debug, Default)]
 pub(super) struct Waiting(Vec<Ids>);
 
@@ -34,7 +34,7 @@ impl Waiting {
         }
     }
 
-    /// As `ticketrail cancel` takes them.
+    /// The ids in the form that `ticketrail cancel` accepts.
     pub(super) fn json(&self) -> Value {
         self.0.iter().map(ToString::to_string).collect()
     }
@@ -78,7 +78,7 @@ pub(super) fn in_words(args: &Publish) -> String {
     }
 }
 
-/// Says how to take them back.
+/// Prints how to cancel the messages.
 pub(super) fn tell(context: &Context, args: &Publish, ids: &Waiting) {
     let is_past = args
         .due

@@ -1,4 +1,4 @@
-//! Where many messages stopped on their way, and how to go on.
+//! Errors of a bulk publish: where it stopped, and how to resume.
 
 use std::io;
 
@@ -19,9 +19,9 @@ pub(super) fn refused(args: &Publish, place: Place, error: Error) -> Failure {
     let is_fenced = error.is(Reason::ProducerFenced);
     let is_deleted = error.is(Reason::UnknownProducer);
     let is_unknown = error.is_outcome_unknown();
-    // What a cluster does not know before it is upgraded is wrong for a while only.
+    // A field that the cluster does not support until it is upgraded is only temporarily invalid.
     let is_wrong = error.field().is_some() && !error.is(Reason::NotYet);
-    // What an option says is so in each message.
+    // An option applies to every message.
     let is_option = error.field().and_then(option).is_some();
     let failure = explained(args, error);
     let failure = match split(args) {
@@ -52,7 +52,7 @@ pub(super) fn refused(args: &Publish, place: Place, error: Error) -> Failure {
     }
 }
 
-/// The input cannot be read behind so many messages.
+/// The error for an input that became unreadable after `read` messages.
 pub(super) fn unreadable(args: &Publish, read: u64, error: &io::Error) -> Failure {
     let mut lines = vec![format!("{}: {error}", source(args))];
     if split(args) != Split::Whole
@@ -84,13 +84,13 @@ pub(super) fn lacks_field(args: &Publish, place: Place, lack: &str) -> Failure {
     Failure::Refused(lines.join("\n  "))
 }
 
-/// That the last message was not published, since it is still being written, and how it will be.
+/// The remark that the last message was left out because it is still being written, and how to publish it.
 pub(super) fn left_out(args: &Publish, place: Place) -> String {
     let skip = match &args.idempotent {
         None if place.number - 1 > args.skip => format!(" with --skip {}", place.number - 1),
         _ => String::new(),
     };
-    // Alone it stands for --lines, without which all of the input would be one message.
+    // --whole-lines alone implies --lines, without which the whole input would be one message.
     let finished = match split(args) == Split::Lines && !args.split.lines {
         true => "with --lines in the place of --whole-lines",
         false => "without --whole-lines",
@@ -101,14 +101,14 @@ pub(super) fn left_out(args: &Publish, place: Place) -> String {
     )
 }
 
-/// How to publish the rest of an input, of which so many messages are stored.
+/// How to publish the rest of an input after `stored` messages.
 fn go_on(stored: u64) -> String {
     format!(
         "the messages before it are stored: to continue, run the same command with --skip {stored}"
     )
 }
 
-/// How far it was when the signal came, and how to go on.
+/// The error after a signal: how far publishing got, and how to resume.
 pub(super) fn stopped(args: &Publish, by: SignalKind, tally: &Tally) -> Failure {
     let spot = match tally.last {
         Some(place) => format!("behind {}", place.in_words(args)),

@@ -18,7 +18,7 @@ const RECORDS_AHEAD: usize = 1_024;
 /// Where a message begins in the input.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Place {
-    /// Of the message, from 1.
+    /// The message's number, from 1.
     pub(super) number: u64,
     pub(super) line: u64,
 }

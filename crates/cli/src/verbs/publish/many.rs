@@ -22,9 +22,9 @@ use crate::units::{plural, show_about, show_count};
 
 /// How many confirms wait to be looked at: more than can be unconfirmed.
 const CONFIRMS_AHEAD: usize = 4_096;
-/// How long a signal leaves for the confirms of what was sent.
+/// How long to wait after a signal for outstanding confirms.
 const CONFIRMED_WITHIN: Duration = Duration::from_secs(2);
-/// How often it is looked whether the count stands still.
+/// How often to check whether publishing has stalled.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// How often progress is drawn.
 const DRAW_EVERY: Duration = Duration::from_millis(100);
@@ -97,11 +97,11 @@ async fn send(
     confirms: mpsc::Sender<(Place, Confirm)>,
 ) -> Result {
     while let Some((place, body)) = input.next().await? {
-        // First, so that nothing is sent without being counted, wherever this is dropped.
+        // Reserve first, so that no message is sent uncounted, wherever this future is dropped.
         let Ok(permit) = confirms.reserve().await else {
             break;
         };
-        // If the producer is over, one of the confirms says why.
+        // If the producer has ended, one of the confirms has the reason.
         let Ok(confirm) = producer.send(publication(args, body)).await else {
             break;
         };
@@ -114,21 +114,21 @@ async fn send(
 #[derive(Debug, Default)]
 pub(super) struct Tally {
     stored: u64,
-    /// Those of them that are confirmed and in no queue.
+    /// Messages that were confirmed but reached no queue.
     dropped: u64,
-    /// Those of them that had been stored before.
+    /// Messages that had been stored before.
     duplicates: u64,
-    /// The ids of those that are stored and wait for their time.
+    /// The ids of the stored messages that are delayed.
     ids: Waiting,
-    /// The last one that is stored.
+    /// The last stored message.
     pub(super) last: Option<Place>,
     failed: Option<(Place, Error)>,
     /// The signal after which the confirms did not come in time, and how many did not.
     given_up: Option<SignalKind>,
     pub(super) unconfirmed: u64,
-    /// Old ones that had changed, and were published once more.
+    /// Earlier messages that had changed, and were published again.
     corrected: u64,
-    /// The one at the end that is still being written.
+    /// The last message of the input, if it is still being written.
     unfinished: Option<Place>,
 }
 
@@ -157,7 +157,7 @@ async fn count(
                     tally.stored += 1;
                     tally.dropped += u64::from(published.queues == 0 && !published.duplicate);
                     tally.duplicates += u64::from(published.duplicate);
-                    // Beside other publishers hardly two ids are neighbours, and each takes space.
+                    // With concurrent publishers few ids are consecutive, so each takes memory.
                     if are_delayed && !super::is_deduplicated(has_ids, &published) {
                         tally.ids.add(&published);
                     }
@@ -171,7 +171,7 @@ async fn count(
             },
             by = &mut too_late => {
                 tally.given_up = Some(by);
-                // The one that was waited for, and those behind it.
+                // The confirm that was awaited, and those after it.
                 tally.unconfirmed = 1 + waiting.len() as u64;
                 break;
             }
@@ -259,7 +259,7 @@ fn dropped_in_words(dropped: u64, stored: u64) -> String {
     format!("{dropped}{more} reached no queue, and {were} dropped")
 }
 
-/// How it was at the last look.
+/// The state at the previous check.
 #[derive(Debug, Default)]
 struct Seen {
     stored: u64,
@@ -268,7 +268,7 @@ struct Seen {
 }
 
 impl Seen {
-    /// Says beside the count, while it stands still, that the queue is full.
+    /// Shows beside a stalled count that the queue is full.
     fn look(&mut self, producer: &Producer, bar: Option<&ProgressBar>) {
         let Some(bar) = bar else { return };
         let (stored, full) = (bar.position(), producer.setbacks().queue_full);
@@ -281,7 +281,7 @@ impl Seen {
     }
 }
 
-/// A count with its rate, for people who wait.
+/// A progress display with a count and a rate.
 fn progress() -> Option<ProgressBar> {
     if !show::stderr_is_terminal() {
         return None;

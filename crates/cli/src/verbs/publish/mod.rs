@@ -25,7 +25,7 @@ use crate::records::{Records, Split};
 use crate::units::{plural, show_count};
 use crate::{show, signals};
 
-/// What helps the next time: a name that is given only now knows nothing of what was sent without it.
+/// Advice for the next run: a name that is given only now does not cover what was sent without it.
 const SAFE_WITH_NAME: &str =
     "with --idempotent NAME from the beginning it would be safe to run the same command again";
 
@@ -72,7 +72,7 @@ fn whole(args: &Publish) -> Result<Bytes> {
     Ok(body)
 }
 
-/// Where the body is missing: what the one word was taken for, if an exchange is named.
+/// For the error about a missing body: how the single argument was interpreted, if an exchange is named.
 fn with_key(args: &Publish) -> String {
     let Some(exchange) = args.exchange.as_deref() else {
         return String::new();
@@ -128,7 +128,7 @@ fn is_deduplicated(has_ids: bool, published: &Published) -> bool {
     has_ids && published.duplicate && published.queues == 0
 }
 
-/// Whoever publishes an id again may take that for a change of the earlier message.
+/// Reports deduplicated messages: a user who publishes an id again may think that this changes the earlier message.
 fn tell_deduplicated(context: &Context, args: &Publish, count: u64) {
     if count == 0 || context.show.is_json() {
         return;
@@ -194,7 +194,7 @@ fn headers_typed(args: &Publish) -> String {
     typed.collect()
 }
 
-/// What is read, for people.
+/// The name of the input, for people.
 fn source(args: &Publish) -> String {
     match (&args.body, &args.file) {
         (Some(body), _) if body != "-" => "the BODY".to_owned(),

@@ -1,4 +1,4 @@
-//! Where queues send their dead letters: what is allowed there and yet is seldom meant.
+//! Warnings about dead-letter targets that are valid but probably a mistake.
 
 use std::collections::BTreeSet;
 
@@ -13,10 +13,10 @@ use crate::verbs::rights::may_here;
 use crate::verbs::suggest::{in_same_place, quoted};
 use crate::verbs::target::Target;
 
-/// So many queues of a file are told one by one.
+/// The maximum number of a file's queues that are reported individually.
 const TOLD_MAX: usize = 10;
 
-/// Looks at the target of a queue that is there.
+/// Checks the dead-letter target of an existing queue.
 pub(super) async fn look_at(context: &Context, queue: &str, target: Target<'_>) {
     let target = match target {
         Target::Queue(target) => target,
@@ -27,7 +27,7 @@ pub(super) async fn look_at(context: &Context, queue: &str, target: Target<'_>) 
         if !may_here(&context.client, Right::Watch, target, "").await {
             return;
         }
-        // What was asked for is done, whatever comes of this.
+        // The command has succeeded, so a failure of this lookup is ignored.
         let found = context.client.get_queue(target).await;
         if !found.is_err_and(|error| error.reason() == "QUEUE_NOT_FOUND") {
             return;
@@ -41,7 +41,7 @@ pub(super) async fn look_at(context: &Context, queue: &str, target: Target<'_>) 
     remark(context, &in_words(queue, target, names));
 }
 
-/// Says so where a queue keeps nothing that a consumer rejects.
+/// Warns if a queue drops the messages that consumers reject.
 pub(super) fn tell_dropped(context: &Context, queue: &Queue) {
     let drops = queue.settings.as_ref().is_some_and(|settings| {
         settings.dead_letter.is_none() && settings.on_reject() != RejectPolicy::Park
@@ -55,7 +55,7 @@ pub(super) fn tell_dropped(context: &Context, queue: &Queue) {
     }
 }
 
-/// What goes to an exchange that is not there, or leads nowhere, stays where it is.
+/// Warns if the target exchange is missing or routes nowhere: dead letters then stay in their queue.
 async fn look_at_exchange(context: &Context, queue: &str, exchange: &str) {
     if !may_here(&context.client, Right::Watch, exchange, "").await {
         return;
@@ -70,7 +70,7 @@ async fn look_at_exchange(context: &Context, queue: &str, exchange: &str) {
             format!("there is no exchange `{exchange}` yet"),
             format!("ticketrail exchange create {name} --type TYPE"),
         ),
-        // What was asked for is done, whatever comes of this.
+        // The command has succeeded, so a failed lookup is ignored.
         _ => return,
     };
     let text = format!("{what}: dead letters stay in `{queue}`, parked, until: {command}");
@@ -88,7 +88,7 @@ pub(in crate::verbs) async fn look_at_declared(context: &Context, topology: &Top
     if odd.is_empty() {
         return;
     }
-    // What was asked for is done, whatever comes of this.
+    // A failure of this lookup must not fail the command.
     let Ok(there) = context.client.list_queues().await else {
         return;
     };
@@ -142,7 +142,7 @@ fn is_exchange(queue: &str, target: &str) -> String {
     )
 }
 
-/// `names`: those of all queues.
+/// The warning about a target. `names` has the names of all queues.
 fn in_words<'a>(queue: &str, target: &str, names: impl Iterator<Item = &'a str>) -> String {
     if target == queue {
         return format!("messages that `{queue}` gives up on return to `{queue}`, again and again");
@@ -197,7 +197,7 @@ mod tests {
         let text = "there is no queue `k.daed` yet (did you mean `k.dead`?): ";
         assert!(told(odd[0]).starts_with(text), "{}", told(odd[0]));
         assert!(told(odd[1]).ends_with("again and again"));
-        // A queue is not meant by its own target.
+        // A queue is never suggested as its own target.
         assert!(!told(("k.dead", "k.daed")).contains("did you mean"));
     }
 

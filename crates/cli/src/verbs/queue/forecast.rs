@@ -23,13 +23,13 @@ const MEMORY_BYTES_PER_MESSAGE: u64 = 24;
 const USUAL_MESSAGE_BYTES: u64 = 1 << 10;
 /// The rate of the example where there is no traffic.
 const EXAMPLE_PER_SECOND: f64 = 100.0;
-/// Less is no traffic.
+/// A lower rate counts as no traffic.
 const PER_SECOND_MIN: f64 = 0.1;
 /// For how long the present rate is measured.
 const SAMPLE: Duration = Duration::from_secs(1);
 /// An average is of at least this time, so that a burst into a new queue is not taken for its rate.
 const AVERAGE_OF_MIN: Duration = Duration::from_secs(60 * 60);
-/// How long a node may take to tell its disk.
+/// How long a node may take to report its disk usage.
 const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The messages that come to a queue.
@@ -147,7 +147,7 @@ fn messages_in(time: Duration, per_second: f64) -> u64 {
     (time.as_secs_f64() * per_second) as u64
 }
 
-/// In whole seconds, unless it is less than one.
+/// How long these messages take at this rate: in whole seconds, unless it is less than one.
 fn time_of(messages: u64, per_second: f64) -> Duration {
     let seconds = messages as f64 / per_second;
     Duration::from_secs_f64(if seconds < 1.0 {
@@ -157,7 +157,7 @@ fn time_of(messages: u64, per_second: f64) -> Duration {
     })
 }
 
-/// Small messages take much more than their bytes.
+/// The space that the kept bytes take in the log. Small messages take much more than their size.
 fn in_log(kept_bytes: u64, traffic: Option<&Traffic>) -> u64 {
     let messages = traffic.and_then(|traffic| kept_bytes.checked_div(traffic.message_bytes));
     kept_bytes.saturating_add(messages.unwrap_or(0).saturating_mul(DISK_BYTES_PER_MESSAGE))
@@ -172,7 +172,7 @@ fn on_disk(kept_bytes: u64) -> u64 {
 /// The busiest of the first queues of the namespace, by its present rate or by its average, whichever is higher.
 async fn busiest(context: &Context) -> Option<Traffic> {
     let look = async || {
-        // What was asked for is done, whatever comes of this.
+        // A failure of this lookup must not fail the command.
         let page = context.client.list_queues_page_with_stats("").await.ok()?;
         Some((page.queues, Instant::now()))
     };

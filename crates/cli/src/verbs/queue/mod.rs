@@ -138,7 +138,7 @@ pub(super) async fn counted(context: &Context) -> Result<Vec<(QueueInfo, QueueSt
     }
     let counted: Vec<(QueueInfo, Option<QueueStats>)> = futures::stream::iter(queues)
         .map(|mut queue: QueueInfo| async move {
-            // A node of release 0.1.0 leaves them out.
+            // A node of release 0.1.0 omits the counts.
             if let Some(stats) = queue.stats.take() {
                 return Ok((queue, Some(stats)));
             }
@@ -211,7 +211,7 @@ async fn show(context: &Context, name: String) -> Result {
     Ok(())
 }
 
-/// A queue with its counts and with those who work on it.
+/// A queue as JSON, with its counts and workers.
 fn object(queue: &QueueInfo, stats: &QueueStats, workers: &Workers) -> Value {
     let mut object = show::queue::json(queue, Some(stats));
     let workers = workers.of_queue(queue.incarnation);
@@ -246,7 +246,7 @@ pub(super) async fn planned_update(
 
 /// Why an update was refused, with what helps.
 pub(super) fn not_updated(error: Error) -> Failure {
-    // The new wait may be longer than the longest one that stays.
+    // The new backoff may exceed the unchanged maximum.
     let field = error.field().unwrap_or_default();
     match field.ends_with("retry_backoff.max") {
         true => Failure::from(error).hint("the longest wait cannot be shorter than the first: set --retry-backoff and --retry-backoff-max together"),
@@ -378,7 +378,7 @@ async fn purge(context: &Context, name: String, include_delayed: bool, consent: 
         plural(count),
         stream::for_groups(response.groups)
     );
-    // What was asked for is done, whatever comes of this.
+    // The command has succeeded, so a failure of this lookup is ignored.
     let stats = context.client.queue_stats(&name).await.ok();
     let parked = stats.map(|stats| stats.parked);
     let lost = contents.map(|before| before.with_all_kept(count));
@@ -405,7 +405,7 @@ pub(super) async fn is_paused(context: &Context, source: &Source) -> bool {
     queue.is_ok_and(|queue| queue.paused)
 }
 
-/// Says so, and what to do.
+/// The remark that a queue is paused, and what to do.
 pub(super) fn paused(source: &Source) -> String {
     let (name, resume) = (source.with_noun(), source.command("resume"));
     format!("{name} is paused and delivers no messages until: {resume}")

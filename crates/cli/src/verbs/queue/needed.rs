@@ -1,4 +1,4 @@
-//! Who still needs a queue that is deleted: what goes nowhere without it.
+//! Warnings about queues and exchanges that still depend on a deleted queue.
 
 use std::collections::BTreeSet;
 
@@ -11,21 +11,21 @@ use crate::verbs::Context;
 use crate::verbs::suggest::{in_same_place, quoted};
 use crate::verbs::target::Target;
 
-/// So many pages of queues are looked at, 500 on each: to look should not take longer than to delete.
+/// The maximum number of pages that are scanned, of 500 queues each: the check should not take longer than the deletion.
 const PAGES_MAX: usize = 4;
-/// So many names stand in a remark.
+/// The maximum number of names in a remark.
 const NAMED_MAX: usize = 3;
 
-/// The exchanges whose bindings lead to a queue, or the first ones of them. The bindings go with it, so this comes before.
+/// The exchanges bound to a queue, or the first of them. Call this before the deletion, which removes the bindings.
 pub(super) async fn exchanges_to(context: &Context, queue: &str) -> BTreeSet<String> {
     let filter = BindingFilter::Queue(queue.to_owned());
     let page = context.client.list_bindings_page(Some(filter), "").await;
-    // Whatever comes of this, the queue is deleted.
+    // The queue is deleted even if this lookup fails.
     let bindings = page.unwrap_or_default().bindings.into_iter();
     bindings.map(|binding| binding.exchange).collect()
 }
 
-/// Looks at those who needed a queue that is gone; `exchanges`: those that led to it.
+/// Warns about what depended on a deleted queue. `exchanges` are those that were bound to it.
 pub(super) async fn look_at(context: &Context, queue: &str, exchanges: &BTreeSet<String>) {
     let mut remarks = Vec::new();
     let senders = senders(context, queue).await;
@@ -66,7 +66,7 @@ async fn senders(context: &Context, target: &str) -> Vec<String> {
     senders
 }
 
-/// Remarks about those of these exchanges that have no binding left, and should get what others have no queue for.
+/// Remarks about those of these exchanges that are the alternate of another, and have no binding left.
 fn empty_alternates(all: &[Exchange], these: &BTreeSet<String>) -> Vec<String> {
     let empty = all.iter().filter(|exchange| exchange.bindings == 0);
     let empty = empty.filter(|exchange| these.contains(&exchange.name));

@@ -49,7 +49,7 @@ pub(super) async fn run(context: &Context, args: Peek) -> Result {
     Ok(())
 }
 
-/// Looks at messages, page by page, up to so many; what to ask for to see those behind them, if there may be any.
+/// Visits messages page by page, up to a limit. Returns the request for the rest, if there may be more.
 pub(in crate::verbs) async fn each_message(
     context: &Context,
     mut request: PeekRequest,
@@ -72,14 +72,13 @@ pub(in crate::verbs) async fn each_message(
     Ok(Some(request))
 }
 
-/// Whether there is a message to see behind those that were looked at, as far as one call looks: to find the next one of few that fit
-/// may take long.
+/// Whether more messages follow. Makes only one call, because finding the next of a few matches may take long.
 async fn is_any(context: &Context, rest: Option<PeekRequest>) -> bool {
     let Some(mut request) = rest else {
         return false;
     };
     request.page_size = Some(1);
-    // What was asked for is shown, whatever comes of this.
+    // The messages are shown even if this lookup fails.
     let page = context.client.peek(request).await;
     page.is_ok_and(|page| !page.messages.is_empty())
 }

@@ -1,4 +1,4 @@
-//! What the options of `queue create` and `queue update` say, in the words of the API.
+//! Converts the options of `queue create` and `queue update` to API settings.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::args::{
 };
 use crate::failure::{Failure, Result};
 
-/// How messages wait where nothing is said of it: the cluster's own defaults. Whoever says a part keeps the others.
+/// The cluster's default retry backoff. Parts that the user does not set keep these values.
 const BASE: Duration = Duration::from_secs(1);
 const FACTOR: f64 = 2.0;
 const WAIT_MAX: Duration = Duration::from_secs(60);
@@ -38,7 +38,7 @@ pub(in crate::verbs) fn declared(options: &QueueOptions) -> Result<QueueSettings
 pub(in crate::verbs) struct Update {
     /// The new values.
     pub(in crate::verbs) settings: QueueSettings,
-    /// The names of the settings that have them, or go back to their defaults.
+    /// The names of the settings that get new values or return to their defaults.
     pub(in crate::verbs) fields: Vec<&'static str>,
 }
 
@@ -101,7 +101,7 @@ impl Update {
         self.fields.iter().any(|field| limits.contains(field))
     }
 
-    /// The same for a queue that never waits, and has no parts that could stay as they are.
+    /// Completes the update for a queue without backoff, which has no existing parts to keep.
     pub(super) fn completed(mut self, changes: &QueueChanges) -> Self {
         self.settings.retry_backoff = Some(completed(&changes.settings.retry));
         self.fields.retain(|field| !field.starts_with(BACKOFF));
@@ -117,7 +117,7 @@ pub(super) fn never_waits(settings: &QueueSettings) -> bool {
     base.unwrap_or_default() == prost_types::Duration::default()
 }
 
-/// The options that say this; parts that have their defaults are left out, but never all of them, which would say nothing.
+/// The options that express this backoff. Parts at their defaults are omitted, but at least one is always kept.
 pub(in crate::verbs) fn retry_options(backoff: &RetryBackoff) -> RetryOptions {
     let duration = |span: Option<prost_types::Duration>| {
         span.map(|span| Duration::try_from(span).unwrap_or_default())
@@ -147,7 +147,7 @@ pub(in crate::verbs) fn retry_options(backoff: &RetryBackoff) -> RetryOptions {
     options
 }
 
-/// Whether any other part is said than the first wait.
+/// Whether any part other than the first delay is given.
 fn has_more(retry: &RetryOptions) -> bool {
     retry.retry_backoff_factor.is_some()
         || retry.retry_backoff_max.is_some()
@@ -155,12 +155,12 @@ fn has_more(retry: &RetryOptions) -> bool {
         || retry.retry_backoff_first_at_once.is_some()
 }
 
-/// What is said of the waits between deliveries.
+/// What the options specify about the retry backoff.
 enum Said {
     Nothing,
-    /// Whatever the cluster thinks best.
+    /// The cluster's default backoff.
     Default,
-    /// Some parts.
+    /// Some parts of the backoff.
     Parts,
     All(RetryBackoff),
 }
@@ -190,7 +190,7 @@ fn no_wait() -> RetryBackoff {
     }
 }
 
-/// The parts that are said, and the defaults for the others.
+/// A backoff from the given parts, with defaults for the others.
 fn completed(retry: &RetryOptions) -> RetryBackoff {
     let base = first_wait(retry).unwrap_or(BASE);
     let max = retry.retry_backoff_max.unwrap_or(WAIT_MAX.max(base));
@@ -205,7 +205,7 @@ fn completed(retry: &RetryOptions) -> RetryBackoff {
     }
 }
 
-/// The parts that are said, with their names.
+/// The given parts of the backoff, with their field names.
 fn parts(retry: &RetryOptions) -> (Option<RetryBackoff>, Vec<&'static str>) {
     let backoff = RetryBackoff {
         base: first_wait(retry).map(wire_duration),
@@ -238,7 +238,7 @@ fn first_wait(retry: &RetryOptions) -> Option<Duration> {
     }
 }
 
-/// As release 0.1.0 said it: the cluster fills in the defaults of then.
+/// The backoff in the form of release 0.1.0: the cluster fills in that release's defaults.
 fn of_release_0_1(base: Duration, options: &BackoffOptions) -> RetryBackoff {
     RetryBackoff {
         base: Some(wire_duration(base)),

@@ -8,14 +8,14 @@ use crate::verbs::Context;
 use crate::verbs::source::Source;
 use crate::verbs::suggest::{in_same_place, quoted};
 
-/// Says so where somebody who received messages keeps the consumers waiting. That lease is not cut short: its holder may be at work, and nobody
-/// else may be meanwhile.
+/// Reports if a caller of `Receive` keeps the consumers waiting. Its lease is not cut short: it may still be working, and no
+/// other consumer may work meanwhile.
 pub(in crate::verbs) async fn tell_blocked(context: &Context, source: &Source, queue: &Queue) {
     let settings = queue.settings.as_ref();
     if !settings.is_some_and(|settings| settings.single_active_consumer) {
         return;
     }
-    // What was asked for is done, whatever comes of this.
+    // A failure of this lookup must not fail the command.
     let leases = source.calls(&context.client).lease_holders().await;
     let holders = leases.unwrap_or_default().holders;
     let Some(holder) = holders.iter().find(|holder| holder.session_id.is_empty()) else {

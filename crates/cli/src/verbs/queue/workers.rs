@@ -17,14 +17,14 @@ const ROWS_MAX: u32 = 20;
 #[derive(Debug, Default)]
 pub(in crate::verbs) struct Workers {
     by_incarnation: HashMap<u64, QueueConsumers>,
-    /// A queue that is not listed has no consumer.
+    /// Whether the list is complete, so that an unlisted queue has no consumer.
     is_complete: bool,
     /// Why consumers may be missing.
     gap: Option<String>,
 }
 
 impl Workers {
-    /// Asks for those of one queue or group, or for all of the namespace.
+    /// Fetches the workers of one queue or group, or of the whole namespace.
     pub(in crate::verbs) async fn ask(context: &Context, source: Option<&Source>) -> Self {
         let is_table = source.is_some() && !context.show.is_json();
         let request = ListConsumersRequest {
@@ -64,7 +64,7 @@ impl Workers {
         }
     }
 
-    /// Those of one queue; none if the cluster cannot tell.
+    /// The workers of one queue; `None` if unknown.
     pub(in crate::verbs) fn of_queue(&self, incarnation: u64) -> Option<QueueConsumers> {
         let listed = self.by_incarnation.get(&incarnation).cloned();
         listed.or_else(|| self.is_complete.then(QueueConsumers::default))
@@ -76,7 +76,7 @@ impl Workers {
         listed.map_or(0, |workers| workers.receiver_count)
     }
 
-    /// Prints the table of those of one queue or group.
+    /// Prints the table of the workers of one queue or group.
     pub(in crate::verbs) async fn show_of(&self, context: &Context, incarnation: u64) -> Result {
         if let Some(workers) = self.of_queue(incarnation)
             && let Some(text) = show::consumer::text(&workers, context.clock().await?)

@@ -1,7 +1,6 @@
-//! How it looks: a line about the cluster, the nodes, the queues, and a line about keys.
+//! The layout of `top`: a line about the cluster, the nodes, the queues, and a line about keys.
 //!
-//! Where a terminal is narrow, columns go in the order of how little they would be missed; a name keeps what is
-//! left of the line.
+//! In a narrow terminal the least important columns are dropped first; a name gets the rest of the line.
 
 use ratatui::Frame;
 use ratatui::layout::{Alignment, Constraint, Layout, Rect};
@@ -20,7 +19,7 @@ use crate::units::{show_about, show_bytes, show_count};
 
 /// Blanks between columns.
 const GAP: u16 = 2;
-/// A name is never narrower, and never takes more than it needs.
+/// The minimum width to which a name is cut. A name never takes more than it needs.
 const NAME_MIN: u16 = 8;
 
 const HELP: [(&str, &str); 11] = [
@@ -37,7 +36,7 @@ const HELP: [(&str, &str); 11] = [
     ("arrows, PgUp, PgDn, Home, End", "move"),
 ];
 
-/// A column: its title, and how much it would be missed (0 goes first).
+/// A column: its title and its priority (0 is dropped first).
 struct Column {
     title: &'static str,
     worth: u8,
@@ -48,7 +47,7 @@ struct Column {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Number,
-    /// Whole, or not there: half an address is another one.
+    /// Shown whole or not at all: a truncated address looks like another one.
     Word,
     /// May be cut.
     Text,
@@ -95,22 +94,22 @@ const QUEUES: [Column; 12] = [
 /// Columns that a table without rows does not have.
 const OF_STREAMS: [&str; 2] = ["KEPT", "LAG"];
 
-/// The lines that show everything.
+/// The number of lines needed to show everything.
 pub(super) fn height(seen: &Overview, view: &View, width: u16) -> u16 {
     let nodes = seen.nodes.len() + 1;
     let queues = rows::all(seen, view).len() + 1;
     let lines = 3 + remarks(seen, width).len() + nodes + queues;
-    // The nodes have half of it at most.
+    // The nodes get at most half of the height.
     u16::try_from(lines.max(2 * nodes)).unwrap_or(u16::MAX)
 }
 
-/// Draws all of it; `keys` says that there is somebody who presses them.
+/// Draws the whole screen. `keys` says whether it is interactive.
 pub(super) fn all(frame: &mut Frame, seen: &Overview, view: &mut View, keys: bool) {
     let area = frame.area();
     let remarks = remarks(seen, area.width);
     let nodes = table(&NODES, None, seen.nodes.iter().map(node_cells).collect());
     let queues = table(&QUEUES, Some(view), rows::all(seen, view));
-    // The queues keep a line where the nodes are many.
+    // The queues keep a line even if there are many nodes.
     let nodes_height = (seen.nodes.len() as u16 + 1).min(area.height / 2);
     let areas = Layout::vertical([
         Constraint::Length(1),
@@ -166,7 +165,7 @@ fn headline(seen: &Overview) -> Line<'static> {
     ])
 }
 
-/// What must not be overlooked, in lines.
+/// The warnings, wrapped into lines.
 fn remarks(seen: &Overview, width: u16) -> Vec<String> {
     let mut remarks = Vec::new();
     if let Some(error) = &seen.nodes_error {
@@ -213,7 +212,7 @@ fn remarks(seen: &Overview, width: u16) -> Vec<String> {
     lines.collect()
 }
 
-/// The sentence in lines that fit; only a longer word does not.
+/// Wraps a sentence to the width; only a longer word exceeds it.
 fn wrapped(text: &str, width: u16) -> Vec<String> {
     let mut lines = Vec::new();
     let mut line = String::new();
@@ -317,7 +316,7 @@ impl Drawn<'_> {
             let widest = widest.map(|text| Span::raw(text).width()).max();
             u16::try_from(widest.unwrap_or(0)).unwrap_or(u16::MAX)
         };
-        // A column that says nothing is none, unless it is the first.
+        // An empty column is omitted, unless it is the first.
         let says = |place: usize| {
             let mut cells = self.rows.iter().map(|(cells, _)| &cells[place]);
             let is_usual = !OF_STREAMS.contains(&self.columns[place].title);
@@ -349,7 +348,7 @@ impl Drawn<'_> {
         self.cut(kept, width)
     }
 
-    /// Takes from the longest texts what is too much for the line.
+    /// Narrows the widest text columns until the line fits.
     fn cut(&self, mut kept: Vec<(usize, u16)>, width: u16) -> Vec<(usize, u16)> {
         let gaps = u32::from(GAP) * (kept.len() as u32 - 1);
         loop {
@@ -369,7 +368,7 @@ impl Drawn<'_> {
     }
 }
 
-/// What fits, with a sign where something is missing.
+/// Truncates a text to the width, and marks the cut.
 fn fitted(text: &str, width: usize) -> String {
     let wide = |text: &str| Span::raw(text).width();
     if wide(text) <= width {

@@ -1,4 +1,4 @@
-//! What one look saw, for programs.
+//! The JSON output of `top`.
 
 use serde_json::{Value, json};
 use ticketrail_client::overview::{GroupRow, NodeRow, Overview, QueueRow};
@@ -7,7 +7,7 @@ use super::super::cluster::refused_json;
 use super::view::View;
 use crate::show;
 
-/// One object for one look; the queues are in the order of the view.
+/// One object per poll; the queues are in the order of the view.
 pub(super) fn object(seen: &Overview, view: &View) -> Value {
     let error = seen.error();
     json!({

@@ -1,7 +1,7 @@
-//! `ticketrail top`: nodes and queues in the terminal, looked at again and again.
+//! `ticketrail top`: a live view of nodes and queues in the terminal.
 //!
-//! One task looks ([`keep_looking`]) and hands over what it saw; the other draws it (`draw`) as the keys want it
-//! (`view`). So a node that hangs stops no key.
+//! One task polls the cluster ([`keep_looking`]); the other draws the result (`draw`) as the user's keys have chosen
+//! (`view`). So a node that hangs never blocks the keyboard.
 //!
 //! Start reading at [`run`], then `view`. How nodes and queues are asked is the client's `overview`.
 
@@ -29,15 +29,15 @@ use crate::show::remark;
 use crate::signals;
 use view::{View, Wish};
 
-/// The shortest time between two looks.
+/// The minimum interval between polls.
 const INTERVAL_MIN: Duration = Duration::from_millis(200);
-/// The longest one.
+/// The maximum interval between polls.
 const INTERVAL_MAX: Duration = Duration::from_secs(3_600);
 /// How often the key reader looks whether anybody still waits for keys.
 const KEYS_EVERY: Duration = Duration::from_millis(100);
 /// How many keys may wait.
 const KEYS_AHEAD: usize = 64;
-/// The frame of --once where no terminal says otherwise.
+/// The width for --once if no terminal reports one.
 const WIDTH: u16 = 120;
 
 pub(super) async fn run(context: &Context, args: Top) -> Result {
@@ -61,7 +61,7 @@ pub(super) async fn run(context: &Context, args: Top) -> Result {
     interactive(watcher, view, args.interval).await
 }
 
-/// Two looks, so that there are rates, and one frame of all there is.
+/// Polls twice, to get rates, and prints one complete frame.
 async fn once(context: &Context, mut watcher: Watcher, view: &View, interval: Duration) -> Result {
     watcher.look().await;
     tokio::time::sleep(interval).await;
@@ -75,13 +75,13 @@ async fn once(context: &Context, mut watcher: Watcher, view: &View, interval: Du
         false => context.show.line(&frame(&seen, view, width))?,
     }
     match seen.error() {
-        // It was only read.
+        // The command only reads, so nothing was changed.
         Some(error) => Err(Failure::from(error.clone()).with_effect(Effect::Incomplete)),
         None => Ok(()),
     }
 }
 
-/// One object for each look, until somebody ends it or nobody reads it.
+/// Prints one object per poll, until it is interrupted or the reader is gone.
 async fn objects(
     context: &Context,
     mut watcher: Watcher,
@@ -159,7 +159,7 @@ async fn interactive(watcher: Watcher, mut view: View, interval: Duration) -> Re
                             Wish::Nothing => {}
                         }
                     }
-                    // Another size: it is drawn again.
+                    // A resize only needs a redraw.
                     Some(_) => {}
                 },
                 () = &mut stop => return Ok(()),
@@ -172,7 +172,7 @@ async fn interactive(watcher: Watcher, mut view: View, interval: Duration) -> Re
     result
 }
 
-/// Looks again and again, at once for another filter, and tells what it saw, until nobody listens.
+/// Polls repeatedly, and at once when the filter changes. Sends each result until the receiver is dropped.
 async fn keep_looking(
     mut watcher: Watcher,
     interval: Duration,
@@ -194,7 +194,7 @@ async fn keep_looking(
     }
 }
 
-/// The terminal while it is ours; given back at the end, after a panic as well.
+/// A guard that restores the terminal on drop, also after a panic.
 struct Screen {
     terminal: ratatui::DefaultTerminal,
 }
@@ -220,7 +220,7 @@ fn read_keys() -> mpsc::Receiver<Event> {
     let (sender, receiver) = mpsc::channel(KEYS_AHEAD);
     tokio::task::spawn_blocking(move || {
         while !sender.is_closed() {
-            // An error of either is the end: whoever waits for keys sees it.
+            // An error in polling or reading ends the thread, which the receiver notices.
             let told = match event::poll(KEYS_EVERY) {
                 Ok(false) => continue,
                 Ok(true) => event::read(),

@@ -1,4 +1,4 @@
-//! How it is looked at: sorting, filter, place, and the keys that change them.
+//! The state of the view: sorting, filter, scroll position, and the keys that change them.
 
 use std::cmp::Ordering;
 
@@ -7,7 +7,7 @@ use ticketrail_client::overview::QueueRow;
 
 use crate::args::SortBy;
 
-/// The longest filter: the longest name.
+/// The maximum length of a filter, which is that of a name.
 const FILTER_CHARS_MAX: usize = 255;
 /// How many rows a page is.
 const PAGE: usize = 10;
@@ -17,19 +17,19 @@ pub(super) struct View {
     pub(super) sort: SortBy,
     pub(super) reverse: bool,
     pub(super) help: bool,
-    /// The first row that is shown; kept in bounds by whoever draws.
+    /// The first row that is shown; the drawing code keeps it in bounds.
     pub(super) first: usize,
     filter: String,
-    /// The filter as it was before it is being typed.
+    /// The previous filter, while a new one is being typed.
     typing: Option<String>,
 }
 
-/// What a key wants from others.
+/// What the caller must do after a key press.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Wish {
     Nothing,
     Quit,
-    /// The filter is another one.
+    /// The filter has changed.
     Filter,
 }
 
@@ -129,7 +129,7 @@ impl View {
     pub(super) fn rows<'a>(&self, queues: &'a [QueueRow]) -> Vec<&'a QueueRow> {
         let fitting = queues.iter().filter(|row| row.name.contains(&self.filter));
         let mut rows: Vec<_> = fitting.collect();
-        // What is alike is in the order of the names, whichever way the rest is.
+        // Ties are sorted by name, whatever the sort direction.
         rows.sort_by(|a, b| {
             let order = self.order(a, b);
             let order = if self.reverse { order.reverse() } else { order };

@@ -1,4 +1,4 @@
-//! The command line and the topology file have each setting of a queue.
+//! Tests that the command line and the topology file cover every queue setting.
 
 use clap::{Args, Command, FromArgMatches};
 use ticketrail_client::proto::{DeclaredQueue, Queue, Topology};

@@ -50,7 +50,7 @@ fn special(table: &Table) -> Option<HeaderValue> {
     }
 }
 
-/// As a file has it.
+/// A header value as it is written in a file.
 pub(super) fn written(value: Option<HeaderValue>) -> Value {
     let table_of = |name: &str, value: Value| {
         let mut table = Table::new();

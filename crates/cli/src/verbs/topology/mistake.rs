@@ -1,10 +1,10 @@
-//! What is wrong in a file, in which line, and the way out.
+//! Explains an error in a file: what is wrong, in which line, and how to fix it.
 
 use ticketrail_proto::error::nearest_name;
 use ticketrail_server::toml_syntax_mistake;
 use toml::de::Error;
 
-/// How the library names what it wants, and how people would.
+/// The parser's names for expected types, and plain words for them.
 const WANTED: [(&str, &str); 6] = [
     ("expected a string", "expected text in quotes"),
     ("expected a boolean", "expected true or false"),
@@ -24,7 +24,7 @@ const WANTED: [(&str, &str); 6] = [
 #[derive(Debug)]
 pub(super) struct Lines<'a> {
     text: &'a str,
-    /// Where they end.
+    /// The offsets at which the lines end.
     ends: Vec<usize>,
 }
 
@@ -56,7 +56,7 @@ impl<'a> Lines<'a> {
     }
 }
 
-/// The kind of name that nobody knows, the name, and those that are known there.
+/// Parses an error about an unknown name: its kind, the name, and the valid names.
 fn unknown(message: &str) -> Option<(&str, &str, Vec<&str>)> {
     let (what, rest) = message.strip_prefix("unknown ")?.split_once(" `")?;
     let (wrong, known) = rest.split_once("`, expected ")?;
@@ -75,7 +75,7 @@ fn unknown_in_words(what: &str, wrong: &str, known: &[&str]) -> String {
     }
 }
 
-/// Where the name is a part of a longer one that has points and no quotes: `dead` of `[queues.orders.dead]`.
+/// A hint if the name is part of a longer one with dots and no quotes: `dead` in `[queues.orders.dead]`.
 fn unquoted(written: &str, wrong: &str) -> Option<String> {
     let (header, _) = written.trim().strip_prefix('[')?.split_once(']')?;
     let (group, name) = header.split_once('.')?;

@@ -124,7 +124,7 @@ async fn make(context: &Context, args: &ApplyFile, declared: &Declared) -> Resul
         if !agrees {
             return Err(Failure::Refused("nothing was changed".to_owned()));
         }
-        // People take their time, and others work meanwhile: what these made was not agreed to.
+        // Others may have changed the topology while the user was deciding, and the user has not agreed to that plan.
         if plan::of(&context.client, &request)
             .await
             .map_err(explained)?
@@ -193,7 +193,7 @@ fn obstacles(planned: &[TopologyChange]) -> Vec<String> {
     commands.collect()
 }
 
-/// What was changed, or would be.
+/// Prints the changes that were made, or would be.
 fn told(context: &Context, changes: &[TopologyChange], losses: &[Loss], is_done: bool) -> Result {
     let namespace = &context.global.namespace;
     let sentence = match (changes.is_empty(), is_done) {
@@ -216,7 +216,7 @@ fn declared(path: &Path) -> Result<Declared> {
     Declared::read(&text).map_err(|mistake| wrong(&mistake))
 }
 
-/// What is read, for people.
+/// The name of the input, for people.
 fn source(path: &Path) -> String {
     match path == Path::new("-") {
         true => "standard input".to_owned(),
@@ -248,7 +248,7 @@ fn explained(error: Error, declared: &Declared, path: &Path) -> Failure {
 
 /// The mistakes for which the cluster refuses a whole file, with their lines.
 fn mistakes(error: &Error, declared: &Declared) -> Option<String> {
-    // Once something is made, it matters how much.
+    // Once some changes are made, the user needs to know how many.
     let is_mistake = error.reason() == "INVALID_FIELD" && error.metadata("made").is_none();
     declared.mistakes(error.violations()).filter(|_| is_mistake)
 }

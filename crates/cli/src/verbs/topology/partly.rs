@@ -1,4 +1,4 @@
-//! Reads a file without what is wrong in it, so that all mistakes can be told at once.
+//! Parses a file while skipping its invalid parts, so that all mistakes can be reported at once.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -10,10 +10,10 @@ use toml::de::{DeArray, DeTable, DeValue, Deserializer, Error};
 
 use super::mistake::Lines;
 
-/// So many are looked for: after each the file is read again.
+/// The maximum number of mistakes to look for: the file is read again after each.
 const MISTAKES_MAX: usize = 20;
 
-/// What is wrong, by its line; one mistake for each.
+/// Mistakes by line number, one per line.
 #[derive(Debug, Default)]
 pub(super) struct Mistakes(BTreeMap<usize, String>);
 
@@ -22,7 +22,7 @@ impl Mistakes {
         self.0.entry(line).or_insert(mistake);
     }
 
-    /// All of them, in the order of their lines, if there are any.
+    /// All mistakes in line order, if there are any.
     pub(super) fn in_words(&self) -> Option<String> {
         let lines = self.0.iter();
         let lines: Vec<String> = lines
@@ -32,7 +32,7 @@ impl Mistakes {
     }
 }
 
-/// What the file says, but for settings of queues, and whole exchanges and bindings, in which there are mistakes.
+/// Parses the file, leaving out the queue settings, and the whole exchanges and bindings, that have mistakes.
 pub(super) fn read<T>(text: &str, lines: &Lines<'_>, mistakes: &mut Mistakes) -> T
 where
     T: for<'de> Deserialize<'de> + Default,
@@ -44,7 +44,7 @@ where
     let mut root = match DeTable::parse(text) {
         Ok(root) => root,
         Err(error) => {
-            // What comes behind it may be wrong only because of it.
+            // Later errors may only be consequences of this one.
             add(&error);
             return T::default();
         }
@@ -67,7 +67,7 @@ where
     T::default()
 }
 
-/// Takes out what is at this place or has it: as small a part as there is so many tables below this one.
+/// Removes the smallest entry that is at this place or contains it, at most `depth` tables below this one.
 fn take_out(table: &mut DeTable<'_>, place: &Range<usize>, depth: usize) -> bool {
     let mut parts = table.iter();
     let found = parts.find(|(key, value)| key.span() == *place || has(value, place));

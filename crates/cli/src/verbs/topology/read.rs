@@ -47,7 +47,7 @@ struct Written {
     queues: BTreeMap<String, Spanned<WrittenQueue>>,
     exchanges: BTreeMap<String, Spanned<WrittenExchange>>,
     bindings: Vec<Spanned<WrittenBinding>>,
-    /// Those of the namespace.
+    /// The namespace's labels.
     labels: Option<Spanned<WrittenLabels>>,
 }
 
@@ -166,7 +166,7 @@ struct WrittenBinding {
 }
 
 impl Declared {
-    /// Reads it, or says in words all that is wrong and in which lines.
+    /// Parses a file, or returns all its mistakes with their lines.
     pub(super) fn read(text: &str) -> Result<Self, String> {
         let lines = Lines::new(text);
         let mut mistakes = Mistakes::default();
@@ -241,12 +241,12 @@ impl Declared {
         }
     }
 
-    /// It names no queue, exchange or binding.
+    /// Whether the file declares no queue, exchange or binding.
     pub(super) fn is_empty(&self) -> bool {
         self.lines.iter().all(Vec::is_empty)
     }
 
-    /// What the cluster says of fields, with their lines and as the file calls them; none where it is about anything else.
+    /// The cluster's field violations, with the file's lines and names; `None` if they are about anything else.
     pub(super) fn mistakes(&self, violations: &[(String, String)]) -> Option<String> {
         let mut mistakes = Mistakes::default();
         for (field, text) in violations {
@@ -345,7 +345,7 @@ impl WrittenQueue {
             },
             ..QueueOptions::default()
         };
-        // All that can be wrong with them together.
+        // This is the only way in which the options can conflict.
         queue::declared(&options).map_err(|_| {
             "`retry_backoff = \"none\"` cannot be combined with other backoff settings".to_owned()
         })

@@ -1,4 +1,4 @@
-//! From what a namespace has to a file that declares it: always the same one, so that it can be kept in git.
+//! Exports a namespace as a topology file. The output is deterministic, so that it can be kept in git.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ type Settings = Vec<(&'static str, Value)>;
 #[derive(Debug)]
 pub(super) struct Document {
     queues: Vec<(String, Settings)>,
-    /// By the name of their stream.
+    /// The groups, by the name of their stream.
     groups: BTreeMap<String, BTreeMap<String, Settings>>,
     exchanges: Vec<(String, Settings)>,
     bindings: Vec<Settings>,
@@ -83,7 +83,7 @@ impl Document {
             && self.own.is_empty()
     }
 
-    /// The file.
+    /// The document as TOML.
     pub(super) fn text(&self) -> String {
         let table = |parent: &str, name: &str, settings: &Settings| {
             format!("[{parent}.{}]\n{}", key(name), lines(settings))
@@ -102,7 +102,7 @@ impl Document {
         parts.join("\n")
     }
 
-    /// The same for programs.
+    /// The document as JSON.
     pub(super) fn json(&self) -> serde_json::Value {
         let named = |all: &[(String, Settings)]| -> serde_json::Map<String, serde_json::Value> {
             let all = all.iter();
@@ -149,7 +149,7 @@ fn lines(settings: &Settings) -> String {
 
 fn object(settings: &Settings) -> serde_json::Value {
     let values = settings.iter().map(|(name, value)| {
-        // All of them can be written so.
+        // All of these values can be represented in JSON.
         let value = serde_json::to_value(value).unwrap_or_default();
         ((*name).to_owned(), value)
     });
@@ -176,7 +176,7 @@ fn key(name: &str) -> String {
     quoted
 }
 
-/// Only what is not the default.
+/// The settings that differ from their defaults.
 fn queue_settings(queue: &QueueSettings) -> Settings {
     let text = |text: &str| Value::String(text.to_owned());
     let duration = |duration| Value::String(show_duration(duration));
@@ -283,7 +283,7 @@ fn target(target: &DeadLetterTarget) -> Option<Value> {
     Some(Value::Table(Table::from_iter(settings)))
 }
 
-/// A whole number where it is one.
+/// A rate, written as an integer if it is whole.
 fn rate(rate: f64) -> Value {
     match rate.fract() == 0.0 {
         true => Value::Integer(rate as i64),

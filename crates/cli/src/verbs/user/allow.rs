@@ -223,10 +223,10 @@ pub(super) async fn disallow(context: &Context, args: &Permissions) -> Result {
     Ok(())
 }
 
-/// What `disallow` is to take.
+/// The permissions that `disallow` is to remove.
 struct Taking<'a> {
     args: &'a Permissions,
-    /// `None` for all of them.
+    /// `None` means all namespaces.
     namespace: Option<&'a str>,
     /// What the user should be unable to do afterwards.
     unwanted: Vec<Permission>,
@@ -242,7 +242,7 @@ impl<'a> Taking<'a> {
             }
         });
         let rights = match &args.rights {
-            // Every right includes it.
+            // Every right includes `watch`.
             Rights::All => &[Right::Watch][..],
             Rights::These(rights) => rights,
         };

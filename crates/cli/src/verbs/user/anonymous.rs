@@ -106,7 +106,7 @@ fn first_admin(others: &[User]) -> String {
     )
 }
 
-/// Each step of closing can be taken back.
+/// Prints how to undo this step of closing the cluster.
 pub(super) fn tell_way_back(context: &Context, removed: &[Permission]) {
     if context.show.is_json() {
         return;

@@ -213,7 +213,7 @@ impl Change<'_> {
         self.before.is_none() || self.added.len() + self.removed.len() + self.settings().len() > 0
     }
 
-    /// Those that change, as they will be.
+    /// The settings that change, with their new values.
     fn settings(&self) -> Vec<String> {
         let (new, wanted) = (User::default(), self.wanted);
         let before = self.before.unwrap_or(&new);

@@ -10,7 +10,7 @@ use crate::args::parse_right;
 use crate::show::user::grants;
 use crate::verbs::rights::permission;
 
-/// See the top of the file.
+/// The contents of a users file: users and their permissions.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct UsersFile {

@@ -93,7 +93,7 @@ fn remark(context: &Context, text: &str) {
     show::remark(&in_same_place(text, &context.global));
 }
 
-/// For what is only read before a change.
+/// Converts the error of a read that precedes any change.
 fn before_any_change(error: ticketrail_client::Error) -> Failure {
     Failure::from(error).with_effect(Effect::Nothing)
 }

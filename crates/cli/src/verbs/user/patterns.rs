@@ -68,7 +68,7 @@ impl There {
         remarks
     }
 
-    /// The same for patterns that came through a shell.
+    /// Like `remarks`, for patterns that came through a shell.
     pub(super) fn remarks_on_typed(&self, namespace: &str, patterns: &[String]) -> Vec<String> {
         let mut remarks = self.remarks(namespace, patterns);
         for file in patterns.iter().filter(|one| !self.has(one) && is_file(one)) {

@@ -32,7 +32,7 @@ pub(super) async fn create(context: &Context, args: CreateUser) -> Result {
         .transpose()?;
     let (kind, with) = if args.password {
         secret::check_private(&context.client)?;
-        // Nobody types a password twice for nothing.
+        // Checked first, so that the user does not type a password twice in vain.
         match context.client.user(&args.name).await {
             Err(error) if !error.is(Reason::UserNotFound) => return Err(before_any_change(error)),
             Err(_) => {}
@@ -152,7 +152,7 @@ pub(super) async fn rotate(context: &Context, args: Rotate) -> Result {
     Ok(())
 }
 
-/// Brings forward the end of all tokens but the newest. Returns the user with these ends.
+/// Makes all tokens but the newest expire sooner. Returns the user with the new expiry times.
 async fn end_earlier_tokens(context: &Context, mut user: User, after: Duration) -> Result<User> {
     let (own, clock) = (
         context.client.who_am_i().await?.secret_id,
@@ -171,7 +171,7 @@ async fn end_earlier_tokens(context: &Context, mut user: User, after: Duration) 
             after: Some(wire(after)),
         };
         let listed = match context.client.end_secret(request).await {
-            // It has ended meanwhile.
+            // The token has ended meanwhile.
             Err(error) if error.is(Reason::SecretNotFound) => continue,
             changed => changed?.secrets,
         };
@@ -182,7 +182,7 @@ async fn end_earlier_tokens(context: &Context, mut user: User, after: Duration) 
     Ok(user)
 }
 
-/// A token contains its id.
+/// Whether the context's token is this secret. A token contains its id.
 fn is_in_context(context: &Context, secret_id: &str) -> bool {
     let chosen = &context.global.login;
     chosen.origin == Origin::Context
@@ -221,7 +221,7 @@ pub(super) async fn password(context: &Context, user: String) -> Result {
     let has_password = matches!(context.global.login.login, Some(Login::Password { .. }));
     let mut client = context.client.clone();
     if me.name != user || shown::is_admin(&me) || context.global.is_admin_socket() {
-        // Nobody types a password twice for nothing.
+        // Checked first, so that the user does not type a password twice in vain.
         client.user(&user).await.map_err(before_any_change)?;
     } else if !has_password && user != ANONYMOUS {
         // A token that was left on some machine must not be enough to take a user over.

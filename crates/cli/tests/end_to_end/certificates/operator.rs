@@ -1,4 +1,4 @@
-//! Somebody with a folder, who types commands there.
+//! A simulated operator who runs commands in a temporary folder.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -100,7 +100,7 @@ impl Operator {
         assert_eq!(looks, [Reload::Unchanged, Reload::Replaced], "{name}");
     }
 
-    /// Whatever a command says, no line of a key is in it.
+    /// Runs a command, and checks that its output contains no line of a key.
     fn run(&self, line: &str) -> (bool, String) {
         let mut command = Command::new(PROGRAM);
         command.args(line.split(' ')).current_dir(self.0.path());

@@ -1,4 +1,4 @@
-//! Who may ask. Names of hosts are only words in headers here: each request goes to the test's own console.
+//! Access control. Host names are only header values here: each request goes to the test's own console.
 
 use serde_json::json;
 use ticketrail_console::NodeOrder;
@@ -99,7 +99,7 @@ fn each_answer_tells_the_browser_what_is_allowed(shop: &Shop) {
             assert!(policy.contains(part), "{line}: {policy}");
         }
     }
-    // More connections than it has at a time: each gives its place back.
+    // More connections than the console allows at a time, so each must free its slot.
     for _ in 0..520 {
         shop.get("console", json!({}));
     }

@@ -32,7 +32,7 @@ pub(super) async fn all(shop: &Shop) {
     }
 }
 
-/// Settles the group's next message, and tells its body.
+/// Settles the group's next message, and returns its body.
 async fn next(shop: &Shop, group: &str, how: Settlement) -> Vec<u8> {
     let got = shop.client.receive("sales", Wanted::up_to(1).group(group));
     let got = got.await.unwrap().remove(0);

@@ -23,11 +23,11 @@ pub(super) const JSON: &str = "content-type: application/json";
 
 pub(super) struct Served {
     port: u16,
-    /// Empty where it needs none.
+    /// Empty if the console needs no token.
     pub(super) token: String,
     /// Another loopback address, from which requests come as if from another browser.
     pub(super) from: Option<Ipv4Addr>,
-    /// With it requests go by HTTPS.
+    /// If set, requests use HTTPS.
     tls: Option<Arc<ClientConfig>>,
     stop: CancellationToken,
     task: JoinHandle<()>,

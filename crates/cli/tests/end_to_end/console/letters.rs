@@ -35,7 +35,7 @@ pub(super) fn parking() -> QueueSettings {
     }
 }
 
-/// A queue that holds so many messages, and makes dead letters of older ones.
+/// A queue that holds `max_messages` messages, and dead-letters older ones.
 fn spilling(to: &str, max_messages: u64) -> QueueSettings {
     QueueSettings {
         dead_letter: Some(Target::queue(to).into()),
@@ -54,7 +54,7 @@ fn of_dead(which: Value) -> Value {
     json!({ "queue": "dead", "which": which })
 }
 
-/// Waits for the end of a job, and tells how many letters it moved.
+/// Waits for a job to end, and returns how many dead letters it moved.
 async fn moved(shop: &Shop, job: &Value) -> u64 {
     let now = async || shop.client.job(job["job"].as_u64().unwrap()).await.unwrap();
     until("the end of a job", async || {
@@ -205,7 +205,7 @@ async fn a_correction_changes_what_it_names_and_begins_no_time_again(shop: &Shop
 
     let emptied = json!({ "queue": "bills", "id": ids[1], "body": { "text": "" } });
     let as_before = json!({ "Id": 1, "id": 1, "ids": 1, "no": 1, "note": 1 });
-    // The page believes it to be where its neighbour is.
+    // The page sends the dead letter's id with its neighbour's offset.
     let misplaced = json!({ "queue": "bills", "id": ids[2], "offset": 0 });
     shop.answered(404, "letters/replace", misplaced);
     let headed = json!({
@@ -279,7 +279,7 @@ async fn of_two_copies_the_one_is_worked_on_that_is_named(shop: &Shop) {
         each(&unclear["copies"], "source_queue"),
         ["billing", "shipping"]
     );
-    // A page that counted before they came means neither.
+    // A filter from before the two dead letters arrived matches neither.
     let earlier = json!({ "queue": "failed", "which": { "before": letters()[0]["given_up_at"] } });
     assert_eq!(moved(shop, &shop.post("letters/delete", earlier)).await, 0);
     let first = json!({ "queue": "failed", "which": { "ids": [id], "offsets": [0] } });

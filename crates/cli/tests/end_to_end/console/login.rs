@@ -154,7 +154,7 @@ impl Cluster {
     }
 }
 
-/// Creates a user with one permission, and tells its token if it has one.
+/// Creates a user with one permission, and returns its token if it has one.
 async fn create(client: &Client, user: &str, secret: Kind, right: Right, name: &str) -> String {
     let request = CreateUserRequest {
         name: user.to_owned(),

@@ -241,7 +241,7 @@ async fn a_button_is_for_one_queue(shop: &Shop) {
         shop.post(button, order());
         assert_eq!(shop.get("queue", order())["queue"]["paused"], is_paused);
     }
-    // A purge leaves what waits for its time.
+    // A purge leaves delayed messages.
     shop.publish("order", [Message::new("later").delay(HOUR)])
         .await;
     assert_eq!(shop.post("queue/purge", order())["purged"], 2);

@@ -10,7 +10,7 @@ use ticketrail_client::{Binding, ExchangeSettings, ExchangeType, QueueSettings};
 use super::http::{Answer, Served};
 use super::{Shop, each, has, until};
 
-/// More than a page of any list has.
+/// More items than fit one page of any list.
 const MANY: usize = 510;
 
 pub(super) async fn all(shop: &Shop) {
@@ -26,7 +26,7 @@ fn settings(exchange: &str) -> Value {
     json!({ "exchange": exchange, "rate": 5, "workers": [], "overflow": "reject", "prefetch": 1 })
 }
 
-/// What a playground tells when its queues are there.
+/// The event that a playground sends once its queues exist.
 fn began(page: &mut Answer) -> Value {
     page.event(|told| {
         let mut events = told["events"].as_array()?.iter();

@@ -14,7 +14,7 @@ use crate::dev::{Dev, PROGRAM, base_port};
 pub(super) const ADMIN: &str = "ticketrail --token-file data/admin.token";
 
 pub(super) struct Shell {
-    /// Before the folder, so that it ends first.
+    /// Declared before the folder, so that it is dropped first.
     pub(super) dev: Dev,
     pub(super) nodes: Vec<String>,
     folder: TempDir,
@@ -66,7 +66,7 @@ impl Shell {
         self.fails(line, 0, words)
     }
 
-    /// The same with another exit code.
+    /// Like `says`, for a line that must exit with `wanted_code`.
     #[track_caller]
     pub(super) fn fails(&self, line: &str, wanted_code: i32, words: &[&str]) -> String {
         let (code, output, remarks) = self.run(line);

@@ -70,7 +70,7 @@ async fn check(context: &Context) -> Result {
     Err(lines.fold(not_ready(sentence), Failure::hint))
 }
 
-/// Why to think twice, with the details line by line.
+/// The reason against requiring TLS now, with one line per detail.
 fn objection(survey: &Survey) -> Option<(String, Vec<String>)> {
     if survey.refuses_plain_clients() {
         return None;

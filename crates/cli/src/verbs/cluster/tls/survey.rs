@@ -13,12 +13,12 @@ use crate::show::{self, name};
 use crate::units::{show_about, show_count};
 use crate::verbs::Context;
 
-/// A plain client that left so long ago, or less, is expected to come again.
+/// A plain client that disconnected within this time is expected to return.
 pub(super) const RECENT: Duration = Duration::from_secs(10 * 60);
 
 pub(super) struct Survey {
     pub(super) members: Vec<Member>,
-    /// Each with the node that it called.
+    /// The clients without TLS, each with the node that it called.
     pub(super) plain_clients: Vec<(u64, PlainClient)>,
     pub(super) now: SystemTime,
 }
@@ -31,7 +31,7 @@ pub(super) struct Member {
 pub(super) enum Said {
     Tls(NodeTls),
     NoCertificate,
-    /// And why.
+    /// The member did not answer, for this reason.
     Nothing(String),
 }
 
@@ -177,7 +177,7 @@ impl Survey {
 }
 
 impl Member {
-    /// All that the answers know of.
+    /// All members that the answers mention.
     pub(super) fn all(answers: &Answers) -> Vec<Self> {
         answers.nodes().iter().map(Self::of).collect()
     }
@@ -217,7 +217,7 @@ impl Member {
     }
 }
 
-/// `node 3`, `nodes 2, 3`; none for none.
+/// `node 3`, `nodes 2, 3`; `None` if there are no members.
 pub(super) fn named<'a>(members: impl Iterator<Item = &'a Member>) -> Option<String> {
     let ids: Vec<String> = members.map(|member| member.id.to_string()).collect();
     match ids.as_slice() {
@@ -278,7 +278,7 @@ pub(super) mod tests {
         })
     }
 
-    /// With a plain client of node 1 that left so many minutes ago.
+    /// A survey with a plain client of node 1 that left `minutes` ago.
     pub(in super::super) fn survey(said: [Said; 2], minutes: u64) -> Survey {
         let client = PlainClient {
             host: "10.0.0.9".to_owned(),

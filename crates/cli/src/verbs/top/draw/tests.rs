@@ -103,7 +103,7 @@ orders       0        1,234      0.5
 
 q quit   ? help   / filter   d f p a o n";
     assert_eq!(drawn(&seen(), &mut view(), 40, 11), expected);
-    // However small, it draws.
+    // Drawing works at any size.
     for width in 1..60 {
         for height in 1..16 {
             let mut small = view();

@@ -62,7 +62,7 @@ async fn a_text_is_found_in_all_namespaces_but_those_of_playgrounds(shop: &Shop)
         assert_ne!(page["remaining_queues"], 0, "{page}");
         query["page_token"] = page["next_page_token"].clone();
     }
-    // The queue `heap` alone has so many.
+    // The queue `heap` alone has this many messages.
     assert!(searched > 5_100, "{searched}");
     assert_eq!(matches.len(), 61);
     has(
