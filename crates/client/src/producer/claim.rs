@@ -28,6 +28,15 @@ impl Claims {
             number: self.0.fetch_add(1, SeqCst) + 1,
         }
     }
+
+    /// Checks a producer's claim. One with the program's own sequences has none, and fences those whose next sequences it may take.
+    pub(super) fn before_publish(&self, own: Option<&Claim>) -> Result<()> {
+        if let Some(claim) = own {
+            return claim.check();
+        }
+        self.claim();
+        Ok(())
+    }
 }
 
 /// Claims are not part of a producer's identity.
@@ -40,12 +49,27 @@ impl PartialEq for Claims {
 impl Eq for Claims {}
 
 impl Claim {
-    pub(super) fn check(&self) -> Result<()> {
+    fn check(&self) -> Result<()> {
         if self.all.0.load(SeqCst) == self.number {
             return Ok(());
         }
         let message = "this program has begun to publish elsewhere with the same `OpenedProducer`: share one `Producer`, or open one for each use";
         let reason = Reason::ProducerFenced;
         Err(Error::new(reason.code(), reason.as_str(), message))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_publish_with_the_programs_own_sequence_fences_a_newer_producer() {
+        let claims = Claims::default();
+        let newer = claims.claim();
+        claims.before_publish(Some(&newer)).unwrap();
+        claims.before_publish(None).unwrap();
+        let error = claims.before_publish(Some(&newer)).unwrap_err();
+        assert_eq!(error.reason(), "PRODUCER_FENCED");
     }
 }

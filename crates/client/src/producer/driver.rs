@@ -340,7 +340,7 @@ impl Driver {
                 return self.end(session).await;
             }
             if !self.window.is_empty()
-                && let Some(Err(error)) = self.claim.as_ref().map(Claim::check)
+                && let Err(error) = self.opened.claims.before_publish(self.claim.as_ref())
             {
                 return End::Fatal(error);
             }
