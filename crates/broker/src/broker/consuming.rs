@@ -137,7 +137,7 @@ impl OnBehalf {
             .await
     }
 
-    /// Settles ranges of leases that carry failure reasons.
+    /// Like [`Self::settle`], for ranges that carry failure reasons.
     ///
     /// # Errors
     /// As [`Self::settle`].

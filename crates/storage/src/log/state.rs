@@ -50,7 +50,7 @@ pub(crate) struct State {
     pub(crate) incoming: Vec<Incoming>,
     /// Body segments of a snapshot that was cut off.
     pub(crate) parts: Vec<Part>,
-    /// Segments of which the start read the footer alone, by epoch, newest first.
+    /// Segments of which only the footer was read at startup, by epoch, newest first.
     pub(crate) unchecked: Vec<u64>,
     pub(crate) cache: Cache,
     pub(crate) terms: TermRuns,

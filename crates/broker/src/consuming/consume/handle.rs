@@ -61,7 +61,7 @@ impl ConsumerHandle {
             .await
     }
 
-    /// Settles ranges of leases that carry failure reasons.
+    /// Like [`Self::settle`], for ranges that carry failure reasons.
     ///
     /// # Errors
     /// As `OnBehalf::settle`.
