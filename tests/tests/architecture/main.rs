@@ -1,4 +1,4 @@
-//! The walls between the crates: who may depend on whom, and in which crate a library lives. `folders` has the walls inside of them.
+//! Which crate may depend on which, and which crates may use a library. `folders` checks the imports inside each crate.
 #![allow(clippy::unwrap_used)]
 
 mod folders;
@@ -10,9 +10,7 @@ use std::{env, fs};
 
 use serde_json::Value;
 
-/// Which of our crates a crate may depend on. `core <- proto <- raft <- broker <- server <- cli`;
-/// `storage <- raft`; `api <- proto`; `api <- client <- console <- cli`; `core` and `storage` do not know each other.
-/// `tls` is for the crates that open sockets.
+/// Which of our crates a crate may depend on. `tls` is for the crates that open sockets.
 const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("core", &[]),
     ("storage", &[]),
@@ -23,13 +21,36 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("raft", &["core", "proto", "storage"]),
     ("broker", &["core", "proto", "raft"]),
     (
-        "server",
+        "gateway",
         &["core", "proto", "storage", "raft", "broker", "tls"],
     ),
+    (
+        "grpc",
+        &["core", "proto", "raft", "broker", "gateway", "tls"],
+    ),
+    (
+        "server",
+        &[
+            "core", "proto", "storage", "raft", "broker", "gateway", "tls",
+        ],
+    ),
     ("client", &["api", "tls"]),
-    ("console", &["client", "tls"]),
-    ("cli", &["proto", "client", "console", "server", "tls"]),
+    ("views", &["api", "client", "tls"]),
+    ("console", &["client", "views", "tls"]),
+    (
+        "verbs",
+        &["api", "proto", "client", "views", "console", "tls"],
+    ),
+    (
+        "cli",
+        &[
+            "proto", "client", "views", "console", "verbs", "gateway", "grpc", "server", "tls",
+        ],
+    ),
 ];
+
+/// The crates that each serve one protocol to clients.
+const PROTOCOLS: &[&str] = &["grpc"];
 
 /// Packages that test the rest and are never shipped: they may depend on every crate.
 const TEST_PACKAGES: &[&str] = &["tests", "model", "jepsen-like"];
@@ -38,8 +59,8 @@ const TEST_PACKAGES: &[&str] = &["tests", "model", "jepsen-like"];
 const LIVES_ONLY_IN: &[(&str, &[&str])] = &[
     ("openraft", &["raft"]),
     ("sled", &["storage"]),
-    ("tonic", &["api", "proto", "server", "client"]),
-    ("clap", &["cli"]),
+    ("tonic", &["api", "proto", "grpc", "server", "client"]),
+    ("clap", &["verbs", "cli"]),
     ("axum", &["console"]),
     ("rustls", &["tls"]),
     ("tokio-rustls", &["tls"]),
@@ -118,6 +139,40 @@ fn dependencies_between_crates_point_one_way() {
     }
     for (name, _) in MAY_DEPEND_ON {
         assert!(found.contains_key(*name), "crate `{name}` is gone");
+    }
+}
+
+/// The shipped crates that are compiled again after a change of this one.
+fn dependents(name: &str) -> BTreeSet<String> {
+    let mut shipped = dependencies();
+    shipped.retain(|name, _| !TEST_PACKAGES.contains(&name.as_str()));
+    let mut found = BTreeSet::new();
+    let mut pending = vec![name];
+    while let Some(changed) = pending.pop() {
+        for (name, dependencies) in &shipped {
+            if dependencies.contains(&format!("ticketrail-{changed}")) && found.insert(name.clone())
+            {
+                pending.push(name);
+            }
+        }
+    }
+    found
+}
+
+#[test]
+fn only_the_program_depends_on_a_protocol_or_on_the_server() {
+    for name in PROTOCOLS.iter().chain(&["server"]) {
+        assert_eq!(Vec::from_iter(dependents(name)), ["cli"], "on `{name}`");
+    }
+}
+
+#[test]
+fn the_verbs_build_without_the_crates_of_a_node() {
+    for name in ["storage", "raft", "broker", "gateway", "server"] {
+        assert!(
+            !dependents(name).contains("verbs"),
+            "`verbs` depends on `{name}`"
+        );
     }
 }
 
