@@ -112,14 +112,10 @@ type Order = (Command, std::sync::mpsc::SyncSender<io::Result<Child>>);
 /// process dies, however it dies. (The signal is tied to the thread that spawned.)
 fn spawn(mut command: Command) -> io::Result<Child> {
     static SPAWNER: OnceLock<Mutex<Sender<Order>>> = OnceLock::new();
+    let signal = Some(rustix::process::Signal::KILL);
     // SAFETY: prctl is async-signal-safe and touches nothing but the new process.
     unsafe {
-        command.pre_exec(
-            || match libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL) {
-                0 => Ok(()),
-                _ => Err(io::Error::last_os_error()),
-            },
-        );
+        command.pre_exec(move || Ok(rustix::process::set_parent_process_death_signal(signal)?));
     }
     let spawner = SPAWNER.get_or_init(|| {
         let (orders, incoming) = channel::<Order>();

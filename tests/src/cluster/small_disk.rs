@@ -2,10 +2,11 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
+
+use rustix::fs::{FallocateFlags, fallocate};
 
 const IMAGE: &str = "disk.img";
 const BALLAST: &str = "ballast";
@@ -126,12 +127,7 @@ impl Drop for SmallDisk {
 }
 
 fn allocate(file: &File, at: u64, bytes: u64) -> io::Result<()> {
-    let (at, bytes) = (at.cast_signed(), bytes.cast_signed());
-    // SAFETY: the descriptor is the file's, which lives through the call; no pointers are passed.
-    match unsafe { libc::fallocate(file.as_raw_fd(), 0, at, bytes) } {
-        0 => Ok(()),
-        _ => Err(io::Error::last_os_error()),
-    }
+    Ok(fallocate(file, FallocateFlags::empty(), at, bytes)?)
 }
 
 fn run(command: &mut Command) -> Result<(), String> {

@@ -3,6 +3,7 @@
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use ticketrail_proto::v1::ListQueuesRequest;
 use ticketrail_tests::cluster::checks::conserved;
@@ -191,9 +192,8 @@ async fn it_outlives_the_leader_and_ctrl_c_leaves_no_queue() {
     // Ctrl-C: what was measured so far is told, the queue goes.
     // So many that some of the answers to them must have come: 300 at most are under way.
     let child = running("e2e -d 10m --warmup 0s -p 3 -c 3 --prefetch 100", 1_000).await;
-    let pid = i32::try_from(child.id().unwrap()).unwrap();
-    // SAFETY: signals a child of ours that was not waited for.
-    assert_eq!(unsafe { libc::kill(pid, libc::SIGINT) }, 0);
+    let pid = Pid::from_raw(child.id().unwrap().cast_signed()).unwrap();
+    kill_process(pid, Signal::INT).unwrap();
     let (code, run, _) = ended(child).await;
     assert_eq!((code, &run["interrupted"]), (Some(0), &Value::Bool(true)));
     assert!(number(&run, "/measured/messages") > 0);

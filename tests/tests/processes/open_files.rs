@@ -2,8 +2,9 @@
 
 use std::os::unix::process::CommandExt;
 use std::process::Command;
-use std::{fs, io, slice};
+use std::{fs, slice};
 
+use rustix::process::{Resource, Rlimit, setrlimit};
 use ticketrail_tests::cluster::checks::agreed;
 use ticketrail_tests::cluster::producer::{item, publish};
 use ticketrail_tests::cluster::{Clients, Cluster, Producer, secs};
@@ -21,18 +22,13 @@ pub(crate) fn prlimit(cluster: &Cluster, id: u64, limit: &str) {
 }
 
 fn spawn_with_files(cluster: &Cluster, id: u64, soft: u64, hard: u64) {
-    let limit = libc::rlimit {
-        rlim_cur: soft,
-        rlim_max: hard,
+    let limit = Rlimit {
+        current: Some(soft),
+        maximum: Some(hard),
     };
     // SAFETY: setrlimit is one system call, which reads a value of the closure.
     cluster.spawn_with(id, |command| unsafe {
-        command.pre_exec(
-            move || match libc::setrlimit(libc::RLIMIT_NOFILE, &raw const limit) {
-                0 => Ok(()),
-                _ => Err(io::Error::last_os_error()),
-            },
-        );
+        command.pre_exec(move || Ok(setrlimit(Resource::Nofile, limit)?));
     });
 }
 

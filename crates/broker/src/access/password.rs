@@ -120,10 +120,10 @@ fn verifier(password: &str, salt: Salt) -> Vec<u8> {
 
 /// Lowers this thread's priority. Only Linux has per-thread priorities.
 fn give_way() {
-    const NICENESS: libc::c_int = 10;
+    const NICENESS: i32 = 10;
     if cfg!(target_os = "linux") {
-        // SAFETY: it takes only numbers. If it fails, the thread keeps its priority.
-        unsafe { libc::setpriority(libc::PRIO_PROCESS, 0, NICENESS) };
+        // If this fails, the thread keeps its priority.
+        let _ = rustix::process::setpriority_process(None, NICENESS);
     }
 }
 

@@ -41,17 +41,14 @@ struct Extent {
 /// Allocates the first `len` bytes. Returns `false` if the file system does not support that.
 #[cfg(target_os = "linux")]
 pub(super) fn reserve(file: &File, len: u64) -> io::Result<bool> {
-    let len = libc::off_t::try_from(len).map_err(io::Error::other)?;
-    // SAFETY: the descriptor is open, and the call takes no pointers.
-    while unsafe { libc::fallocate(file.as_raw_fd(), 0, 0, len) } != 0 {
-        let error = io::Error::last_os_error();
-        match error.raw_os_error() {
-            Some(libc::EINTR) => {}
-            Some(libc::EOPNOTSUPP | libc::ENOSYS) => return Ok(false),
-            _ => return Err(error),
-        }
+    use rustix::fs::{FallocateFlags, fallocate};
+    use rustix::io::{Errno, retry_on_intr};
+
+    match retry_on_intr(|| fallocate(file, FallocateFlags::empty(), 0, len)) {
+        Ok(()) => Ok(true),
+        Err(Errno::OPNOTSUPP | Errno::NOSYS) => Ok(false),
+        Err(error) => Err(error.into()),
     }
-    Ok(true)
 }
 
 #[cfg(not(target_os = "linux"))]

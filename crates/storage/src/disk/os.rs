@@ -3,12 +3,13 @@
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io;
 use std::ops::Range;
-use std::os::fd::AsRawFd;
 use std::os::unix::fs::{DirBuilderExt, FileExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
+
+use rustix::fs::{FlockOperation, flock};
 
 use super::direct::Direct;
 use super::{Disk, DiskFile, DiskLock, disk_space, extents, in_place, write_in_place};
@@ -104,11 +105,9 @@ impl Disk for OsDisk {
     fn lock(&self) -> io::Result<DiskLock> {
         let file = self.open_options(LOCK_FILE, OpenOptions::new().create(true).truncate(false))?;
         let deadline = Instant::now() + LOCK_WAIT_MAX;
-        // SAFETY: flock takes a descriptor, which `file` keeps open for the whole call, and no pointers.
-        while unsafe { libc::flock(file.as_raw_fd(), libc::LOCK_EX | libc::LOCK_NB) } != 0 {
-            let error = io::Error::last_os_error();
+        while let Err(error) = flock(&file, FlockOperation::NonBlockingLockExclusive) {
             if error.kind() != io::ErrorKind::WouldBlock || Instant::now() >= deadline {
-                return Err(error);
+                return Err(error.into());
             }
             thread::sleep(LOCK_POLL);
         }

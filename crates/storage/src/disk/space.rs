@@ -1,9 +1,6 @@
 //! How much space a disk has.
 
-use std::ffi::CString;
 use std::io;
-use std::mem::MaybeUninit;
-use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 
 /// The space of a file system.
@@ -17,14 +14,7 @@ pub struct DiskSpace {
 
 /// The space of the file system that a folder is on. May block for as long as the disk does.
 pub fn disk_space(folder: &Path) -> io::Result<DiskSpace> {
-    let path = CString::new(folder.as_os_str().as_bytes())?;
-    let mut found = MaybeUninit::<libc::statvfs>::uninit();
-    // SAFETY: the path ends with a zero and outlives the call, which writes to `found` only.
-    if unsafe { libc::statvfs(path.as_ptr(), found.as_mut_ptr()) } != 0 {
-        return Err(io::Error::last_os_error());
-    }
-    // SAFETY: the call succeeded, so it has filled all of it.
-    let found = unsafe { found.assume_init() };
+    let found = rustix::fs::statvfs(folder)?;
     Ok(DiskSpace {
         free_bytes: found.f_bavail.saturating_mul(found.f_frsize),
         total_bytes: found.f_blocks.saturating_mul(found.f_frsize),

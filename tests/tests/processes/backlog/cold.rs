@@ -2,10 +2,11 @@
 //! together, and the backlog alone take turns. The medians of the rounds are compared, since a shared machine has bad seconds of its own.
 
 use std::fs::{self, File};
-use std::os::fd::AsRawFd;
 use std::process::Stdio;
 use std::time::Instant;
 
+use rustix::fs::{Advice, fadvise};
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use ticketrail_tests::cluster::streams::EARLIEST;
 use ticketrail_tests::cluster::{Cluster, Program, secs};
@@ -100,8 +101,8 @@ async fn with_reader<T>(
         (read().await - before) as f64 / began.elapsed().as_secs_f64()
     };
     let (speed, measured) = tokio::join!(speed, load);
-    // SAFETY: it takes no pointers, and the child has not been waited for.
-    unsafe { libc::kill(reader.id().unwrap() as i32, libc::SIGTERM) };
+    let pid = Pid::from_raw(reader.id().unwrap().cast_signed()).unwrap();
+    kill_process(pid, Signal::TERM).unwrap();
     // Printed by the test, or it would break the line with the test's result.
     let said = reader.wait_with_output().await.unwrap().stderr;
     print!("{}", String::from_utf8_lossy(&said));
@@ -135,10 +136,7 @@ pub(crate) fn drop_page_cache(cluster: &Cluster) {
     for id in cluster.ids() {
         let names = fs::read_dir(cluster.data_dir(id).join("log")).unwrap();
         for file in names.flat_map(|name| File::open(name?.path())) {
-            // SAFETY: it takes a descriptor, which `file` keeps open, and no pointers.
-            let error =
-                unsafe { libc::posix_fadvise(file.as_raw_fd(), 0, 0, libc::POSIX_FADV_DONTNEED) };
-            assert_eq!(error, 0);
+            fadvise(&file, 0, None, Advice::DontNeed).unwrap();
         }
     }
 }

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
+use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::time::timeout;
@@ -80,9 +81,8 @@ impl Shell {
 impl Drop for Shell {
     fn drop(&mut self) {
         let pid = self.process.id();
-        if let Some(pid) = pid.and_then(|pid| libc::pid_t::try_from(pid).ok()) {
-            // SAFETY: it touches no memory; the group is that of our own child, which was not waited for.
-            unsafe { libc::kill(-pid, libc::SIGKILL) };
+        if let Some(pid) = pid.and_then(|pid| Pid::from_raw(pid.cast_signed())) {
+            let _ = kill_process_group(pid, Signal::KILL);
         }
     }
 }

@@ -43,11 +43,8 @@ impl Terminal {
         // SAFETY: both calls may be made between fork and exec.
         unsafe {
             command.pre_exec(|| {
-                let begun = libc::setsid() >= 0 && libc::ioctl(0, libc::TIOCSCTTY, 0) == 0;
-                match begun {
-                    true => Ok(()),
-                    false => Err(std::io::Error::last_os_error()),
-                }
+                rustix::process::setsid()?;
+                Ok(rustix::process::ioctl_tiocsctty(rustix::stdio::stdin())?)
             });
         }
         let child = command.spawn().unwrap();
