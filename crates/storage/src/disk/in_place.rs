@@ -30,10 +30,11 @@ pub fn write_in_place(folder: &Path) -> io::Result<Option<&'static str>> {
     Ok(copies.map(|(_, name)| *name))
 }
 
-/// Whether a file is overwritten in place. False on btrfs if it predates its folder's flag. Always true elsewhere: others cannot be asked.
-pub(super) fn is_written_in_place(file: &File) -> io::Result<bool> {
-    Ok(kind_of(file)? != BTRFS
-        || ioctl_getflags(file).is_ok_and(|flags| flags.contains(IFlags::NOCOW)))
+/// Whether a file on btrfs is copied on write, because it predates its folder's flag. ZFS and bcachefs copy every file, so a new
+/// one would be no better there.
+pub(super) fn has_avoidable_copy_on_write(file: &File) -> io::Result<bool> {
+    Ok(kind_of(file)? == BTRFS
+        && !ioctl_getflags(file).is_ok_and(|flags| flags.contains(IFlags::NOCOW)))
 }
 
 /// Whether a file that is written in place may come to share its space with a snapshot or a copy.

@@ -67,9 +67,9 @@ pub trait DiskFile: Send + Sync {
         self.write_at(bytes, offset)?;
         self.sync_data()
     }
-    /// Whether overwriting needs no fresh space.
-    fn is_written_in_place(&self) -> io::Result<bool> {
-        Ok(true)
+    /// Whether the file is copied on write, although a new file would be overwritten in place.
+    fn has_avoidable_copy_on_write(&self) -> io::Result<bool> {
+        Ok(false)
     }
     /// The ranges from an offset on that are shared with a snapshot or a copy. Overwriting them takes fresh space, once.
     fn shared_ranges(&self, _from: u64) -> Vec<Range<u64>> {

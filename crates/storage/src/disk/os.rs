@@ -156,8 +156,8 @@ impl DiskFile for OsFile {
         self.file.sync_data()
     }
 
-    fn is_written_in_place(&self) -> io::Result<bool> {
-        in_place::is_written_in_place(&self.file)
+    fn has_avoidable_copy_on_write(&self) -> io::Result<bool> {
+        in_place::has_avoidable_copy_on_write(&self.file)
     }
 
     fn shared_ranges(&self, from: u64) -> Vec<Range<u64>> {

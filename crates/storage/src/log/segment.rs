@@ -198,10 +198,10 @@ impl SegmentMaker {
         Ok(())
     }
 
-    /// Whether a whole segment can be written to this file without fresh space.
+    /// Whether a whole segment can be written to this file without fresh space, as far as the file system allows that.
     fn is_fit(&self, file: &dyn DiskFile) -> io::Result<bool> {
         Ok(file.len()? == self.segment_bytes
-            && file.is_written_in_place()?
+            && !file.has_avoidable_copy_on_write()?
             && file.shared_ranges(0).is_empty())
     }
 
