@@ -8,7 +8,6 @@
 mod clients;
 pub mod counts;
 pub mod dice;
-mod ear;
 pub mod faults;
 pub mod history;
 mod instant;
@@ -18,6 +17,7 @@ mod network;
 mod node;
 pub mod planted;
 mod port;
+mod recording_sink;
 pub mod rights;
 mod rollback;
 pub mod run;

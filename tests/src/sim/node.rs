@@ -16,11 +16,11 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::dice::Dice;
-use super::ear::Ear;
 use super::history::History;
 use super::network::{Network, Reachable, Wall};
 use super::planted::Planted;
 use super::port::Port;
+use super::recording_sink::RecordingSink;
 use super::run::{CLUSTER, Options};
 use super::runtime::{Life, SimRuntime, TRUE_PPM};
 
@@ -279,14 +279,14 @@ impl SimNode {
             let transport = port.clone();
             let history = in_history.clone();
             let start = move |broker| {
-                let ear = Ear {
+                let sink = RecordingSink {
                     node: id,
                     history,
                     broker,
                     last: Mutex::new(None),
                     installed,
                 };
-                Replica::start_on::<SimRuntime>(config, storage, transport, Arc::new(ear))
+                Replica::start_on::<SimRuntime>(config, storage, transport, Arc::new(sink))
             };
             let started = Broker::start(broker_config, port, start).await;
             let broker = started.map_err(|error| error.to_string())?;

@@ -1,10 +1,10 @@
 //! Every alert that is shipped fires when its trouble is there, and ends with it; while nothing is wrong, none does.
 //!
 //! The trouble is real, and so is what the nodes tell of it. Prometheus' own program then evaluates the rules on a timeline of hours: see
-//! `timeline`. Each phase is judged once, when the nodes tell of its trouble or of its end: see `signs`.
+//! `timeline`. Each phase is judged once, when the nodes tell of its trouble or of its end: see `symptoms`.
 
-mod signs;
 mod streams;
+mod symptoms;
 mod timeline;
 mod tls;
 mod troubles;
@@ -119,7 +119,7 @@ impl Watch {
             }
             match fires
                 .iter()
-                .find(|alert| !signs::show(alert, &first, &last))
+                .find(|alert| !symptoms::show(alert, &first, &last))
             {
                 Some(unseen) => Err(*unseen),
                 None => Ok(last),
@@ -166,7 +166,7 @@ impl Watch {
         .await;
         self.all_have_caught_up().await;
         until("the last trouble to end", TOLD_WITHIN, async || {
-            let left = self.look().await.told().find_map(signs::left);
+            let left = self.look().await.told().find_map(symptoms::left);
             if left.is_some() {
                 // The leader looks at the clocks only when it stamps an entry.
                 troubles::verbs(&self.cluster, &["queue purge idle"]).await;

@@ -1,6 +1,6 @@
 //! A copy of a running cluster, and a new cluster from it: byte by byte what was there.
 
-mod surroundings;
+mod clocks_and_disks;
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -13,8 +13,8 @@ mod login;
 mod message_stories;
 mod needs_and_workers;
 mod playground;
-mod reaching;
 mod reading;
+mod standalone;
 mod streams;
 mod tabs;
 mod texts;
@@ -107,7 +107,7 @@ async fn many_tabs_share_their_connections() {
 #[ignore = "needs chromium and Python"]
 async fn a_console_is_reached_after_a_restart_and_from_elsewhere() {
     let (kit, _turns) = prepare().await;
-    Box::pin(reaching::all(&kit, &Demo::start().await.dev)).await;
+    Box::pin(standalone::all(&kit, &Demo::start().await.dev)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -3,7 +3,7 @@
 
 mod exchanges;
 mod leases;
-mod workbench;
+mod triage;
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! A full disk: publishes are refused on all nodes, settles and deletes go on, nothing is lost, and
 //! all goes on by itself when there is space again.
 
-mod surprises;
+mod lost_space;
 
 use std::collections::BTreeSet;
 use std::time::Duration;

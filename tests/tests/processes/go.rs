@@ -1,6 +1,6 @@
 //! The module in `clients/go`: its stubs, its own tests, and the programs of its page. All is built in module mode, from Debian's sources.
 //!
-//! `examples`, `programs` and `copied` run the programs on top of it while nodes die and freeze.
+//! `examples`, `programs` and `examples_copied` run the programs on top of it while nodes die and freeze.
 
 use std::fs;
 use std::path::{Path, PathBuf};

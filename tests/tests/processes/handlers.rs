@@ -1,11 +1,11 @@
 //! Handlers of the Rust client on real nodes: leases that last as long as the work, failures that come back, a drain that
 //! counts nothing as failed.
 
-mod bad_days;
 mod log;
 mod prefetch;
 mod service;
 mod shop;
+mod stalls;
 
 use std::collections::BTreeMap;
 use std::future::pending;

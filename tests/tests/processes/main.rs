@@ -9,7 +9,7 @@
 //! | `TICKETRAIL_KEYS`, `TICKETRAIL_KEY_WORKERS` | `80`, `6` | `1000`, `50` | the keys of `keys`, and the workers of each of its queues and groups |
 //! | `TICKETRAIL_TRANSFORM_ORDERS` | `2000` | `100000` | orders of `transactions::pipeline` |
 //! | `TICKETRAIL_OFF_SECONDS` | `0` | `360` | how long all nodes are really off in `transactions::outage`; their clocks skip the rest of six minutes |
-//! | `TICKETRAIL_AWAY_MIB` | `96` | `2048` | what a node misses in `away` |
+//! | `TICKETRAIL_AWAY_MIB` | `96` | `2048` | what a node misses in `catch_up` |
 //! | `TICKETRAIL_BACKLOG_MESSAGES` | 40,000; five of the six shapes with `--ignored` | `10000000` (all shapes, with their bounds; release) | `backlog` |
 //! | `TICKETRAIL_BACKLOG_NODES` | `3` | `1` | nodes of `backlog` |
 //! | `TICKETRAIL_COLD_MIB` | `3072` (`--ignored`; release) | | the backlogs of `backlog::cold` |
@@ -20,10 +20,10 @@
 //! | `TICKETRAIL_REDRIVE_MESSAGES` | `20000` | `100000` (release) | dead letters of `redrive` |
 //! | `TICKETRAIL_DELAYED_MESSAGES` | `5000` | `1000000` (release; prints memory and CPU) | messages that wait for their time in `times` |
 //! | `TICKETRAIL_CONSOLE_QUEUES` | `2000` | `9000` | the queues of the story `thousands` of `console` |
-//! | `TICKETRAIL_CUT_OFF_SECONDS` | `20` | `60` | how long a node is away in `cut_off` |
+//! | `TICKETRAIL_CUT_OFF_SECONDS` | `20` | `60` | how long a node is away in `isolated_nodes` |
 //! | `TICKETRAIL_ROLLING_RESTARTS` | `1` | `5` | rounds of `rolling` |
 //! | `TICKETRAIL_ROLLING_RATE` | `1000` | `10000` (release) | messages per second of `rolling` |
-//! | `TICKETRAIL_TLS_CLIENTS` | `300` | `10000` (release; prints the time) | clients that connect again at once in `tls::crowd` |
+//! | `TICKETRAIL_TLS_CLIENTS` | `300` | `10000` (release; prints the time) | clients that connect again at once in `tls::reconnect_storm` |
 //! | `TICKETRAIL_OVERLOAD_SECONDS` | `20` (`--ignored`; release) | `300` (1,000 stuck consumers, 10,000 idle connections) | `overload` |
 //! | `TICKETRAIL_SOAK_SECONDS` | 10, with short leases | `600` (a queue with default settings) | `soak` of `ordinary_use` |
 //! | `TICKETRAIL_SHOP_AWAY_SECONDS`, `TICKETRAIL_SHOP_ORDERS` | `2`, `60` | `120`, `3510` | the outage and the orders of `handlers::shop` |
@@ -37,25 +37,26 @@ mod alerts;
 mod bad_input;
 mod bench;
 mod console;
-mod copied;
 mod dead_letters;
 mod dedup;
 mod divergence;
 mod docs;
 mod examples;
+mod examples_copied;
 mod exchanges;
 mod full_disk;
 mod go;
+mod handler_exits;
 mod handlers;
-mod holds;
 mod keys;
 mod kubernetes;
 mod leases;
 mod limits;
+mod lock_times;
 mod lost_answers;
 mod membership;
+mod misconfiguration;
 mod observability;
-mod odd_ends;
 mod old_disks;
 mod open_files;
 mod ordinary_use;
@@ -63,12 +64,12 @@ mod overload;
 mod package;
 mod partitions;
 mod python;
+mod readiness;
 mod real_input;
 mod redrive;
 mod released_data;
 mod released_programs;
 mod search;
-mod set_up_wrongly;
 mod settings;
 mod standard_error;
 mod streams;
@@ -77,18 +78,17 @@ mod tls;
 mod top;
 mod transactions;
 mod users;
-mod well;
 
 /// The files with a test that runs `alone`. Such a test waits for those beside it to end, and meanwhile nothing else begins. Tests
 /// begin in the order of their names, so these come last and together, and no long test keeps them waiting.
 #[path = "."]
 mod without_neighbours {
-    mod away;
     pub(crate) mod backlog;
     pub(crate) mod backup;
+    mod catch_up;
     mod compose;
-    mod cut_off;
     mod failover;
+    mod isolated_nodes;
     mod programs;
     pub(crate) mod rolling;
     mod single_active_consumer;

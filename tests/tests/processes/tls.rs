@@ -3,13 +3,13 @@
 //! One cluster of `ticketrail init --secure` goes through all of it. [`rollout`] turns TLS on in the cluster of the test `upgrade`.
 
 mod bad_files;
-mod crowd;
-mod listening;
+mod eavesdropping;
+mod reconnect_storm;
 mod renewal;
 mod restarts;
 pub(crate) mod rollout;
 mod site;
-mod strangers;
+mod untrusted_peers;
 
 use std::process::Output;
 use std::time::Instant;
@@ -26,8 +26,8 @@ const RATE: usize = 400;
 async fn a_secure_cluster_keeps_others_out_and_renews_its_certificates_under_load() {
     let began = Instant::now();
     let mut site = Site::init().await;
-    listening::the_network_sees_no_name_and_no_body(&site).await;
-    listening::a_client_that_is_set_up_wrongly_is_told_what_to_do(&site).await;
+    eavesdropping::the_network_sees_no_name_and_no_body(&site).await;
+    eavesdropping::a_client_that_is_set_up_wrongly_is_told_what_to_do(&site).await;
 
     site.cluster.queue(QUIET_QUEUE).create().await;
     let load = Load::start_with(&site.options(), &site.endpoints(), RATE).await;
@@ -46,8 +46,8 @@ async fn a_secure_cluster_keeps_others_out_and_renews_its_certificates_under_loa
     flows(&site, "after the bad files").await;
     before.goes_on(&site).await;
 
-    strangers::the_port_of_the_nodes_answers_only_nodes(&site).await;
-    strangers::a_stranger_can_neither_join_nor_be_added(&mut site).await;
+    untrusted_peers::the_port_of_the_nodes_answers_only_nodes(&site).await;
+    untrusted_peers::a_stranger_can_neither_join_nor_be_added(&mut site).await;
     flows(&site, "after the strangers").await;
 
     restarts::a_node_remembers_that_tls_is_required(&site).await;
@@ -62,8 +62,8 @@ async fn a_secure_cluster_keeps_others_out_and_renews_its_certificates_under_loa
     // The queue had messages before the load.
     let of_the_load = async || {
         let mut stats = site.cluster.stats(QUEUE).await;
-        stats.published -= listening::MESSAGES;
-        stats.acknowledged -= listening::MESSAGES;
+        stats.published -= eavesdropping::MESSAGES;
+        stats.acknowledged -= eavesdropping::MESSAGES;
         stats
     };
     println!("{}", load.finish_by(of_the_load).await);

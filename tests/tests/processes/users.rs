@@ -5,8 +5,8 @@
 mod closed;
 mod passwords;
 mod restarts;
+mod revocation;
 mod secrets;
-mod taking_away;
 
 use std::net::SocketAddr;
 use std::time::Instant;
@@ -24,11 +24,11 @@ async fn a_closed_cluster_keeps_its_rights_its_audit_and_its_secrets() {
     let done = |what: &str| println!("{:?}: {what}", began.elapsed());
     let mut closed = Closed::start().await;
 
-    taking_away::a_right_ends_on_each_node_with_the_change(&closed).await;
+    revocation::a_right_ends_on_each_node_with_the_change(&closed).await;
     done("a right was taken away");
     passwords::many_wrong_ones_disturb_nobody(&closed).await;
     done("passwords were guessed");
-    taking_away::a_node_that_is_cut_off_serves_no_deleted_user(&closed).await;
+    revocation::a_node_that_is_cut_off_serves_no_deleted_user(&closed).await;
     done("a node was cut off");
 
     let killed = the_audit_outlives_the_node_that_took_the_call(&closed).await;

@@ -1,4 +1,4 @@
-//! The bound on how long a right outlasts its removal. `processes/users/taking_away.rs` checks the order of events on real nodes.
+//! The bound on how long a right outlasts its removal. `processes/users/revocation.rs` checks the order of events on real nodes.
 
 use std::time::Duration;
 

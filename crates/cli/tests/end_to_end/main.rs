@@ -2,7 +2,6 @@
 #![allow(clippy::unwrap_used)]
 
 mod certificates;
-mod chosen;
 mod client;
 mod client_keys;
 mod client_short;
@@ -17,14 +16,15 @@ mod growing;
 mod keys;
 mod labels;
 mod machine;
-mod mended;
 mod mistakes;
 mod names;
 mod publishing;
 mod questions;
 mod queues;
+mod regressions;
 mod routing;
 mod scripts;
+mod select_message;
 mod streams;
 mod users;
 mod verbs;

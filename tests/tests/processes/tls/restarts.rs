@@ -12,7 +12,7 @@ use tonic::Code;
 
 use super::assert_says;
 use super::site::{CA_FILE, Site};
-use super::strangers::certificates;
+use super::untrusted_peers::certificates;
 use crate::rolling::load::{Load, QUEUE};
 
 const ID: NodeId = 3;

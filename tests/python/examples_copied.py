@@ -1,4 +1,4 @@
-"""Checks of the package `ticketrail` for tests/tests/processes/copied/python.rs: `copied.py GROUP`."""
+"""Checks of the package for tests/tests/processes/examples_copied/python.rs: `examples_copied.py GROUP`."""
 
 import asyncio
 import json
@@ -194,7 +194,7 @@ def operators_see_the_worker_and_its_error(cluster: tr.Cluster) -> None:
         raise ValueError("no file \udcff" + "é" * 200)
 
     tr.work(queue, fails, cluster=cluster, name="cook")
-    assert [(one.name, one.program.split()[0]) for one in seen] == [("cook", "copied.py")], seen
+    assert [(one.name, one.program.split()[0]) for one in seen] == [("cook", "examples_copied.py")], seen
     (found,) = cluster.messages.SearchMessages(tr.SearchMessagesRequest(queue=queue, text="4711")).matches
     assert found.message.failures.reason == "ValueError: no file ?" + "é" * 117, found
 

@@ -1,4 +1,4 @@
-//! What only Python has: a table with rules, and the package `ticketrail`. The checks are in `tests/python/copied.py`.
+//! What only Python has: a table with rules, and the package `ticketrail`. The checks are in `tests/python/examples_copied.py`.
 
 use futures::future::join_all;
 use ticketrail_tests::cluster::Cluster;
@@ -12,7 +12,7 @@ pub(super) async fn all(copier: &Copier, cluster: &Cluster) {
     let groups = ["calls", "names", "handlers", "tables"].map(async |group| {
         let mut command = Command::new(python::prepare().unwrap());
         command
-            .arg(root().join("tests/python/copied.py"))
+            .arg(root().join("tests/python/examples_copied.py"))
             .env("PYTHONPATH", root().join("examples/python"));
         if group == "handlers" {
             // One of them forks, and gRPC's own way with that may crash.

@@ -9,7 +9,7 @@ use ticketrail_raft::{AppliedEntry, AppliedSink, Replaced};
 use super::history::History;
 
 /// Hears what one life of a node applies, before its broker does.
-pub(crate) struct Ear {
+pub(crate) struct RecordingSink {
     pub(crate) node: u64,
     pub(crate) history: Arc<History>,
     pub(crate) broker: Arc<dyn AppliedSink>,
@@ -18,7 +18,7 @@ pub(crate) struct Ear {
     pub(crate) installed: Arc<AtomicU64>,
 }
 
-impl AppliedSink for Ear {
+impl AppliedSink for RecordingSink {
     fn applied(&self, state: &State, applied: AppliedEntry<'_>) {
         let last = {
             let mut last = self.last.lock().expect("no panic under this lock");

@@ -1,4 +1,4 @@
-//! `work` of the package in `clients/python`. Each body is an expression for `tests/python/odd_ends.py`.
+//! `work` of the package in `clients/python`. Each body is an expression for `tests/python/handler_exits.py`.
 
 use ticketrail_client::{Binding, ExchangeSettings, ExchangeType, Publication, Settlement, Wanted};
 use ticketrail_tests::cluster::{Cluster, secs, until};
@@ -31,7 +31,7 @@ impl Cases<'_> {
     fn worker_by(&self, way: &str, handler: &str) -> Example {
         let mut command = Command::new(python::prepare().unwrap());
         command
-            .args(["tests/python/odd_ends.py", way, self.queue, handler])
+            .args(["tests/python/handler_exits.py", way, self.queue, handler])
             .env("TICKETRAIL_NODES", self.cluster.address(1));
         Example::start(command, false)
     }

@@ -1,4 +1,4 @@
-"""A worker for tests/tests/processes/odd_ends/python.rs: `odd_ends.py WAY QUEUE HANDLER`."""
+"""A worker for tests/tests/processes/handler_exits/python.rs: `handler_exits.py WAY QUEUE HANDLER`."""
 
 import asyncio
 import os

@@ -1,5 +1,5 @@
 //! Very many bindings and leases go in short entries, while somebody publishes to another queue. The long form
-//! (`TICKETRAIL_HOLDS_SIZE`) tells how long that one waits; `crates/core/tests/holds` has more shapes.
+//! (`TICKETRAIL_HOLDS_SIZE`) tells how long that one waits; `crates/core/tests/lock_times` has more shapes.
 
 use std::cell::Cell;
 use std::time::{Duration, Instant};
