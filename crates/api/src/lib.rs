@@ -6,6 +6,19 @@
 //! Start reading at [`v1::Message`].
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+// A folder uses only folders that stand before it in this table.
+//
+// | folder | subject |
+// | --- | --- |
+// | `v1` | the generated code |
+// | `reason` | the stable reasons of errors |
+// | `unary` | unary calls that share one copy of tonic |
+// | `backup` | the checksums of a backup's frames |
+// | `exchange_type` | the names of the exchange types |
+// | `message` | `Debug` for messages, without their payload |
+// | `transaction` | a transaction's refusal in the details of a status |
+// | `user` | the names of rights, and `Debug` without secrets |
+
 mod backup;
 mod exchange_type;
 mod message;

@@ -472,7 +472,7 @@ impl Replica {
     /// What the log lacks now.
     #[must_use]
     pub fn log_wants(&self) -> ticketrail_storage::LogWants {
-        self.log.wants()
+        self.log.shortage()
     }
 
     /// The disk was measured. One that `is_short` has its log purged sooner, and checkpoints wait

@@ -2,7 +2,6 @@
 
 use crate::disk::{DiskFile, read_up_to};
 use crate::error::StorageError;
-use crate::identity::Identity;
 
 /// Length of the header, one sector; what follows starts here.
 pub(crate) const HEADER_BYTES: usize = 512;
@@ -13,6 +12,29 @@ pub(crate) const FORMAT_VERSION: u32 = 1;
 
 const CRC_AT: usize = 12;
 const EXTRA_AT: usize = 40;
+
+/// Cluster and node; every file of the folder carries both.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Identity {
+    /// The cluster, made once at bootstrap.
+    pub cluster_id: u128,
+    /// The node inside the cluster; never used again once its disk is gone.
+    pub node_id: u64,
+}
+
+impl Identity {
+    pub(crate) fn must_be(self, found: Self) -> Result<(), StorageError> {
+        if self == found {
+            return Ok(());
+        }
+        Err(StorageError::ForeignFolder {
+            cluster_id: self.cluster_id,
+            node_id: self.node_id,
+            found_cluster_id: found.cluster_id,
+            found_node_id: found.node_id,
+        })
+    }
+}
 
 /// Eight letters that say what a file is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

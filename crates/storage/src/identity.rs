@@ -5,35 +5,12 @@ use std::io;
 
 use crate::disk::{Disk, DiskLock, read_up_to};
 use crate::error::StorageError;
-use crate::header::{self, HEADER_BYTES, Magic};
+use crate::header::{self, HEADER_BYTES, Identity, Magic};
 use crate::vote::{self, VoteFile};
 
 const FILE: &str = "identity";
 const NEW_FILE: &str = "identity.new";
 const MAGIC: Magic = Magic(b"TRIDENT\n");
-
-/// Cluster and node; every file of the folder carries both.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Identity {
-    /// The cluster, made once at bootstrap.
-    pub cluster_id: u128,
-    /// The node inside the cluster; never used again once its disk is gone.
-    pub node_id: u64,
-}
-
-impl Identity {
-    pub(crate) fn must_be(self, found: Self) -> Result<(), StorageError> {
-        if self == found {
-            return Ok(());
-        }
-        Err(StorageError::ForeignFolder {
-            cluster_id: self.cluster_id,
-            node_id: self.node_id,
-            found_cluster_id: found.cluster_id,
-            found_node_id: found.node_id,
-        })
-    }
-}
 
 /// The format of every folder until it is raised.
 pub const FIRST_FORMAT: u32 = 1;

@@ -12,8 +12,7 @@ use bytes::Bytes;
 
 use crate::disk::{Disk, DiskFile, read_up_to};
 use crate::error::StorageError;
-use crate::header::{self, HEADER_BYTES, Magic, u32_at, u64_at};
-use crate::identity::Identity;
+use crate::header::{self, HEADER_BYTES, Identity, Magic, u32_at, u64_at};
 
 pub(crate) const FILE: &str = "vote";
 const NEW_FILE: &str = "vote.new";

@@ -1,7 +1,6 @@
 //! The manifest's bytes: one header sector.
 
-use crate::header::{self, EXTRA_BYTES, HEADER_BYTES, u32_at, u64_at};
-use crate::identity::Identity;
+use crate::header::{self, EXTRA_BYTES, HEADER_BYTES, Identity, u32_at, u64_at};
 use crate::log::LogPosition;
 
 use super::{BackupError, MANIFEST, MANIFEST_MAGIC};

@@ -23,8 +23,7 @@ pub use manifest::BackupManifest;
 pub use reader::{Backup, BackupBodies};
 pub use writer::BackupWriter;
 
-use crate::header::Magic;
-use crate::identity::Identity;
+use crate::header::{Identity, Magic};
 
 const MANIFEST: &str = "manifest";
 const NEW_MANIFEST: &str = "manifest.new";

@@ -6,8 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::disk::{Disk, DiskFile, OsDisk, read_up_to};
-use crate::header::{self, HEADER_BYTES, u32_at, u64_at};
-use crate::identity::Identity;
+use crate::header::{self, HEADER_BYTES, Identity, u32_at, u64_at};
 use crate::snapshot::{self, Snapshot};
 
 use super::manifest::Seal;

@@ -5,8 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::disk::{Disk, DiskFile, OsDisk, something_in};
-use crate::header;
-use crate::identity::Identity;
+use crate::header::{self, Identity};
 use crate::log::LogPosition;
 
 use super::manifest::Seal;

@@ -14,10 +14,10 @@ pub(super) const BYTES_MAX: usize = 128 << 10;
 
 /// A second descriptor, for direct I/O, of a file that is already open.
 #[derive(Default)]
-pub(super) struct Direct(Mutex<Way>);
+pub(super) struct Direct(Mutex<DirectFile>);
 
 #[derive(Default)]
-enum Way {
+enum DirectFile {
     /// Not tried yet, or closed.
     #[default]
     Unknown,
@@ -30,12 +30,12 @@ impl Direct {
     /// Closes the descriptor until the next write.
     pub(super) fn close(&self) {
         let mut way = self.way();
-        if matches!(*way, Way::Open(_)) {
-            *way = Way::Unknown;
+        if matches!(*way, DirectFile::Open(_)) {
+            *way = DirectFile::Unknown;
         }
     }
 
-    fn way(&self) -> MutexGuard<'_, Way> {
+    fn way(&self) -> MutexGuard<'_, DirectFile> {
         // Each of its values is sound, whatever a panic left.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -46,10 +46,10 @@ impl Direct {
             return Ok(false);
         }
         let mut way = self.way();
-        if matches!(*way, Way::Unknown) {
-            *way = reopen(file).map_or(Way::None, Way::Open);
+        if matches!(*way, DirectFile::Unknown) {
+            *way = reopen(file).map_or(DirectFile::None, DirectFile::Open);
         }
-        let Way::Open(file) = &*way else {
+        let DirectFile::Open(file) = &*way else {
             return Ok(false);
         };
         let mut copy = AlignedBytes::default();
@@ -64,7 +64,7 @@ impl Direct {
             Ok(()) => Ok(true),
             // The disk's blocks are larger than the write's. It was refused before anything was written.
             Err(error) if error.raw_os_error() == Some(libc::EINVAL) => {
-                *way = Way::None;
+                *way = DirectFile::None;
                 Ok(false)
             }
             Err(error) => Err(error),
@@ -106,7 +106,7 @@ mod tests {
         let file = tempfile::tempfile_in(program.parent().unwrap()).unwrap();
         let direct = Direct::default();
         assert!(direct.write(&file, &[1; MEMORY_ALIGN], 0).unwrap());
-        let Way::Open(file) = &*direct.way() else {
+        let DirectFile::Open(file) = &*direct.way() else {
             panic!("it was written that way");
         };
         let told = format!("/proc/self/fdinfo/{}", file.as_raw_fd());

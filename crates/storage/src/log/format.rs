@@ -14,8 +14,7 @@
 use super::footer::FooterEntry;
 use super::{LogPosition, Record};
 use crate::disk::AlignedBytes;
-use crate::header::{u32_at, u64_at};
-use crate::identity::Identity;
+use crate::header::{Identity, u32_at, u64_at};
 
 /// Batches start on multiples of this, so that no write shares a sector with an earlier one.
 pub(crate) const ALIGN_BYTES: u64 = 512;
@@ -52,12 +51,12 @@ pub(crate) struct BatchHeader {
     pub(crate) sequence: u64,
     pub(crate) mark: Position,
     pub(crate) record_count: u32,
-    pub(crate) standing: Standing,
+    pub(crate) watermarks: Watermarks,
 }
 
 /// What every batch header repeats, so that no single batch must be kept for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Standing {
+pub(crate) struct Watermarks {
     pub(crate) committed: Option<u64>,
     pub(crate) purged: Option<LogPosition>,
     /// First index that the log must still hold; `None` when it holds none and nothing was purged.
@@ -233,7 +232,7 @@ impl BatchBuilder {
 }
 
 fn encode_header(crc_seed: u32, header: &BatchHeader) -> [u8; BATCH_HEADER_BYTES] {
-    let standing = &header.standing;
+    let watermarks = &header.watermarks;
     let kind: u32 = match header.kind {
         BatchKind::Data => 0,
         BatchKind::Marker => 1,
@@ -249,11 +248,11 @@ fn encode_header(crc_seed: u32, header: &BatchHeader) -> [u8; BATCH_HEADER_BYTES
         header.sequence,
         header.mark.epoch,
         header.mark.offset,
-        standing.committed.unwrap_or(NONE),
-        standing.purged.map_or(NONE, |purged| purged.index),
-        standing.purged.map_or(NONE, |purged| purged.term),
-        standing.start_index.unwrap_or(NONE),
-        standing.vote_sequence,
+        watermarks.committed.unwrap_or(NONE),
+        watermarks.purged.map_or(NONE, |purged| purged.index),
+        watermarks.purged.map_or(NONE, |purged| purged.term),
+        watermarks.start_index.unwrap_or(NONE),
+        watermarks.vote_sequence,
         u64::from(header.record_count),
     ];
     for (slot, number) in numbers.iter().enumerate() {
@@ -299,7 +298,7 @@ pub(crate) fn decode_header(
             offset: number(4),
         },
         record_count: number(10) as u32,
-        standing: Standing {
+        watermarks: Watermarks {
             committed: optional(5),
             purged: optional(6).map(|index| LogPosition {
                 index,

@@ -19,9 +19,9 @@ mod recovery;
 mod rewrite;
 mod segment;
 mod shared;
+mod shortage;
 mod state;
 mod supply;
-mod wants;
 mod writer;
 
 use std::io;
@@ -32,15 +32,15 @@ use bytes::Bytes;
 
 use crate::disk::Disk;
 use crate::error::StorageError;
-use crate::identity::Identity;
+use crate::header::Identity;
 use crate::vote::VOTE_BYTES_MAX;
 pub use bodies::{AdoptedBodies, BodySegmentInfo, BodyWriter, Holder, Holders};
 pub use counts::LogCounts;
 pub use reader::{Located, Stretch};
 pub use recovery::{CutTail, Recovery};
 use shared::{Closer, Shared};
+pub use shortage::LogWants;
 use state::Op;
-pub use wants::LogWants;
 pub use writer::LogWriter;
 
 /// Called once when an operation is durable, or failed. Runs on the writer's thread: it must be short and never block.
@@ -442,8 +442,8 @@ impl Log {
     }
 
     /// What the log lacks now.
-    pub fn wants(&self) -> LogWants {
-        self.shared.wants.lock().clone()
+    pub fn shortage(&self) -> LogWants {
+        self.shared.shortage.lock().clone()
     }
 
     /// Why the log stopped, if it did.

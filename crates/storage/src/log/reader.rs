@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::format::{self, RECORD_HEADER_BYTES, RecordKind};
-use super::segment::{Place, SegmentFile};
+use super::segment::{EntryLocation, SegmentFile};
 use super::shared::Shared;
 use super::state::State;
 use super::{Record, bodies};
@@ -153,7 +153,7 @@ impl Stretch {
         self
     }
 
-    pub(super) fn of(index: u64, place: Place) -> Self {
+    pub(super) fn of(index: u64, place: EntryLocation) -> Self {
         Self {
             segment: place.segment,
             entries: vec![(index, place.offset, place.length)],
@@ -161,7 +161,7 @@ impl Stretch {
     }
 
     /// Whether an entry follows these in the same file, close enough that one read of `bytes_max` covers all.
-    pub(super) fn takes(&self, place: &Place, bytes_max: u64) -> bool {
+    pub(super) fn takes(&self, place: &EntryLocation, bytes_max: u64) -> bool {
         let (Some((_, start, _)), Some((_, last, length))) =
             (self.entries.first(), self.entries.last())
         else {
@@ -176,7 +176,7 @@ impl Stretch {
             && offset + u64::from(place.length) - u64::from(*start) <= bytes_max
     }
 
-    pub(super) fn add(&mut self, index: u64, place: Place) {
+    pub(super) fn add(&mut self, index: u64, place: EntryLocation) {
         self.entries.push((index, place.offset, place.length));
     }
 

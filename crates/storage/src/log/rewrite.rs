@@ -68,9 +68,9 @@ impl Rewriter {
         let lengths = self.shared.iter().map(|(_, piece)| piece.end - piece.start);
         let bytes = lengths.sum();
         self.looked_at = Some(Instant::now());
-        let mut wants = shared.wants.lock();
-        wants.times_shared += u64::from(bytes > 0 && wants.shared_bytes == 0);
-        wants.shared_bytes = bytes;
+        let mut shortage = shared.shortage.lock();
+        shortage.times_shared += u64::from(bytes > 0 && shortage.shared_bytes == 0);
+        shortage.shared_bytes = bytes;
         bytes > 0
     }
 
@@ -105,7 +105,7 @@ impl Rewriter {
         let length = piece.end - piece.start;
         let bytes = read_up_to(&*file, piece.start, length as usize)?;
         match file.write_durable(&bytes, piece.start) {
-            Ok(()) if is_shared => shared.wants.lock().shared_bytes -= length,
+            Ok(()) if is_shared => shared.shortage.lock().shared_bytes -= length,
             Ok(()) => {}
             Err(error) if is_full(&error) => self.forget(),
             Err(error) => return Err(error),

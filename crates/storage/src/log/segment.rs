@@ -6,8 +6,7 @@ use std::sync::{Arc, Mutex};
 use super::{bodies, format};
 use crate::disk::{AlignedBytes, Disk, DiskFile};
 use crate::error::StorageError;
-use crate::header::{self, HEADER_BYTES, Magic};
-use crate::identity::Identity;
+use crate::header::{self, HEADER_BYTES, Identity, Magic};
 
 pub(crate) const MAGIC: Magic = Magic(b"TRLOGSG\n");
 const LIVE_PREFIX: &str = "log-";
@@ -342,10 +341,10 @@ impl SegmentIndex {
         Some(self.first_index + (self.places.len() as u64).checked_sub(1)?)
     }
 
-    pub(crate) fn locate(&self, index: u64) -> Option<Place> {
+    pub(crate) fn locate(&self, index: u64) -> Option<EntryLocation> {
         let at = usize::try_from(index.checked_sub(self.first_index)?).ok()?;
         let (offset, length) = self.places.get(at).copied()?;
-        Some(Place {
+        Some(EntryLocation {
             segment: self.segment.clone(),
             offset,
             length,
@@ -360,13 +359,13 @@ pub(crate) struct SegmentTable {
 }
 
 /// Where an entry lies.
-pub(crate) struct Place {
+pub(crate) struct EntryLocation {
     pub(crate) segment: Arc<SegmentFile>,
     pub(crate) offset: u32,
     pub(crate) length: u32,
 }
 
-impl Place {
+impl EntryLocation {
     pub(crate) fn payload_bytes(&self) -> usize {
         (self.length as usize).saturating_sub(format::RECORD_HEADER_BYTES)
     }
@@ -438,7 +437,7 @@ impl SegmentTable {
     }
 
     /// Where the record of this index lies.
-    pub(crate) fn locate(&self, index: u64) -> Option<Place> {
+    pub(crate) fn locate(&self, index: u64) -> Option<EntryLocation> {
         self.reaching(index)?.locate(index)
     }
 

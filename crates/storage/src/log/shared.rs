@@ -6,8 +6,8 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::time::Duration;
 
 use super::segment::Spares;
+use super::shortage::CurrentShortage;
 use super::state::{FailureHook, Op, Settled, State, WorkHook};
-use super::wants::Wants;
 use super::{Done, LogConfig, LogCounts, Record};
 use crate::disk::Disk;
 use crate::error::StorageError;
@@ -18,7 +18,7 @@ type Refused = (io::Error, Done);
 pub(crate) struct Shared {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) counts: LogCounts,
-    pub(crate) wants: Wants,
+    pub(crate) shortage: CurrentShortage,
     state: Mutex<State>,
     work: Condvar,
     spares: Arc<Spares>,
@@ -51,7 +51,7 @@ impl Shared {
             disk,
             next_body_id: AtomicU64::new(newest_body + 1),
             counts: LogCounts::default(),
-            wants: Wants::default(),
+            shortage: CurrentShortage::default(),
             state: Mutex::new(state),
             work: Condvar::new(),
             spares,

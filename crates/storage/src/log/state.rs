@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use super::bodies::{BodyTable, Incoming, Part};
 use super::cache::Cache;
-use super::segment::{Place, SegmentTable, TableChange};
+use super::segment::{EntryLocation, SegmentTable, TableChange};
 use super::{Done, LogConfig, LogPosition, LogState, Record, SegmentInfo};
 
 /// What waits for the writer.
@@ -137,7 +137,7 @@ impl State {
     }
 
     /// Where an entry's payload lies: in the log, else in a body segment.
-    pub(crate) fn locate_body(&self, index: u64) -> Option<Place> {
+    pub(crate) fn locate_body(&self, index: u64) -> Option<EntryLocation> {
         let place = self.table.locate(index);
         place
             .filter(|_| self.may_serve_body(index))

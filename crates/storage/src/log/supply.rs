@@ -33,20 +33,20 @@ pub(super) enum Supply {
         maker: SegmentMaker,
     },
     /// Made ahead by a thread.
-    Background(Arc<Shelf>),
+    Background(Arc<NextSegment>),
     /// A placeholder during the switch between the other two variants.
     Moving,
 }
 
 /// One segment ahead, and who waits for it.
-pub(super) struct Shelf {
-    state: Mutex<ShelfState>,
+pub(super) struct NextSegment {
+    state: Mutex<NextSegmentState>,
     changed: Condvar,
     /// How many bytes of the active segment are filled, or [`AWAITED`].
     filled: AtomicU64,
 }
 
-struct ShelfState {
+struct NextSegmentState {
     ready: VecDeque<Arc<SegmentFile>>,
     failure: Option<io::Error>,
     /// Why the next one cannot be made now, for want of space or of open files; it is tried again and again.
@@ -58,22 +58,28 @@ struct ShelfState {
     stopped: bool,
 }
 
-impl Shelf {
-    fn lock(&self) -> MutexGuard<'_, ShelfState> {
+impl NextSegment {
+    fn lock(&self) -> MutexGuard<'_, NextSegmentState> {
         self.state
             .lock()
-            .expect("nothing panics while it holds the shelf")
+            .expect("nothing panics while it holds this lock")
     }
 
-    fn wait<'a>(&self, state: MutexGuard<'a, ShelfState>) -> MutexGuard<'a, ShelfState> {
+    fn wait<'a>(
+        &self,
+        state: MutexGuard<'a, NextSegmentState>,
+    ) -> MutexGuard<'a, NextSegmentState> {
         self.changed
             .wait(state)
-            .expect("nothing panics while it holds the shelf")
+            .expect("nothing panics while it holds this lock")
     }
 
-    fn wait_a_while<'a>(&self, state: MutexGuard<'a, ShelfState>) -> MutexGuard<'a, ShelfState> {
+    fn wait_a_while<'a>(
+        &self,
+        state: MutexGuard<'a, NextSegmentState>,
+    ) -> MutexGuard<'a, NextSegmentState> {
         let waited = self.changed.wait_timeout(state, AGAIN_AFTER);
-        waited.expect("nothing panics while it holds the shelf").0
+        waited.expect("nothing panics while it holds this lock").0
     }
 
     fn keep_one_ready(&self, mut maker: SegmentMaker) {
@@ -129,7 +135,7 @@ impl Shelf {
         state.are_batches_large = are_batches_large;
         loop {
             if let Some(segment) = state.ready.pop_front() {
-                shared.wants.lock().waits_for = None;
+                shared.shortage.lock().waits_for = None;
                 self.filled.store(0, Ordering::Relaxed);
                 drop(state);
                 self.changed.notify_all();
@@ -142,7 +148,7 @@ impl Shelf {
                 if shared.is_closed() {
                     return Err(io::Error::other(shortage.clone()));
                 }
-                shared.wants.lock().waits_for = Some(shortage.clone());
+                shared.shortage.lock().waits_for = Some(shortage.clone());
             }
             self.filled.store(AWAITED, Ordering::Relaxed);
             state = self.wait_a_while(state);
@@ -156,7 +162,7 @@ impl Supply {
             return Err(io::Error::other("the log's writer runs already"));
         };
         maker.leave_space();
-        let state = ShelfState {
+        let state = NextSegmentState {
             ready,
             failure: None,
             shortage: None,
@@ -164,15 +170,15 @@ impl Supply {
             are_batches_large: false,
             stopped: false,
         };
-        let shelf = Arc::new(Shelf {
+        let next_segment = Arc::new(NextSegment {
             state: Mutex::new(state),
             changed: Condvar::new(),
             filled: AtomicU64::new(AWAITED),
         });
-        *self = Self::Background(shelf.clone());
+        *self = Self::Background(next_segment.clone());
         thread::Builder::new()
             .name("log-preparer".to_owned())
-            .spawn(move || shelf.keep_one_ready(maker))
+            .spawn(move || next_segment.keep_one_ready(maker))
     }
 
     /// The next segment. Waits while there is no space or no open file for it, until the log is closed.
@@ -186,7 +192,7 @@ impl Supply {
                 Some(segment) => Ok(segment),
                 None => maker.make(&|_| AWAITED_BYTES),
             },
-            Self::Background(shelf) => shelf.take(shared, are_batches_large),
+            Self::Background(next_segment) => next_segment.take(shared, are_batches_large),
             Self::Moving => Err(io::Error::other("no supply of segments")),
         }
     }
@@ -205,11 +211,11 @@ impl Supply {
             && matches!(self, Self::Background(_))
             && !shared.is_closed()
         {
-            shared.wants.lock().waits_for = Some(error.to_string());
+            shared.shortage.lock().waits_for = Some(error.to_string());
             thread::sleep(AGAIN_AFTER);
             written = write();
             if written.is_ok() {
-                shared.wants.lock().waits_for = None;
+                shared.shortage.lock().waits_for = None;
             }
         }
         written
@@ -218,30 +224,30 @@ impl Supply {
     /// The segments that the thread has made ahead.
     pub(super) fn ready(&self) -> Vec<Arc<SegmentFile>> {
         match self {
-            Self::Background(shelf) => shelf.lock().ready.iter().cloned().collect(),
+            Self::Background(next_segment) => next_segment.lock().ready.iter().cloned().collect(),
             Self::Inline { .. } | Self::Moving => Vec::new(),
         }
     }
 
     /// Requests a check of the spares, which may share their space with a snapshot or a copy.
     pub(super) fn doubt_spares(&self) {
-        if let Self::Background(shelf) = self {
-            shelf.lock().spares_in_doubt = true;
-            shelf.changed.notify_all();
+        if let Self::Background(next_segment) = self {
+            next_segment.lock().spares_in_doubt = true;
+            next_segment.changed.notify_all();
         }
     }
 
     /// Reports how much of the active segment is filled, so that the next one is prepared at the same pace.
     pub(super) fn keep_up_with(&self, filled: u64) {
-        if let Self::Background(shelf) = self {
-            shelf.filled.store(filled, Ordering::Relaxed);
+        if let Self::Background(next_segment) = self {
+            next_segment.filled.store(filled, Ordering::Relaxed);
         }
     }
 
     pub(super) fn stop(&self) {
-        if let Self::Background(shelf) = self {
-            shelf.lock().stopped = true;
-            shelf.changed.notify_all();
+        if let Self::Background(next_segment) = self {
+            next_segment.lock().stopped = true;
+            next_segment.changed.notify_all();
         }
     }
 }
@@ -252,7 +258,7 @@ mod tests {
     use super::*;
     use crate::disk::Disk;
     use crate::disk::sim::SimDisk;
-    use crate::identity::Identity;
+    use crate::header::Identity;
 
     const SEGMENT_BYTES: u64 = 64 << 10;
 

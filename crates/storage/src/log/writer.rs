@@ -8,7 +8,7 @@ use super::batch_sizes::BatchSizes;
 use super::footer::{self, Footer, FooterEntry, TRAILER_BYTES};
 use super::format::{
     self, BATCH_HEADER_BYTES, BatchBuilder, BatchHeader, BatchKind, Position, RECORD_HEADER_BYTES,
-    RecordKind, Standing,
+    RecordKind, Watermarks,
 };
 use super::rewrite::Rewriter;
 use super::segment::{DATA_START, SegmentFile, SegmentMaker, TableChange};
@@ -37,7 +37,7 @@ pub struct LogWriter {
     shared: Arc<Shared>,
     config: LogConfig,
     vote: VoteFile,
-    standing: Standing,
+    watermarks: Watermarks,
     /// Sequence of the next batch.
     sequence: u64,
     /// What the last completed sync covered.
@@ -55,7 +55,7 @@ pub struct LogWriter {
 /// What recovery hands to the writer.
 pub(crate) struct WriterStart {
     pub(crate) vote: VoteFile,
-    pub(crate) standing: Standing,
+    pub(crate) watermarks: Watermarks,
     pub(crate) sequence: u64,
     pub(crate) synced: Position,
     pub(crate) active: Option<Active>,
@@ -94,7 +94,7 @@ impl LogWriter {
             shared,
             config,
             vote: start.vote,
-            standing: start.standing,
+            watermarks: start.watermarks,
             sequence: start.sequence,
             synced: start.synced,
             mark_due: start.active.is_some(),
@@ -232,7 +232,7 @@ impl LogWriter {
             .is_some_and(|active| active.fits_marker())
         {
             let committed = self.shared.lock().committed_as_written();
-            self.standing.committed = committed.max(self.standing.committed);
+            self.watermarks.committed = committed.max(self.watermarks.committed);
             self.flush_durable(BatchKind::Marker)?;
         }
         self.mark_due = false;
@@ -251,11 +251,11 @@ impl LogWriter {
             self.make_space(0, 0, &mut settled)?;
             // Only with the last of the operations: where a segment ends among them, a crash would leave a header that calls
             // committed what a truncation behind it removes.
-            self.standing.committed = committed.max(self.standing.committed);
+            self.watermarks.committed = committed.max(self.watermarks.committed);
             self.flush_durable(BatchKind::Data)?;
             self.mark_due = true;
         }
-        settled.purged = self.standing.purged;
+        settled.purged = self.watermarks.purged;
         Ok(settled)
     }
 
@@ -272,13 +272,13 @@ impl LogWriter {
                 if forget {
                     self.write_truncate(0, settled)?;
                 }
-                self.standing.purged = Some(upto);
-                self.standing.start_index = Some(upto.index + 1);
+                self.watermarks.purged = Some(upto);
+                self.watermarks.start_index = Some(upto.index + 1);
             }
             Op::Vote(vote) => {
                 self.supply
                     .with_space(&self.shared, || self.vote.save(&vote))?;
-                self.standing.vote_sequence = self.vote.sequence();
+                self.watermarks.vote_sequence = self.vote.sequence();
             }
             Op::Nothing => {}
         }
@@ -315,7 +315,7 @@ impl LogWriter {
             offset: entry.offset,
             length: entry.length,
         });
-        self.standing.start_index = self.standing.start_index.or(Some(record.index));
+        self.watermarks.start_index = self.watermarks.start_index.or(Some(record.index));
         Ok(())
     }
 
@@ -335,10 +335,13 @@ impl LogWriter {
             .expect("make_space leaves an active segment");
         active.footer.truncate(from);
         settled.changes.push(TableChange::Truncate { from });
-        if self.standing.purged.is_none()
-            && self.standing.start_index.is_some_and(|start| start >= from)
+        if self.watermarks.purged.is_none()
+            && self
+                .watermarks
+                .start_index
+                .is_some_and(|start| start >= from)
         {
-            self.standing.start_index = None;
+            self.watermarks.start_index = None;
         }
         Ok(())
     }
@@ -451,7 +454,7 @@ impl LogWriter {
             sequence: self.sequence,
             mark: self.synced,
             record_count: 0,
-            standing: self.standing,
+            watermarks: self.watermarks,
         };
         let bytes = format::batch_bytes(self.batch.body_bytes());
         self.batch

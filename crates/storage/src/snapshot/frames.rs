@@ -3,8 +3,7 @@
 use super::{FRAME_BYTES_MAX, FRAME_HEADER_BYTES};
 use crate::disk::{DiskFile, read_up_to};
 use crate::error::StorageError;
-use crate::header::{HEADER_BYTES, u32_at, u64_at};
-use crate::identity::Identity;
+use crate::header::{HEADER_BYTES, Identity, u32_at, u64_at};
 
 /// Reads frame after frame, each checked.
 pub(super) struct Frames<'a> {

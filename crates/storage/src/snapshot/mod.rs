@@ -16,8 +16,7 @@ use self::frames::Frames;
 pub use self::writer::SnapshotWriter;
 use crate::disk::{Disk, DiskFile};
 use crate::error::StorageError;
-use crate::header::{self, HEADER_BYTES, Magic, u32_at, u64_at};
-use crate::identity::Identity;
+use crate::header::{self, HEADER_BYTES, Identity, Magic, u32_at, u64_at};
 
 const MAGIC: Magic = Magic(b"TRSNAPS\n");
 const PREFIX: &str = "snapshot-";

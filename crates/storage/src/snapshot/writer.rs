@@ -10,8 +10,7 @@ use super::{
 };
 use crate::disk::{Disk, DiskFile};
 use crate::error::StorageError;
-use crate::header::{self, HEADER_BYTES};
-use crate::identity::Identity;
+use crate::header::{self, HEADER_BYTES, Identity};
 
 /// Writes one snapshot file, row by row.
 pub struct SnapshotWriter<'a> {

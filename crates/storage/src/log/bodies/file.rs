@@ -9,8 +9,7 @@ use super::parts::PartFile;
 use super::{BodySegment, Incoming, MAGIC, NEW_PREFIX, PREFIX, seed};
 use crate::disk::{Disk, DiskFile, read_up_to};
 use crate::error::StorageError;
-use crate::header::{self, HEADER_BYTES, u32_at, u64_at};
-use crate::identity::Identity;
+use crate::header::{self, HEADER_BYTES, Identity, u32_at, u64_at};
 use crate::log::format::{self, RECORD_HEADER_BYTES, RecordKind};
 use crate::log::segment::SegmentFile;
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::{BodySegment, file, name};
 use crate::error::StorageError;
-use crate::identity::Identity;
+use crate::header::Identity;
 use crate::log::shared::Shared;
 
 const PREFIX: &str = "body-of-";

@@ -35,9 +35,8 @@ pub use writer::BodyWriter;
 
 use self::layers::Layers;
 use super::format;
-use super::segment::{Place, SegmentFile};
-use crate::header::Magic;
-use crate::identity::Identity;
+use super::segment::{EntryLocation, SegmentFile};
+use crate::header::{Identity, Magic};
 
 const MAGIC: Magic = Magic(b"TRBODYS\n");
 const PREFIX: &str = "body-";
@@ -99,7 +98,7 @@ impl BodySegment {
             && self.indexes.binary_search(&index).is_ok()
     }
 
-    fn place(&self, index: u64) -> Option<Place> {
+    fn place(&self, index: u64) -> Option<EntryLocation> {
         if index < self.first_index() || index > self.last_index() {
             return None;
         }
@@ -107,9 +106,9 @@ impl BodySegment {
     }
 
     /// The place of the `nth` entry.
-    pub(crate) fn place_at(&self, nth: usize) -> Option<Place> {
+    pub(crate) fn place_at(&self, nth: usize) -> Option<EntryLocation> {
         let (start, end) = (self.offsets.get(nth)?, self.offsets.get(nth + 1)?);
-        Some(Place {
+        Some(EntryLocation {
             segment: self.file.clone(),
             offset: *start,
             length: end - start,
@@ -145,7 +144,7 @@ impl BodyTable {
     }
 
     /// Where the newest copy of this entry's payload lies.
-    pub(crate) fn locate(&self, index: u64) -> Option<Place> {
+    pub(crate) fn locate(&self, index: u64) -> Option<EntryLocation> {
         self.by_index.holder(index)?.place(index)
     }
 

@@ -12,7 +12,7 @@ use super::file::{self, BodyNames};
 use super::incoming::{hex, of_hex};
 use crate::disk::Disk;
 use crate::error::StorageError;
-use crate::identity::Identity;
+use crate::header::Identity;
 use crate::log::shared::Shared;
 
 const PREFIX: &str = "body-part-";

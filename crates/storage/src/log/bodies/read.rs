@@ -9,7 +9,7 @@ use bytes::Bytes;
 use super::layers::Layer;
 use crate::error::StorageError;
 use crate::log::reader::{READ_BYTES_MAX, Stretch};
-use crate::log::segment::Place;
+use crate::log::segment::EntryLocation;
 use crate::log::shared::Shared;
 use crate::log::state::State;
 
@@ -57,7 +57,7 @@ fn read_into(found: &mut Vec<(u64, Bytes)>, stretch: Option<Stretch>) -> Result<
 
 enum Found {
     InMemory(Bytes),
-    At(Place),
+    At(EntryLocation),
 }
 
 /// What holds entries.

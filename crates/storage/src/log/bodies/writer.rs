@@ -8,8 +8,7 @@ use super::parts::{PartFile, open_part};
 use super::{BodySegment, Incoming, Part, name, new_name, seed};
 use crate::disk::DiskFile;
 use crate::error::StorageError;
-use crate::header::HEADER_BYTES;
-use crate::identity::Identity;
+use crate::header::{HEADER_BYTES, Identity};
 use crate::log::format::{self, RECORD_HEADER_BYTES, RecordKind};
 use crate::log::segment::SegmentFile;
 use crate::log::shared::Shared;
@@ -26,7 +25,7 @@ pub struct BodyWriter {
     owner: Identity,
     segment_bytes: u64,
     current: Option<Current>,
-    written: Vec<Written>,
+    written: Vec<SyncedFile>,
     last_index: Option<u64>,
     bytes: u64,
     /// The new names of the files renamed so far. They are useless unless all files get renamed.
@@ -37,7 +36,7 @@ pub struct BodyWriter {
 }
 
 /// A file that is complete and synced, but has no lasting name yet.
-struct Written {
+struct SyncedFile {
     id: u64,
     name: String,
     file: Arc<dyn DiskFile>,
@@ -100,7 +99,7 @@ impl BodyWriter {
             };
             writer.last_index = Some(part.last_index);
             writer.bytes += segment.file.bytes;
-            writer.written.push(Written {
+            writer.written.push(SyncedFile {
                 id: part.file.id,
                 name: part.file.name(),
                 file: segment.file.file.clone(),
@@ -243,7 +242,7 @@ impl BodyWriter {
         let before = self.written.last();
         let behind = before.and_then(|before| before.indexes.last()).copied();
         // Kept first, so that a failure does not leave the file behind.
-        self.written.push(Written {
+        self.written.push(SyncedFile {
             id,
             name: new_name(id),
             file: current.file.clone(),
@@ -334,7 +333,7 @@ impl Current {
         Ok(())
     }
 
-    fn complete(mut self) -> io::Result<Written> {
+    fn complete(mut self) -> io::Result<SyncedFile> {
         let footer_at = self.end() as u32;
         self.offsets.push(footer_at);
         let footer = encode_footer(&self.indexes, &self.offsets);
@@ -355,7 +354,7 @@ impl Current {
         self.file.sync_data()?;
         self.indexes.shrink_to_fit();
         self.offsets.shrink_to_fit();
-        Ok(Written {
+        Ok(SyncedFile {
             id: self.id,
             name: new_name(self.id),
             file: self.file,

@@ -14,7 +14,7 @@ use std::sync::Arc;
 pub(crate) use self::scan::is_footer_of;
 use self::scan::{Scan, Scanned};
 use super::bodies::{self, BodyNames};
-use super::format::{self, Position, Standing};
+use super::format::{self, Position, Watermarks};
 use super::segment::{DATA_START, SegmentFile, SegmentMaker, SegmentNames, Spares};
 use super::state::State;
 use super::writer::{Active, WriterStart};
@@ -102,13 +102,13 @@ pub(crate) fn recover(disk: &Arc<dyn Disk>, config: &LogConfig) -> Result<Recove
         ..Recovery::default()
     };
     let mut end = scan.finish(report)?;
-    if end.standing.vote_sequence > found_vote.sequence {
+    if end.watermarks.vote_sequence > found_vote.sequence {
         return Err(StorageError::damaged(
             vote::FILE,
             0,
             format!(
                 "holds vote {}, but the log has seen vote {}",
-                found_vote.sequence, end.standing.vote_sequence
+                found_vote.sequence, end.watermarks.vote_sequence
             ),
         ));
     }
@@ -121,7 +121,7 @@ pub(crate) fn recover(disk: &Arc<dyn Disk>, config: &LogConfig) -> Result<Recove
     end.report.body_segments = body_names.finished.len();
     end.state.parts = bodies::find_parts(disk, config.owner(), &body_names)?;
     end.state.incoming = body_names.incoming;
-    end.standing.vote_sequence = found_vote.sequence;
+    end.watermarks.vote_sequence = found_vote.sequence;
 
     let spares = Spares::new(names.spare.clone(), config.spare_segments_max);
     let next_epoch = names.newest_epoch() + 1;
@@ -134,7 +134,7 @@ pub(crate) fn recover(disk: &Arc<dyn Disk>, config: &LogConfig) -> Result<Recove
     );
     let writer = WriterStart {
         vote: vote_file,
-        standing: end.standing,
+        watermarks: end.watermarks,
         sequence: end.sequence,
         synced: end.synced,
         active: end.active,
@@ -151,7 +151,7 @@ pub(crate) fn recover(disk: &Arc<dyn Disk>, config: &LogConfig) -> Result<Recove
 
 struct ScanEnd {
     state: State,
-    standing: Standing,
+    watermarks: Watermarks,
     sequence: u64,
     synced: Position,
     active: Option<Active>,
@@ -162,21 +162,21 @@ struct ScanEnd {
 impl Scan<'_> {
     fn finish(mut self, mut report: Recovery) -> Result<ScanEnd, StorageError> {
         self.check_ends()?;
-        let standing = self
+        let watermarks = self
             .newest
             .as_ref()
-            .map(|newest| newest.standing)
+            .map(|newest| newest.watermarks)
             .unwrap_or_default();
-        self.check_continuity(&standing)?;
+        self.check_continuity(&watermarks)?;
         report.entries = self.entries;
         report.bytes = self.bytes;
         self.cut_torn_tails(&mut report)?;
         let (active, ready, synced) = self.sync_what_was_found()?;
         let sequence = self.newest.as_ref().map_or(0, |newest| newest.sequence + 1);
-        let standing = fill_state(&mut self.state, standing);
+        let watermarks = fill_state(&mut self.state, watermarks);
         Ok(ScanEnd {
             state: self.state,
-            standing,
+            watermarks,
             sequence,
             synced,
             active,
@@ -303,12 +303,12 @@ fn keep_aside(disk: &dyn Disk, name: &str, bytes: &[u8]) -> std::io::Result<()> 
     disk.sync_dir()
 }
 
-/// Sets the visible state from what was read and returns the standing as it is from now on.
-fn fill_state(state: &mut State, mut standing: Standing) -> Standing {
-    state.purged = standing.purged;
-    state.durable_purged = standing.purged;
-    state.start = standing.start_index;
-    let purged_index = standing.purged.map(|purged| purged.index);
+/// Sets the visible state from what was read and returns the watermarks as they are from now on.
+fn fill_state(state: &mut State, mut watermarks: Watermarks) -> Watermarks {
+    state.purged = watermarks.purged;
+    state.durable_purged = watermarks.purged;
+    state.start = watermarks.start_index;
+    let purged_index = watermarks.purged.map(|purged| purged.index);
     let last = state
         .table
         .last_index()
@@ -318,7 +318,7 @@ fn fill_state(state: &mut State, mut standing: Standing) -> Standing {
             .terms
             .term_of(index)
             .map(|term| LogPosition { index, term }),
-        None => standing.purged,
+        None => watermarks.purged,
     };
     if state.last.is_none() {
         state.start = None;
@@ -327,8 +327,8 @@ fn fill_state(state: &mut State, mut standing: Standing) -> Standing {
         state.terms.purge(purged);
     }
     state.durable_index = state.last.map(|last| last.index);
-    state.committed = standing.committed.min(state.durable_index);
-    standing.committed = state.committed;
-    standing.start_index = state.start;
-    standing
+    state.committed = watermarks.committed.min(state.durable_index);
+    watermarks.committed = state.committed;
+    watermarks.start_index = state.start;
+    watermarks
 }

@@ -2,7 +2,7 @@
 
 use super::scan::{Scan, Scanned};
 use crate::error::StorageError;
-use crate::log::format::{Position, Standing};
+use crate::log::format::{Position, Watermarks};
 use crate::log::segment::DATA_START;
 
 impl Scan<'_> {
@@ -86,8 +86,8 @@ impl Scan<'_> {
     }
 
     /// Every entry behind the purge point must be there.
-    pub(super) fn check_continuity(&self, standing: &Standing) -> Result<(), StorageError> {
-        let Some(start) = standing.start_index else {
+    pub(super) fn check_continuity(&self, watermarks: &Watermarks) -> Result<(), StorageError> {
+        let Some(start) = watermarks.start_index else {
             return Ok(());
         };
         for (missing_from, next, file, offset) in &self.gaps {

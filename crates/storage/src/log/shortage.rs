@@ -15,9 +15,9 @@ pub struct LogWants {
 
 /// The current `LogWants`, which the writer updates.
 #[derive(Default)]
-pub(crate) struct Wants(Mutex<LogWants>);
+pub(crate) struct CurrentShortage(Mutex<LogWants>);
 
-impl Wants {
+impl CurrentShortage {
     pub(crate) fn lock(&self) -> MutexGuard<'_, LogWants> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
