@@ -1,5 +1,9 @@
 //! A node's handshakes: with clients, and with other nodes in both directions.
 
+pub(crate) mod certificates;
+pub(crate) mod client_certificate;
+pub(crate) mod settings;
+
 use std::num::NonZero;
 use std::sync::Arc;
 
@@ -12,16 +16,16 @@ use tokio::time::timeout;
 use tokio_rustls::server::TlsStream;
 use tokio_rustls::{LazyConfigAcceptor, TlsConnector};
 
-use crate::certificate::quoted;
-use crate::certificates::Certificates;
-use crate::connect::{builder, name_of, without_sessions};
+use self::certificates::Certificates;
+use self::settings::{BetweenNodes, Checked};
 use crate::error::{HandshakeError, HandshakeFailure};
 use crate::identity::Identity;
 use crate::limits;
 use crate::provider::{HAS_THE_VERSIONS, provider};
-use crate::settings::{BetweenNodes, Checked};
 use crate::stream::{ReadAhead, Stream};
-use crate::verify::AnyClient;
+use crate::trust::client_config::{builder, without_sessions};
+use crate::trust::verify::{AnyClient, name_of};
+use crate::x509::certificate::quoted;
 
 /// What a node sends when it has accepted the certificate of another. In TLS 1.3 the handshake ends before that is known.
 const WELCOME: u8 = 1;

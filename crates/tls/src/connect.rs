@@ -5,23 +5,20 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use rustls::client::{Resumption, WantsClientCert};
-use rustls::pki_types::ServerName;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::{ClientConfig, ConfigBuilder};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
 use crate::accept::ClientProtocol;
-use crate::certificates::Certificates;
-use crate::client_certificate::ClientIdentity;
+use crate::accept::certificates::Certificates;
 use crate::error::{Error, HandshakeError, HandshakeFailure};
+use crate::identity::ClientIdentity;
 use crate::limits;
-use crate::provider::{HAS_THE_VERSIONS, provider};
 use crate::stream::{ReadAhead, Stream};
 use crate::trust::Trust;
-use crate::verify::{Verifier, Wanted};
+use crate::trust::client_config::{builder, without_sessions};
+use crate::trust::verify::{ExpectedName, Verifier, name_of};
 
 /// Opens encrypted connections to the port for clients. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -55,29 +52,15 @@ impl Connector {
     /// # Errors
     /// `server_name` is no DNS name or IP address.
     pub fn new(trust: Trust, server_name: Option<&str>) -> Result<Self, Error> {
-        let wanted = match server_name {
-            Some(name) => Wanted::Name(name_of(name)?),
-            None => Wanted::HostOrCluster,
+        let expected = match server_name {
+            Some(name) => ExpectedName::Name(name_of(name)?),
+            None => ExpectedName::HostOrCluster,
         };
-        let verifier = Mutex::new(Verifier { trust, wanted });
+        let verifier = Mutex::new(Verifier { trust, expected });
         Ok(Self {
             source: Source::Client(Arc::new(verifier)),
             shown: Shown::Nothing,
         })
-    }
-
-    pub(crate) fn of_node(certificates: Certificates) -> Self {
-        Self {
-            source: Source::Node(certificates),
-            shown: Shown::Nothing,
-        }
-    }
-
-    pub(crate) fn as_node(certificates: Certificates) -> Self {
-        Self {
-            shown: Shown::Node(certificates.clone()),
-            source: Source::Node(certificates),
-        }
     }
 
     /// A connector with the same trust that shows this certificate to nodes, or none.
@@ -99,11 +82,11 @@ impl Connector {
         let stream = connect_tcp(address, limits::CONNECT_WAIT_MAX).await?;
         let verifier = self.verifier();
         let (host, _) = address.rsplit_once(':').unwrap_or((address, ""));
-        let name = match &verifier.wanted {
-            Wanted::Name(name) => Ok(name.clone()),
-            Wanted::Node(name) => name_of(name),
+        let name = match &verifier.expected {
+            ExpectedName::Name(name) => Ok(name.clone()),
+            ExpectedName::Node(name) => name_of(name),
             // Docker makes host names that are no DNS names.
-            Wanted::HostOrCluster => name_of(host).or_else(|_| name_of(limits::CLUSTER_NAME)),
+            ExpectedName::HostOrCluster => name_of(host).or_else(|_| name_of(limits::CLUSTER_NAME)),
         };
         let name = name.expect("names are checked when they are given");
         let mut config = without_sessions(match self.certified() {
@@ -163,6 +146,26 @@ impl Connector {
     }
 }
 
+impl Certificates {
+    /// Connects this node to the port for clients of any node, as its console does. It shows no certificate.
+    #[must_use]
+    pub fn connector(&self) -> Connector {
+        Connector {
+            source: Source::Node(self.clone()),
+            shown: Shown::Nothing,
+        }
+    }
+
+    /// A connector for the node's own calls to client ports, such as those of a join. It presents the certificate for nodes.
+    #[must_use]
+    pub fn connector_as_node(&self) -> Connector {
+        Connector {
+            source: Source::Node(self.clone()),
+            shown: Shown::Node(self.clone()),
+        }
+    }
+}
+
 /// Opens a TCP connection to `host:port` that sends at once. The host's addresses share the time, so a silent one hides no other.
 ///
 /// # Errors
@@ -181,27 +184,4 @@ pub async fn connect_tcp(address: &str, wait: Duration) -> io::Result<TcpStream>
         }
     }
     Err(failure)
-}
-
-pub(crate) fn builder(verifier: Verifier) -> ConfigBuilder<ClientConfig, WantsClientCert> {
-    ClientConfig::builder_with_provider(provider())
-        .with_safe_default_protocol_versions()
-        .expect(HAS_THE_VERSIONS)
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(verifier))
-}
-
-/// A resumed session would skip the check of the certificate.
-pub(crate) fn without_sessions(mut config: ClientConfig) -> ClientConfig {
-    config.resumption = Resumption::disabled();
-    config
-}
-
-pub(crate) fn name_of(text: &str) -> Result<ServerName<'static>, Error> {
-    let bare = text.trim_start_matches('[').trim_end_matches(']');
-    ServerName::try_from(bare.to_owned()).map_err(|_| {
-        Error(format!(
-            "`{text}` is no DNS name or IP address: write it without a scheme and a port"
-        ))
-    })
 }

@@ -5,11 +5,55 @@ use std::time::SystemTime;
 
 use rustls::sign::CertifiedKey;
 
-use crate::certificate::Certificate;
 use crate::error::Error;
-use crate::key::{self, Work};
-use crate::settings::KeyPair;
 use crate::trust::Trust;
+use crate::x509::certificate::Certificate;
+use crate::x509::key::{self, KeyUse};
+use crate::x509::pem::Pem;
+
+/// A certificate with its chain, and its key. Both may be the same text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KeyPair {
+    /// The certificate, and the intermediate ones.
+    pub certificate: Pem,
+    /// Its private key.
+    pub key: Pem,
+}
+
+/// A certificate and its key, with which a client logs in. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct ClientIdentity {
+    pub(crate) certified: Arc<CertifiedKey>,
+    /// The files that it was read from, if both are files.
+    files: Option<[std::path::PathBuf; 2]>,
+}
+
+impl ClientIdentity {
+    /// Reads a certificate, any intermediate ones, and the key. If both are files, a connector reads them again for each
+    /// connection, so a renewed certificate needs no restart.
+    ///
+    /// # Errors
+    /// A text is incomplete or damaged, or the key is not that of the certificate.
+    pub fn read(pair: &KeyPair) -> Result<Self, Error> {
+        let files = pair.certificate.path().zip(pair.key.path());
+        Ok(Self {
+            certified: certified(pair)?.1,
+            files: files.map(|(certificate, key)| [certificate.into(), key.into()]),
+        })
+    }
+
+    /// What the files contain now; `None` if they cannot be used, as in the middle of a renewal.
+    pub(crate) fn read_again(&self) -> Option<Self> {
+        let [certificate, key] = self.files.as_ref()?;
+        // A pipe cannot be read again.
+        let file = |path: &std::path::PathBuf| match path.is_file() {
+            true => Pem::file(path).ok(),
+            false => None,
+        };
+        let (certificate, key) = (file(certificate)?, file(key)?);
+        Self::read(&KeyPair { certificate, key }).ok()
+    }
+}
 
 #[derive(Clone, Debug)]
 pub(crate) struct Identity {
@@ -57,7 +101,7 @@ impl Identity {
 }
 
 /// Returns the certificates, with the key's own first, and the chain and key in the form that rustls needs.
-pub(crate) fn certified(pair: &KeyPair) -> Result<(Vec<Certificate>, Arc<CertifiedKey>), Error> {
+fn certified(pair: &KeyPair) -> Result<(Vec<Certificate>, Arc<CertifiedKey>), Error> {
     let mut chain = pair.certificate.certificates()?;
     let loaded = key::load(&pair.key.key()?, &chain);
     let public = loaded.as_ref().and_then(|key| key.public_key());
@@ -70,7 +114,7 @@ pub(crate) fn certified(pair: &KeyPair) -> Result<(Vec<Certificate>, Arc<Certifi
             leaf.subject,
             pair.certificate.origin()
         );
-        return Err(Error(match key::unsupported(leaf, Work::Sign) {
+        return Err(Error(match key::unsupported(leaf, KeyUse::Sign) {
             Some(kind) => format!(
                 "{certificate} has a key that is not supported ({kind}): use {}",
                 key::SUPPORTED

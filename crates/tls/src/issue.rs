@@ -9,11 +9,11 @@ use rcgen::{
     Issuer, KeyUsagePurpose, PublicKeyData,
 };
 
-use crate::certificate::Certificate;
-use crate::connect::name_of;
 use crate::error::Error;
-use crate::pem::Pem;
-use crate::settings::KeyPair;
+use crate::identity::KeyPair;
+use crate::trust::verify::name_of;
+use crate::x509::certificate::Certificate;
+use crate::x509::pem::Pem;
 
 const NAME: &str = "Ticketrail CA";
 

@@ -5,40 +5,50 @@
 //! run. `cli` issues certificates with `Ca` (feature `issue`). This crate never decides whether a plain connection is allowed, and
 //! speaks no protocol above TLS.
 //!
-//! Start reading at `verify`, which has the rules of trust.
+//! Start reading at `trust/verify.rs`, which has the rules of trust.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+// A folder uses only folders that stand before it in this table.
+//
+// | folder | subject |
+// | --- | --- |
+// | `limits` | fixed names and numbers |
+// | `error` | errors of settings and of handshakes |
+// | `text` | the encodings of text files |
+// | `provider` | the cryptography |
+// | `stream` | a connection with or without TLS |
+// | `x509` | reading certificates and keys |
+// | `trust` | the trusted CAs, the rules of trust, and why a chain was refused |
+// | `identity` | a certificate with its chain and key |
+// | `accept` | a node's side: its settings, their reload, and its handshakes |
+// | `connect` | a client's side of the handshake |
+// | `issue` | a CA that issues certificates |
+
 mod accept;
-mod certificate;
-mod certificates;
-mod client_certificate;
 mod connect;
-mod der;
 mod error;
-mod explain;
 mod identity;
 #[cfg(feature = "issue")]
 mod issue;
-mod key;
 mod limits;
-mod pem;
 mod provider;
-mod settings;
 mod stream;
 pub mod text;
 mod trust;
-mod verify;
+mod x509;
 
+pub use accept::certificates::{Certificates, Reload, Use};
+pub use accept::client_certificate::ShownCertificate;
+pub use accept::settings::Settings;
 pub use accept::{ClientProtocol, NodeProtocol, begins_with_tls};
-pub use certificate::{Certificate, time_text};
-pub use certificates::{Certificates, Reload, Use};
-pub use client_certificate::{ClientIdentity, ShownCertificate};
 pub use connect::{Connector, connect_tcp};
 pub use error::{Error, HandshakeError, HandshakeFailure};
+pub use identity::ClientIdentity;
+pub use identity::KeyPair;
 #[cfg(feature = "issue")]
 pub use issue::{Ca, Issued};
 pub use limits::{CLUSTER_NAME, NODE_GRACE, NODE_NAME};
-pub use pem::Pem;
-pub use settings::{KeyPair, Settings};
 pub use stream::Stream;
 pub use trust::Trust;
+pub use x509::certificate::{Certificate, time_text};
+pub use x509::pem::Pem;

@@ -3,7 +3,7 @@
 use std::sync::{Arc, LazyLock};
 
 use rustls::CipherSuite;
-use rustls::crypto::{CryptoProvider, ring};
+use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, ring};
 
 static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
     #[allow(
@@ -25,6 +25,10 @@ pub(crate) fn provider() -> Arc<CryptoProvider> {
 }
 
 pub(crate) const HAS_THE_VERSIONS: &str = "ring supports TLS 1.2 and 1.3";
+
+pub(crate) fn algorithms() -> WebPkiSupportedAlgorithms {
+    provider().signature_verification_algorithms
+}
 
 #[cfg(test)]
 mod tests {

@@ -2,26 +2,16 @@
 
 use std::time::SystemTime;
 
-use crate::certificate::{Certificate, quoted};
-use crate::connect::name_of;
 use crate::error::Error;
-use crate::explain::{expired, not_valid_yet};
-use crate::identity::Identity;
+use crate::identity::{Identity, KeyPair};
 use crate::limits;
-use crate::pem::Pem;
 use crate::trust::Trust;
-use crate::verify::{Verifier, Wanted, check_issuer};
+use crate::trust::explain::{expired, not_valid_yet};
+use crate::trust::verify::{ExpectedName, Verifier, check_issuer, name_of};
+use crate::x509::certificate::{Certificate, quoted};
+use crate::x509::pem::Pem;
 
 const RESTART: &str = "If this is meant, restart the node";
-
-/// A certificate with its chain, and its key. Both may be the same text.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct KeyPair {
-    /// The certificate, and the intermediate ones.
-    pub certificate: Pem,
-    /// Its private key.
-    pub key: Pem,
-}
 
 /// The texts that a node's certificates are read from.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -92,7 +82,7 @@ impl Settings {
         };
         let verifier = Verifier {
             trust: trust.clone(),
-            wanted: Wanted::Node(name.to_owned()),
+            expected: ExpectedName::Node(name.to_owned()),
         };
         verifier.check(&identity.chain, None, now).map_err(|why| {
             let advice = match identity.leaf().has_name(name) {
@@ -127,7 +117,7 @@ impl Checked {
         let cas = self.trust.iter().flat_map(Trust::certificates);
         Verifier {
             trust: Trust::system_and(cas.chain(&self.for_clients.chain).cloned()),
-            wanted: Wanted::HostOrCluster,
+            expected: ExpectedName::HostOrCluster,
         }
     }
 
@@ -179,9 +169,9 @@ impl Checked {
             kept.retain(|name| *name != limits::CLUSTER_NAME);
         }
         if !kept.is_empty() && !kept.iter().any(|name| new.leaf().has_name(name)) {
-            let (found, wanted) = (quoted(&new.leaf().names), quoted(kept));
+            let (found, expected) = (quoted(&new.leaf().names), quoted(kept));
             let why = format!(
-                "is for {found}, but clients know this node as {wanted}: is it another node's? {RESTART}"
+                "is for {found}, but clients know this node as {expected}: is it another node's? {RESTART}"
             );
             return Err(refusal(new, &why));
         }
@@ -200,8 +190,8 @@ impl Checked {
             return Ok(());
         }
         let other = match (&new.leaf().issuer, &before.leaf().issuer) {
-            (found, wanted) if found != wanted => {
-                format!("was issued by `{found}`, and the one in use by another CA, `{wanted}`")
+            (found, expected) if found != expected => {
+                format!("was issued by `{found}`, and the one in use by another CA, `{expected}`")
             }
             (found, _) => format!(
                 "lacks its intermediate certificates, or was issued by a CA named `{found}` that has another key"

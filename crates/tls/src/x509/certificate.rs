@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use prost_types::Timestamp;
 use rustls::pki_types::CertificateDer;
 
-use crate::der::{self, Value};
+use super::der::{self, Value};
 use crate::limits;
 
 const VERSION: u8 = 0xa0;

@@ -10,22 +10,22 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
+use rustls::crypto::{verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, SignatureScheme};
 
-use crate::certificate::{Certificate, quoted};
+use super::Trust;
+use super::explain::{explain, flaw};
 use crate::error::Error;
-use crate::explain::{explain, flaw};
 use crate::limits;
-use crate::provider::provider;
-use crate::trust::Trust;
+use crate::provider::algorithms;
+use crate::x509::certificate::{Certificate, quoted};
 
 /// Whom a certificate must name.
 #[derive(Clone, Debug)]
-pub(crate) enum Wanted {
+pub(crate) enum ExpectedName {
     /// The host that is connected to, or any node of a cluster.
     HostOrCluster,
     /// This name, whatever the host.
@@ -38,7 +38,7 @@ pub(crate) enum Wanted {
 #[derive(Clone, Debug)]
 pub(crate) struct Verifier {
     pub(crate) trust: Trust,
-    pub(crate) wanted: Wanted,
+    pub(crate) expected: ExpectedName,
 }
 
 impl Verifier {
@@ -49,8 +49,8 @@ impl Verifier {
         host: Option<&ServerName<'_>>,
         now: SystemTime,
     ) -> Result<(), String> {
-        match &self.wanted {
-            Wanted::Node(_) => check_issuer_leniently(&self.trust, chain, now),
+        match &self.expected {
+            ExpectedName::Node(_) => check_issuer_leniently(&self.trust, chain, now),
             _ => check_issuer(&self.trust, chain, now),
         }
         .map_err(|error| explain(&error, &self.trust, chain, "server", now))?;
@@ -60,27 +60,27 @@ impl Verifier {
     fn check_name(&self, leaf: &Certificate, host: Option<&ServerName<'_>>) -> Result<(), String> {
         let found = quoted(&leaf.names);
         let cluster = ServerName::try_from(limits::CLUSTER_NAME).expect("it is a DNS name");
-        let wanted: Vec<&ServerName<'_>> = match &self.wanted {
-            Wanted::Node(name) if leaf.has_name(name) => return Ok(()),
-            Wanted::Node(name) => {
+        let expected: Vec<&ServerName<'_>> = match &self.expected {
+            ExpectedName::Node(name) if leaf.has_name(name) => return Ok(()),
+            ExpectedName::Node(name) => {
                 return Err(format!(
                     "is not that of a node: it is for {found}, and a node's has the name `{name}`"
                 ));
             }
-            Wanted::Name(name) => vec![name],
-            Wanted::HostOrCluster => host.into_iter().chain([&cluster]).collect(),
+            ExpectedName::Name(name) => vec![name],
+            ExpectedName::HostOrCluster => host.into_iter().chain([&cluster]).collect(),
         };
         let is_for = |name: &&ServerName<'_>| {
             ParsedCertificate::try_from(&leaf.der)
                 .and_then(|parsed| verify_server_name(&parsed, name))
                 .is_ok()
         };
-        if wanted.iter().any(is_for) {
+        if expected.iter().any(is_for) {
             return Ok(());
         }
-        let wanted = wanted.iter().map(|name| format!("`{}`", name.to_str()));
-        let wanted = wanted.collect::<Vec<_>>().join(" or ");
-        Err(format!("is for {found}, not for {wanted}"))
+        let expected = expected.iter().map(|name| format!("`{}`", name.to_str()));
+        let expected = expected.collect::<Vec<_>>().join(" or ");
+        Err(format!("is for {found}, not for {expected}"))
     }
 
     fn verify(
@@ -165,10 +165,6 @@ pub(crate) fn unix_time(time: SystemTime) -> UnixTime {
 
 fn system_time(time: UnixTime) -> SystemTime {
     UNIX_EPOCH + Duration::from_secs(time.as_secs())
-}
-
-pub(crate) fn algorithms() -> WebPkiSupportedAlgorithms {
-    provider().signature_verification_algorithms
 }
 
 /// The proof that the other side has the key, which is the same for both traits of [`Verifier`].
@@ -290,4 +286,13 @@ impl ClientCertVerifier for AnyClient {
 
 fn never_trusted(certificate: &CertificateDer<'_>) -> Option<HandshakeSignatureValid> {
     flaw(&Certificate::parse(certificate)?).map(|_| HandshakeSignatureValid::assertion())
+}
+
+pub(crate) fn name_of(text: &str) -> Result<ServerName<'static>, Error> {
+    let bare = text.trim_start_matches('[').trim_end_matches(']');
+    ServerName::try_from(bare.to_owned()).map_err(|_| {
+        Error(format!(
+            "`{text}` is no DNS name or IP address: write it without a scheme and a port"
+        ))
+    })
 }

@@ -1,4 +1,4 @@
-//! The certificates of clients: what a client shows, and what a node makes of it.
+//! How a node checks the certificate that a client shows.
 //!
 //! A node asks each client for a certificate, and takes any or none. So a client that has one for another purpose still connects, and
 //! one whose certificate is not trusted can be told why in a sentence. The handshake proves at most that the client has the key.
@@ -8,57 +8,19 @@ use std::time::{Duration, SystemTime};
 
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::ClientCertVerifier;
-use rustls::sign::CertifiedKey;
 use rustls::{CertificateError, Error as Rustls};
 use tokio::time::sleep;
 
-use crate::accept::Configs;
-use crate::certificate::Certificate;
-use crate::certificates::Certificates;
-use crate::error::Error;
-use crate::explain::{explain, flaw};
-use crate::identity::certified;
+use super::Configs;
+use super::certificates::Certificates;
+use super::settings::Checked;
 use crate::limits;
 use crate::provider::provider;
-use crate::settings::{Checked, KeyPair};
 use crate::stream::Stream;
 use crate::trust::Trust;
-use crate::verify::{intermediates, unix_time};
-
-/// A certificate and its key, with which a client logs in. Cheap to clone.
-#[derive(Clone, Debug)]
-pub struct ClientIdentity {
-    pub(crate) certified: Arc<CertifiedKey>,
-    /// The files that it was read from, if both are files.
-    files: Option<[std::path::PathBuf; 2]>,
-}
-
-impl ClientIdentity {
-    /// Reads a certificate, any intermediate ones, and the key. If both are files, a connector reads them again for each
-    /// connection, so a renewed certificate needs no restart.
-    ///
-    /// # Errors
-    /// A text is incomplete or damaged, or the key is not that of the certificate.
-    pub fn read(pair: &KeyPair) -> Result<Self, Error> {
-        let files = pair.certificate.path().zip(pair.key.path());
-        Ok(Self {
-            certified: certified(pair)?.1,
-            files: files.map(|(certificate, key)| [certificate.into(), key.into()]),
-        })
-    }
-
-    /// What the files contain now; `None` if they cannot be used, as in the middle of a renewal.
-    pub(crate) fn read_again(&self) -> Option<Self> {
-        let [certificate, key] = self.files.as_ref()?;
-        // A pipe cannot be read again.
-        let file = |path: &std::path::PathBuf| match path.is_file() {
-            true => crate::pem::Pem::file(path).ok(),
-            false => None,
-        };
-        let (certificate, key) = (file(certificate)?, file(key)?);
-        Self::read(&KeyPair { certificate, key }).ok()
-    }
-}
+use crate::trust::explain::{explain, flaw};
+use crate::trust::verify::{intermediates, unix_time};
+use crate::x509::certificate::Certificate;
 
 /// The certificate that a client has shown.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -9,11 +9,12 @@ use rustls::CertificateError;
 use rustls::pki_types::alg_id;
 use rustls::server::ParsedCertificate;
 
-use crate::certificate::{Certificate, DIRECTORY_NAME, quoted, time_text};
-use crate::key::{self, Work};
-use crate::trust::Trust;
-use crate::verify::algorithms;
-use crate::{der, limits};
+use super::Trust;
+use crate::limits;
+use crate::provider::algorithms;
+use crate::x509::certificate::{Certificate, DIRECTORY_NAME, quoted, time_text};
+use crate::x509::der;
+use crate::x509::key::{self, KeyUse};
 
 /// The extensions that rustls allows to be critical.
 const UNDERSTOOD: [&str; 6] = [
@@ -177,7 +178,7 @@ fn out_of_date(certificate: &Certificate, now: SystemTime) -> Option<String> {
 }
 
 fn unsupported_key(certificate: &Certificate) -> Option<String> {
-    let kind = key::unsupported(certificate, Work::Verify)?;
+    let kind = key::unsupported(certificate, KeyUse::Verify)?;
     Some(format!(
         "has a key that is not supported ({kind}): use {}",
         key::SUPPORTED

@@ -8,9 +8,10 @@ use std::path::{Path, PathBuf};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use crate::certificate::Certificate;
+use super::certificate::Certificate;
+use super::der;
 use crate::error::Error;
-use crate::{der, limits, text};
+use crate::{limits, text};
 
 const BEGIN: &str = "-----BEGIN ";
 const END: &str = "-----END ";
@@ -194,7 +195,7 @@ impl Pem {
             )),
             false => self.error(&format!(
                 "has no {wanted}, only {}{remedy}",
-                crate::certificate::quoted(labels)
+                crate::x509::certificate::quoted(labels)
             )),
         }
     }

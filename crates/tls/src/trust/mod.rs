@@ -1,13 +1,17 @@
 //! The certificate authorities (CAs) that one side trusts.
 
+pub(crate) mod client_config;
+pub(crate) mod explain;
+pub(crate) mod verify;
+
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
 use rustls::RootCertStore;
 
-use crate::certificate::{Certificate, quoted};
 use crate::error::Error;
-use crate::pem::Pem;
+use crate::x509::certificate::{Certificate, quoted};
+use crate::x509::pem::Pem;
 
 /// Trusted CAs. Cheap to clone.
 #[derive(Clone, Debug)]

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use rustls::pki_types::{AlgorithmIdentifier, PrivateKeyDer, alg_id};
 use rustls::sign::SigningKey;
 
-use crate::certificate::Certificate;
-use crate::der;
+use super::certificate::Certificate;
+use super::der;
 use crate::provider::provider;
 
 pub(crate) const SUPPORTED: &str =
@@ -26,13 +26,13 @@ const DSA: &[u8] = b"\x06\x07\x2a\x86\x48\xce\x38\x04\x01";
 
 /// What this side does with a key.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Work {
+pub(crate) enum KeyUse {
     Sign,
     Verify,
 }
 
 /// The kind of a certificate's key, if it cannot be used for this work.
-pub(crate) fn unsupported(certificate: &Certificate, work: Work) -> Option<String> {
+pub(crate) fn unsupported(certificate: &Certificate, work: KeyUse) -> Option<String> {
     let (algorithm, bits) = public_parts(certificate)?;
     let key = bits.content.get(1..)?;
     let is = |id: AlgorithmIdentifier| algorithm.content == id.as_ref();
@@ -63,16 +63,16 @@ pub(crate) fn load(key: &PrivateKeyDer<'_>, chain: &[Certificate]) -> Option<Arc
     forms.find_map(|form| provider().key_provider.load_private_key(form).ok())
 }
 
-fn unsupported_rsa(key: &[u8], work: Work) -> Option<String> {
+fn unsupported_rsa(key: &[u8], work: KeyUse) -> Option<String> {
     let mut numbers = der::values(key).next()?.inner();
     let (modulus, exponent) = (numbers.next()?.content, numbers.next()?.content);
     let bits = 8 * modulus.strip_prefix(&[0]).unwrap_or(modulus).len();
     let fits = match work {
-        Work::Sign if exponent.len() < RSA_EXPONENT_BYTES_MIN => {
+        KeyUse::Sign if exponent.len() < RSA_EXPONENT_BYTES_MIN => {
             return Some("RSA with an exponent below 65,537".to_owned());
         }
-        Work::Sign => RSA_BITS_SIGNING.contains(&bits),
-        Work::Verify => RSA_BITS_VERIFIED.contains(&bits),
+        KeyUse::Sign => RSA_BITS_SIGNING.contains(&bits),
+        KeyUse::Verify => RSA_BITS_VERIFIED.contains(&bits),
     };
     (!fits).then(|| format!("RSA with {bits} bits"))
 }

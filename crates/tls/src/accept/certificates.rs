@@ -3,15 +3,14 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
-use crate::accept::{Configs, Turns};
-use crate::certificate::Certificate;
-use crate::connect::Connector;
+use super::settings::Settings;
+use super::{Configs, Turns};
 use crate::error::Error;
-use crate::explain::flaw;
 use crate::identity::Identity;
-use crate::settings::Settings;
 use crate::trust::Trust;
-use crate::verify::Verifier;
+use crate::trust::explain::flaw;
+use crate::trust::verify::Verifier;
+use crate::x509::certificate::Certificate;
 
 /// The certificates of a node. Clones share them: after a [reload](Self::reload), every new connection uses the new ones, and open
 /// connections go on.
@@ -173,18 +172,6 @@ impl Certificates {
     #[must_use]
     pub fn is_between_nodes(&self) -> bool {
         self.configs().checked.nodes.is_some()
-    }
-
-    /// Connects this node to the port for clients of any node, as its console does. It shows no certificate.
-    #[must_use]
-    pub fn connector(&self) -> Connector {
-        Connector::of_node(self.clone())
-    }
-
-    /// A connector for the node's own calls to client ports, such as those of a join. It presents the certificate for nodes.
-    #[must_use]
-    pub fn connector_as_node(&self) -> Connector {
-        Connector::as_node(self.clone())
     }
 
     /// How this node checks another one.
