@@ -4,14 +4,13 @@ use std::time::Duration;
 
 use openraft::{Config, SnapshotPolicy};
 use ticketrail_core::{BootId, NodeId};
-
-use crate::rollback::Past;
+use ticketrail_proto::peer;
 
 /// The Raft group. Directories, records and peer messages carry it; there is one for now.
 pub const GROUP: u32 = 0;
 
 /// Largest AppendEntries message in bytes of payload, or one entry: a large batch must not hold up
-/// the confirms of small ones. What was held for a spare peer comes on top (see `holding`).
+/// the confirms of small ones. What was held for a lagging peer comes on top (see `batching`).
 pub const FRAME_BYTES_MAX: usize = 1 << 20;
 
 /// AppendEntries messages on their way to one peer at a time.
@@ -149,6 +148,27 @@ impl ReplicaConfig {
         }
         .validate()
     }
+}
+
+/// What a node knows of its own past when it starts, and what its operator says.
+#[derive(Clone, Debug, Default)]
+pub struct Past {
+    /// Why the disk may not be as the last process left it, as a clause; none where it surely is.
+    pub doubt: Option<&'static str>,
+    /// What [`crate::Replica::acknowledged`] returned at some time in the last process.
+    pub acknowledged: Vec<peer::Acknowledged>,
+    /// What [`crate::Replica::absences`] returned at that time.
+    pub absences: Vec<peer::Absence>,
+    /// The wall clock at this start, since 1970.
+    pub started_at: Duration,
+    /// How long a majority waits for the other voters to verify this disk. None, or with `catch_up`: for ever.
+    pub wait_max: Option<Duration>,
+    /// A disk that is found to be old is not refused: it takes what it lacks from the others.
+    pub catch_up: bool,
+    /// The node waits for no voter that is away, unless its disk is known to be old.
+    pub trust_disk: bool,
+    /// The node takes part whatever is known against its disk.
+    pub accept_loss: bool,
 }
 
 #[cfg(test)]

@@ -10,12 +10,22 @@ use ticketrail_storage::{
     Disk, DiskLock, Identity, Log, LogConfig, OsDisk, Recovery, StorageError, identity,
 };
 
+use crate::checkpoint::restore::{CheckpointOpener, SledFolder};
 use crate::error::StartError;
-use crate::replica::Storage;
-use crate::restore::SledFolder;
 
 /// A file whose presence in a data folder says that a restore of it did not come to its end.
 pub(crate) const UNFINISHED: &str = "restore-unfinished";
+
+/// Where a replica keeps its bytes. The caller holds the folders, and runs and joins the log's
+/// writer; the replica takes the log's failure hook.
+pub struct Storage {
+    /// The log; its writer runs elsewhere.
+    pub log: Log,
+    /// The checkpoint.
+    pub checkpoint: Box<dyn CheckpointOpener>,
+    /// The folder of the snapshot files.
+    pub snapshots: Arc<dyn Disk>,
+}
 
 /// The folders `log` (with identity and vote), `snapshots` and `checkpoint` under a node's data
 /// directory. Held until closed.

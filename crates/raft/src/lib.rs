@@ -7,79 +7,83 @@
 //! and knows no client; runtime, network and disk are seams, so that a simulator runs three
 //! replicas on one thread from a seed ([`Runtime`]).
 //!
-//! Start reading at [`Replica`], then `applied` (apply), `log_store`, `network` and `serve` (both
-//! ends of the wire), `restore` and `checkpoint` (what survives a restart), `transfer` (snapshots to nodes that lag),
-//! `backup` (a new cluster from a copy).
+//! A folder uses only folders that stand before it in this table.
+//!
+//! | folder | subject |
+//! | --- | --- |
+//! | `config` | [`ReplicaConfig`], and every limit |
+//! | `error` | the errors of a start, a proposal, a read and a peer's request |
+//! | `types` | openraft's type parameters |
+//! | `status` | what a replica reports about itself |
+//! | `runtime` | threads, time and watch channels, which the simulator replaces |
+//! | `wire` | the messages between replicas, and [`Transport`] |
+//! | `log` | Raft's log, and reads from the disk |
+//! | `state` | the applied state, who waits for it, and the comparison of digests |
+//! | `snapshot` | snapshot files, and the holds of their readers |
+//! | `state_machine` | openraft's state machine over `state` and `snapshot` |
+//! | `compaction` | moving live bodies out of files that are mostly dead |
+//! | `checkpoint` | writing the checkpoint, and restoring the state at a start |
+//! | `folders` | a node's folders on the disk |
+//! | `backup` | checking a backup, and founding a cluster from it |
+//! | `transfer` | snapshots for nodes that lag beyond the log |
+//! | `rollback` | protection from a disk that was put back to an older state |
+//! | `replication` | votes and appends on their way to peers |
+//! | `node` | the running Raft node: proposals, reads, members, and answers to peers |
+//! | `start` | the state that Raft starts with |
+//! | `replica` | [`Replica`], which builds all of these |
+//!
+//! Start reading at [`Replica`], then `state/applied.rs`, then both ends of the wire: `replication/network.rs` and `node/serve.rs`.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
-mod appending;
-mod applied;
-mod awaiting_lease;
 mod backup;
 mod checkpoint;
-mod codec;
-mod commit_notices;
 mod compaction;
 mod config;
-mod dead_leader;
-mod disk_reads;
-mod disk_space;
-mod divergence;
 mod error;
-mod export;
-mod figures;
 mod folders;
-mod gathering;
-mod hold;
-mod holding;
-mod in_order;
-mod log_store;
-mod machine;
-mod membership;
-mod network;
+mod log;
 mod node;
-mod read;
-mod read_confirmation;
 mod replica;
-mod restore;
+mod replication;
 mod rollback;
-mod rows;
 mod runtime;
-mod runtime_traits;
-mod serve;
-mod snapshot_files;
+mod snapshot;
 mod start;
+mod state;
+mod state_machine;
 mod status;
 #[cfg(test)]
 mod suite;
 mod transfer;
-mod transport;
 mod types;
-mod watched;
+mod wire;
 
-pub use applied::{AppliedEntry, AppliedSink, Replaced};
 pub use backup::{
     BackupContents, Expired, FirstMember, RestoreError, check_backup, restore_backup,
 };
+pub use checkpoint::restore::{CheckpointOpener, SledFolder};
 pub use compaction::{CompactionCounts, DiskUse};
+pub use config::Past;
 pub use config::{
     DIGEST_EVERY, DIGESTS_KEPT, ELECTION_TIMEOUT_DEFAULT, FRAME_BYTES_MAX, GROUP, HEARTBEAT_MAX,
     ReplicaConfig,
 };
-pub use divergence::DigestCounts;
 pub use error::{BootstrapError, PeerRefusal, ProposeError, ReadError, StartError};
-pub use figures::Figures;
 pub use folders::Folders;
-pub use in_order::InOrder;
-pub use membership::{ChangeError, MemberChange};
-pub use replica::{Committed, Replica, Storage};
-pub use restore::{CheckpointOpener, SledFolder};
-pub use rollback::Past;
-pub use runtime_traits::{Runtime, Stop, Worker};
+pub use folders::Storage;
+pub use node::Committed;
+pub use node::membership::{ChangeError, MemberChange};
+pub use replica::Replica;
+pub use runtime::in_order::InOrder;
+pub use runtime::watched::{Look, WatchEnded, WatchInOrder, Watched, Watcher};
+pub use runtime::{Runtime, Stop, Worker};
+pub use state::applied::{AppliedEntry, AppliedSink, Replaced};
+pub use state::divergence::DigestCounts;
+pub use state::figures::Figures;
+pub use status::TransferProgress;
 pub use status::{Leadership, Member, Status};
 pub use ticketrail_proto::stored::Origin;
 pub use ticketrail_storage::{Histogram, HistogramCounts, Stretch};
-pub use transfer::{Source, SourceError, TransferCounts, TransferProgress};
-pub use transport::{PeerRequest, PeerResponse, Transport, TransportError};
+pub use transfer::{Source, SourceError, TransferCounts};
 pub use types::PeerAddress;
-pub use watched::{Look, WatchEnded, WatchInOrder, Watched, Watcher};
+pub use wire::transport::{PeerRequest, PeerResponse, Transport, TransportError};

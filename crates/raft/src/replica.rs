@@ -10,55 +10,36 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant, Raft};
-use ticketrail_core::{NodeId, Outcome, State};
+use ticketrail_core::{NodeId, State};
 use ticketrail_proto::peer::{Absence, Acknowledged};
-use ticketrail_storage::{Disk, Identity, Log, StorageError, Stretch};
+use ticketrail_storage::{Identity, Log, StorageError, Stretch};
 use tokio::sync::{mpsc, watch};
 
-use crate::applied::{AppliedSink, AppliedState, Clock, ReplicaState};
 use crate::checkpoint::{Checkpointer, LOOK_EVERY, Readers, Stored};
 use crate::compaction::{CompactionCounts, DiskUse};
 use crate::config::ReplicaConfig;
-use crate::disk_reads::DiskReads;
-use crate::divergence::DigestCounts;
 use crate::error::{BootstrapError, PeerRefusal, ProposeError, ReadError, StartError};
-use crate::figures::Figures;
-use crate::log_store::LogStore;
-use crate::machine::Machine;
-use crate::membership::{ChangeError, MemberChange};
-use crate::network::{Network, PeerHeader};
-use crate::node::{Engine, Node};
-use crate::restore::CheckpointOpener;
-use crate::rollback::{self, RollbackGuard};
-use crate::runtime::NodeRuntime;
-use crate::runtime_traits::Runtime;
-use crate::snapshot_files::SnapshotFiles;
+use crate::folders::Storage;
+use crate::log::disk_reads::DiskReads;
+use crate::log::store::LogStore;
+use crate::node::membership::{ChangeError, MemberChange};
+use crate::node::{Committed, Engine, Node, verify_disk};
+use crate::replication::network::Network;
+use crate::rollback::RollbackGuard;
+use crate::runtime::Runtime;
+use crate::runtime::production::NodeRuntime;
+use crate::runtime::watched::Watcher;
+use crate::snapshot::files::SnapshotFiles;
 use crate::start;
+use crate::state::applied::{AppliedSink, AppliedState, Clock, ReplicaState};
+use crate::state::divergence::DigestCounts;
+use crate::state::figures::Figures;
+use crate::state_machine::Machine;
 use crate::status::{Leadership, Status};
 use crate::transfer::{Fetcher, Offering, Serving, Source, TransferCounts, Transfers};
-use crate::transport::{PeerRequest, PeerResponse, Transport};
 use crate::types::PeerAddress;
-use crate::watched::Watcher;
-
-/// Where a replica keeps its bytes. The caller holds the folders, and runs and joins the log's
-/// writer; the replica takes the log's failure hook.
-pub struct Storage {
-    /// The log; its writer runs elsewhere.
-    pub log: Log,
-    /// The checkpoint.
-    pub checkpoint: Box<dyn CheckpointOpener>,
-    /// The folder of the snapshot files.
-    pub snapshots: Arc<dyn Disk>,
-}
-
-/// A proposal that came through: committed, and applied here.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Committed {
-    /// Index of its entry.
-    pub index: u64,
-    /// One per command.
-    pub outcomes: Arc<[Outcome]>,
-}
+use crate::wire::header::PeerHeader;
+use crate::wire::transport::{PeerRequest, PeerResponse, Transport};
 
 /// One replica of the cluster's state. Cheap to clone; all clones are the same replica.
 #[derive(Clone)]
@@ -206,7 +187,7 @@ impl Replica {
                 .get_joint_config()
                 .clone()
         };
-        let _ = rollback.vouching.voters.set(Box::new(voters));
+        let _ = rollback.members.voters.set(Box::new(voters));
 
         let compactions = readers.compactions.clone();
         let dead_bytes_max = config.dead_bytes_max;
@@ -253,7 +234,7 @@ impl Replica {
         );
         node.attach(worker);
         let node = Arc::new(node);
-        drop(R::spawn(rollback::verify(Arc::downgrade(&node))));
+        drop(R::spawn(verify_disk::run(Arc::downgrade(&node))));
         Ok(Self {
             shared,
             engine: node,

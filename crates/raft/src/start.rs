@@ -4,11 +4,11 @@ use std::sync::atomic::Ordering;
 
 use ticketrail_core::NodeId;
 
+use crate::checkpoint::restore::{self, Restored};
 use crate::config::ReplicaConfig;
 use crate::error::StartError;
-use crate::replica::Storage;
-use crate::restore::{self, Restored};
-use crate::runtime_traits::Runtime;
+use crate::folders::Storage;
+use crate::runtime::Runtime;
 use crate::transfer::{Fetcher, rejoin};
 
 /// Restores the state; where it is lost or proved wrong, takes a peer's first, for as long as that

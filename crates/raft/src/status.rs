@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use ticketrail_core::NodeId;
 
-use crate::PeerAddress;
-use crate::transfer::TransferProgress;
+use crate::types::PeerAddress;
 
 /// Who leads, as this node knows it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -82,4 +81,13 @@ pub struct Member {
     pub answered_ms_ago: Option<u64>,
     /// As the leader sees it: how far it is with a snapshot that it fetches.
     pub fetching: Option<TransferProgress>,
+}
+
+/// How far a transfer is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TransferProgress {
+    /// Bytes transferred so far.
+    pub bytes_done: u64,
+    /// The estimated total bytes; 0 while that is not known.
+    pub bytes_total: u64,
 }

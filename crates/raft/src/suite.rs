@@ -8,16 +8,16 @@ use ticketrail_core::{NodeId, State};
 use ticketrail_storage::sim::SimDisk;
 use ticketrail_storage::{Identity, Log, LogConfig};
 
-use crate::applied::{AppliedEntry, AppliedSink, AppliedState, Replaced, ReplicaState};
-use crate::log_store::LogStore;
-use crate::machine::Machine;
-use crate::runtime::NodeRuntime;
-use crate::snapshot_files::SnapshotFiles;
+use crate::log::store::LogStore;
+use crate::runtime::production::NodeRuntime;
+use crate::snapshot::files::SnapshotFiles;
+use crate::state::applied::{AppliedEntry, AppliedSink, AppliedState, Replaced, ReplicaState};
+use crate::state_machine::Machine;
 use crate::types::{StoredMembership, Types};
 
-struct Deaf;
+struct NoSink;
 
-impl AppliedSink for Deaf {
+impl AppliedSink for NoSink {
     fn applied(&self, _: &State, _: AppliedEntry<'_>) {}
     fn replaced(&self, _: &State, _: Replaced) {}
     fn polls(&self) -> bool {
@@ -47,7 +47,7 @@ impl StoreBuilder<Types<NodeRuntime>, LogStore<NodeRuntime>, Machine<NodeRuntime
         let shared = ReplicaState::new(
             NodeId(1),
             Arc::new(Default::default),
-            Arc::new(Deaf),
+            Arc::new(NoSink),
             applied,
             None,
         );

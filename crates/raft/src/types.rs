@@ -137,3 +137,6 @@ impl<R> Ord for Types<R> {
         Ordering::Equal
     }
 }
+
+/// A digest and the index that it is of.
+pub(crate) type DigestAt = (u64, u64);

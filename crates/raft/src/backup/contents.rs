@@ -10,7 +10,7 @@ use ticketrail_storage::{Backup, BackupManifest};
 
 use super::RestoreError;
 use crate::compaction::normalise;
-use crate::rows::Reading;
+use crate::state::rows::Reading;
 
 /// Runs that a survey looks at in one call; nobody waits for it here.
 const SURVEY_RUNS: usize = 1 << 16;

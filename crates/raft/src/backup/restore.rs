@@ -16,14 +16,13 @@ use ticketrail_storage::{Identity, Log, LogConfig, OsDisk};
 
 use super::contents::{BodyError, Opened};
 use super::{BackupContents, RestoreError, while_doing};
-use crate::codec;
-use crate::folders::{Folders, UNFINISHED};
-use crate::replica::Storage;
-use crate::rows;
-use crate::snapshot_files::{SnapshotFiles, push_all};
+use crate::folders::{Folders, Storage, UNFINISHED};
+use crate::snapshot::files::{SnapshotFiles, push_all};
+use crate::state::rows;
 use crate::types::{
     LogId, Membership, PeerAddress, SnapshotMeta, StoredMembership, Vote, log_id, term_of,
 };
+use crate::wire::codec;
 
 /// The first member of the cluster that takes over.
 #[derive(Clone, Debug)]

@@ -7,8 +7,8 @@ use ticketrail_core::{BodyRef, LiveRun, SurveyCursor};
 use ticketrail_proto::stored::{Items, keep_bodies};
 use ticketrail_storage::{BodyWriter, Holder, Holders, Log, StorageError};
 
-use super::{Around, SURVEY_RUNS, SURVEYS_PER_ROUND};
-use crate::applied::ReplicaState;
+use super::{CheckpointStatus, SURVEY_RUNS, SURVEYS_PER_ROUND};
+use crate::state::applied::ReplicaState;
 
 /// Bytes that are read or written in one round of the worker; with one every 50 ms, 40 MiB each second.
 const BYTES_PER_ROUND: u64 = 2 << 20;
@@ -86,7 +86,7 @@ impl Job {
         &mut self,
         shared: &ReplicaState,
         log: &Log,
-        around: Around,
+        status: CheckpointStatus,
     ) -> Result<Progress, JobError> {
         match &mut self.stage {
             Stage::Collecting(at) => {
@@ -94,15 +94,15 @@ impl Job {
                 Ok(self.collect(shared, at))
             }
             Stage::Waiting(index) => {
-                if around.checkpoint_index >= Some(*index) {
+                if status.checkpoint_index >= Some(*index) {
                     self.stage = Stage::Moving(Box::new(log.body_writer()?));
                 }
                 Ok(Progress::Goes)
             }
             Stage::Moving(_) => self.go_on_moving(log),
-            Stage::Holding(_) if around.is_held => Ok(Progress::Goes),
+            Stage::Holding(_) if status.is_held => Ok(Progress::Goes),
             Stage::Holding(_) => self.finish(),
-            Stage::Freeing if around.is_held => Ok(Progress::Goes),
+            Stage::Freeing if status.is_held => Ok(Progress::Goes),
             Stage::Freeing => self.free(log),
         }
     }

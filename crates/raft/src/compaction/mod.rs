@@ -30,7 +30,7 @@ use ticketrail_storage::{Holder, Log};
 use self::choose::{Files, choose};
 pub(crate) use self::job::normalise;
 use self::job::{Job, Progress};
-use crate::applied::ReplicaState;
+use crate::state::applied::ReplicaState;
 
 /// Runs of live messages that are looked at while apply waits.
 const SURVEY_RUNS: usize = 256;
@@ -79,7 +79,7 @@ enum Phase {
 
 /// What the compactor must know of the rest of the worker.
 #[derive(Clone, Copy)]
-pub(crate) struct Around {
+pub(crate) struct CheckpointStatus {
     /// The last entry of the durable checkpoint.
     pub(crate) checkpoint_index: Option<u64>,
     /// Somebody reads a checkpoint.
@@ -112,7 +112,7 @@ impl Compactor {
     ///
     /// # Errors
     /// Only when the log has stopped. What else goes wrong ends the job: the old files are still there.
-    pub(crate) fn run_once(&mut self, around: Around) -> Result<(), String> {
+    pub(crate) fn run_once(&mut self, status: CheckpointStatus) -> Result<(), String> {
         // Read after `is_held`: a snapshot install keeps a hold until it is counted.
         let installs = self.shared.lock().installs;
         if std::mem::replace(&mut self.installs, installs) != installs {
@@ -129,7 +129,7 @@ impl Compactor {
                 }
             }
             Phase::Weighing { at, files } => self.weigh(at, files),
-            Phase::Working(job) => self.work(job, around)?,
+            Phase::Working(job) => self.work(job, status)?,
         }
         Ok(())
     }
@@ -177,8 +177,8 @@ impl Compactor {
         self.phase = Phase::Working(Box::new(Job::new(cursor, chosen, &self.log)));
     }
 
-    fn work(&mut self, mut job: Box<Job>, around: Around) -> Result<(), String> {
-        match job.run_once(&self.shared, &self.log, around) {
+    fn work(&mut self, mut job: Box<Job>, status: CheckpointStatus) -> Result<(), String> {
+        match job.run_once(&self.shared, &self.log, status) {
             Ok(Progress::Goes) => self.phase = Phase::Working(job),
             Ok(Progress::Overtaken) => self.count(&self.counts.failures, 1),
             Ok(Progress::Done { moved, freed, left }) => {

@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard};
 use ticketrail_proto::peer::Acknowledged;
 use ticketrail_storage::Log;
 
-use crate::codec;
+use crate::wire::codec;
 
 /// The newest acknowledgement of each node.
 #[derive(Default)]

@@ -6,14 +6,14 @@
 //!   is *unverified*: it neither votes nor acknowledges until it knows a [`Floor`] that is at least all that it may have promised.
 //!   It is verified once its own disk has reached that floor.
 //!
-//! A floor comes from a leader that has a majority without this node (`vouch`), or from the answers of the other voters (`verify`).
+//! A floor comes from a leader that has a majority without this node (`leader`), or from the answers of the other voters (`verify`).
 //! A majority that gets none in time goes on all the same (`timer`), and a voter that then returns with more stops (`fork`).
 
 mod acknowledged;
 mod fork;
+mod leader;
 mod timer;
 mod verify;
-mod vouch;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -25,34 +25,12 @@ use ticketrail_storage::Log;
 
 use self::acknowledged::{Acknowledgements, Held};
 use self::fork::Absences;
+use self::leader::UnverifiedMembers;
 use self::verify::Answer;
-pub(crate) use self::verify::verify;
-use self::vouch::Vouching;
-use crate::applied::ReplicaState;
-use crate::codec;
 use crate::config::ReplicaConfig;
+use crate::state::applied::ReplicaState;
 use crate::types::LogId;
-
-/// What a node knows of its own past when it starts, and what its operator says.
-#[derive(Clone, Debug, Default)]
-pub struct Past {
-    /// Why the disk may not be as the last process left it, as a clause; none where it surely is.
-    pub doubt: Option<&'static str>,
-    /// What [`crate::Replica::acknowledged`] returned at some time in the last process.
-    pub acknowledged: Vec<peer::Acknowledged>,
-    /// What [`crate::Replica::absences`] returned at that time.
-    pub absences: Vec<peer::Absence>,
-    /// The wall clock at this start, since 1970.
-    pub started_at: Duration,
-    /// How long a majority waits for the other voters to verify this disk. None, or with `catch_up`: for ever.
-    pub wait_max: Option<Duration>,
-    /// A disk that is found to be old is not refused: it takes what it lacks from the others.
-    pub catch_up: bool,
-    /// The node waits for no voter that is away, unless its disk is known to be old.
-    pub trust_disk: bool,
-    /// The node takes part whatever is known against its disk.
-    pub accept_loss: bool,
-}
+use crate::wire::codec;
 
 /// No vote that a node has forgotten is of a later term, and no entry that counted lies further on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -63,7 +41,7 @@ struct Floor {
 
 /// What is known of this node's own disk.
 #[derive(Default)]
-struct Standing {
+struct DiskVerification {
     /// Why it is unverified.
     doubt: Option<&'static str>,
     /// None while it takes no part.
@@ -95,10 +73,10 @@ pub(crate) struct RollbackGuard {
     accept_loss: bool,
     wait_max: Option<Duration>,
     committed_at_start: Option<u64>,
-    standing: Mutex<Standing>,
+    disk: Mutex<DiskVerification>,
     absences: Absences,
     pub(crate) acknowledged: Acknowledgements,
-    pub(crate) vouching: Vouching,
+    pub(crate) members: UnverifiedMembers,
 }
 
 impl RollbackGuard {
@@ -113,10 +91,10 @@ impl RollbackGuard {
                 "this node's disk is used unverified, as its settings say: if it was put back, confirmed messages can be lost"
             );
         }
-        let standing = Standing {
+        let disk = DiskVerification {
             doubt,
             floor: doubt.is_none().then(Floor::default),
-            ..Standing::default()
+            ..DiskVerification::default()
         };
         let guard = Self {
             wait_max: match is_trusted {
@@ -130,17 +108,17 @@ impl RollbackGuard {
             boot_id: config.boot_id.0,
             catch_up: past.catch_up,
             accept_loss: past.accept_loss,
-            standing: Mutex::new(standing),
+            disk: Mutex::new(disk),
             acknowledged: Acknowledgements::default(),
-            vouching: Vouching::default(),
+            members: UnverifiedMembers::default(),
         };
         guard.hear(config.node_id, &past.acknowledged);
         guard.note_absences(&past.absences);
         guard
     }
 
-    fn lock(&self) -> MutexGuard<'_, Standing> {
-        self.standing.lock().expect("no panic under this lock")
+    fn lock(&self) -> MutexGuard<'_, DiskVerification> {
+        self.disk.lock().expect("no panic under this lock")
     }
 
     /// Records the acknowledgements that a node reports, and checks this disk against them.
@@ -156,26 +134,26 @@ impl RollbackGuard {
                 self.found_old(*one, &format!("{lack} ({source})"));
             }
         }
-        let mut standing = self.lock();
-        if standing.doubt.is_some() {
-            standing.heard.insert(teller.0, (self.shared.now)());
+        let mut disk = self.lock();
+        if disk.doubt.is_some() {
+            disk.heard.insert(teller.0, (self.shared.now)());
         }
     }
 
     fn found_old(&self, had: peer::Acknowledged, lack: &str) {
-        let mut standing = self.lock();
-        if standing.evidence.is_some() {
+        let mut disk = self.lock();
+        if disk.evidence.is_some() {
             return;
         }
-        standing.evidence = Some(had);
+        disk.evidence = Some(had);
         if self.accept_loss {
             return tracing::warn!(
                 lack,
                 "this node's disk is an older state, and is used as `accept_loss` says"
             );
         }
-        let took_part = standing.floor.take().is_some();
-        standing.doubt = Some("its disk is an older state");
+        let took_part = disk.floor.take().is_some();
+        disk.doubt = Some("its disk is an older state");
         if self.catch_up {
             return tracing::warn!(
                 lack,
@@ -188,21 +166,21 @@ impl RollbackGuard {
              If the newest disk is there, mount that at `data_dir`. Else start this node once with --catch-up (`catch_up = true`): \
              it takes what it lacks from the others, which must all be up or have a leader"
         );
-        // Else `verify` stops it in a moment.
+        // Else the task `verify_disk` stops it in a moment.
         if took_part {
             self.shared.fail(&refusal);
         }
-        standing.refusal = Some(refusal);
+        disk.refusal = Some(refusal);
     }
 
     /// Each floor is enough by itself, so the lowest counts: a higher one may stand on entries that were never committed, and are gone.
     fn learn(&self, new: Floor) {
-        let mut standing = self.lock();
-        let evidence = standing.evidence.filter(|_| !self.accept_loss);
+        let mut disk = self.lock();
+        let evidence = disk.evidence.filter(|_| !self.accept_loss);
         let committed = evidence.map_or(0, |had| had.committed_index);
-        if standing.refusal.is_none() && new.last.map_or(0, |id| id.index) >= committed {
-            let known = standing.floor.unwrap_or(new);
-            standing.floor = Some(Floor {
+        if disk.refusal.is_none() && new.last.map_or(0, |id| id.index) >= committed {
+            let known = disk.floor.unwrap_or(new);
+            disk.floor = Some(Floor {
                 term: known.term.min(new.term),
                 last: known.last.min(new.last),
             });
@@ -273,19 +251,19 @@ impl RollbackGuard {
 
     /// Why it is not verified, and what it waits for.
     pub(crate) fn doubt(&self) -> Option<String> {
-        let standing = self.lock();
-        let doubt = standing.doubt?;
-        let nodes: Vec<String> = standing
+        let disk = self.lock();
+        let doubt = disk.doubt?;
+        let nodes: Vec<String> = disk
             .waits_for
             .iter()
             .map(|node| format!("node {node}"))
             .collect();
-        let way_out = match standing.evidence {
+        let way_out = match disk.evidence {
             Some(_) => "--accept-loss",
             None => "--trust-disk",
         };
-        let wait_max = self.wait_max(&standing);
-        let end = match (wait_max, standing.majority_since) {
+        let wait_max = self.wait_max(&disk);
+        let end = match (wait_max, disk.majority_since) {
             (Some(wait), Some(since)) => {
                 let left = (since + wait).saturating_sub((self.shared.now)());
                 format!(
@@ -301,13 +279,13 @@ impl RollbackGuard {
                 "if that cannot come back, start this node once with {way_out}, and remove what stays away"
             ),
         };
-        Some(match standing.floor {
-            _ if standing.refusal.is_some() => format!("{doubt}: it stops"),
+        Some(match disk.floor {
+            _ if disk.refusal.is_some() => format!("{doubt}: it stops"),
             Some(_) => format!("{doubt}: it catches up with the others"),
             None if wait_max == Some(Duration::ZERO) => {
                 format!("{doubt}: it votes as soon as a majority is up")
             }
-            None if nodes.is_empty() && standing.evidence.is_some() => format!(
+            None if nodes.is_empty() && disk.evidence.is_some() => format!(
                 "{doubt}: it looks for a node that holds what this disk lacks; if there is none, start this node once with {way_out}"
             ),
             None if nodes.is_empty() => format!("{doubt}: it asks the others how far they are"),

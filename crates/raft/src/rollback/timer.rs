@@ -7,84 +7,69 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use openraft::raft::VoteRequest;
 use ticketrail_proto::peer::Absence;
 
 use super::acknowledged::Held;
-use super::{Floor, RollbackGuard, Standing};
-use crate::node::Node;
-use crate::runtime_traits::Runtime;
-use crate::types::Vote;
+use super::{DiskVerification, Floor, RollbackGuard};
 
 /// How long a voter or a leader may be silent before it counts as away.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 
-/// Gives an unverified node a floor once its wait is over. To be called after each round of questions to these voters.
-pub(super) async fn go_on_if_due<R: Runtime>(node: &Node<R>, voters: &BTreeSet<u64>) {
-    let guard = &node.rollback;
-    let Some(away) = guard.overdue(voters) else {
-        return;
-    };
-    let now = node.config.past.started_at + (node.shared.now)();
-    let told = guard.lock().newest_term();
-    let term = now.as_secs().max(told.max(Held::by(&guard.log).term) + 1);
-    // A vote for nobody stores the term. Raft refuses it while a leader is heard.
-    let vote = VoteRequest::new(Vote::new(term, 0), node.last_log_id());
-    if !node
-        .raft
-        .vote(vote)
-        .await
-        .is_ok_and(|answer| answer.vote_granted)
-    {
-        return;
-    }
-    tracing::warn!(
-        ?away,
-        term,
-        "this node goes on without the voters that are away: if a disk was put back to an older state, they may have confirmed messages that \
-         the cluster lacks"
-    );
-    let absence = |node_id| Absence {
-        node_id,
-        term,
-        boundary: Vec::new(),
-    };
-    guard.note_absences(&away.into_iter().map(absence).collect::<Vec<_>>());
-    guard.learn(Floor { term, last: None });
-}
-
 impl RollbackGuard {
+    /// A term beyond all that the majority may have forgotten. `now` is the time since 1970.
+    pub(crate) fn unused_term(&self, now: Duration) -> u64 {
+        let told = self.lock().newest_term();
+        now.as_secs().max(told.max(Held::by(&self.log).term) + 1)
+    }
+
+    /// Stops waiting for these voters. The node must have stored `term`.
+    pub(crate) fn go_on_without(&self, away: BTreeSet<u64>, term: u64) {
+        tracing::warn!(
+            ?away,
+            term,
+            "this node goes on without the voters that are away: if a disk was put back to an older state, they may have confirmed messages that \
+             the cluster lacks"
+        );
+        let absence = |node_id| Absence {
+            node_id,
+            term,
+            boundary: Vec::new(),
+        };
+        self.note_absences(&away.into_iter().map(absence).collect::<Vec<_>>());
+        self.learn(Floor { term, last: None });
+    }
+
     /// How long this node waits beside a majority. None: for ever.
-    pub(super) fn wait_max(&self, standing: &Standing) -> Option<Duration> {
+    pub(super) fn wait_max(&self, disk: &DiskVerification) -> Option<Duration> {
         let wait = self
             .wait_max
-            .filter(|_| standing.evidence.is_none() || self.accept_loss)?;
+            .filter(|_| disk.evidence.is_none() || self.accept_loss)?;
         // With a floor it expects a leader, unless the only node that has reached the floor has left since.
-        Some(standing.floor.map_or(wait, |_| wait.max(SILENCE_MAX)))
+        Some(disk.floor.map_or(wait, |_| wait.max(SILENCE_MAX)))
     }
 
     /// The voters that are away, once the wait is over. Only time beside a majority counts: the network may come up long after the machines.
-    fn overdue(&self, voters: &BTreeSet<u64>) -> Option<BTreeSet<u64>> {
+    pub(crate) fn overdue(&self, voters: &BTreeSet<u64>) -> Option<BTreeSet<u64>> {
         let (now, me) = ((self.shared.now)(), self.shared.node_id.0);
         let follows = self
             .shared
             .since_leader_contact()
             .is_some_and(|ago| ago < SILENCE_MAX);
-        let mut standing = self.lock();
+        let mut disk = self.lock();
         let is_away = |voter: &u64| {
             *voter != me
-                && standing
+                && disk
                     .heard
                     .get(voter)
                     .is_none_or(|at| *at + SILENCE_MAX < now)
         };
         let away: BTreeSet<u64> = voters.iter().copied().filter(is_away).collect();
         if follows || !voters.contains(&me) || 2 * away.len() >= voters.len() {
-            standing.majority_since = None;
+            disk.majority_since = None;
             return None;
         }
-        let waited = now - *standing.majority_since.get_or_insert(now);
-        let is_held_up = standing.floor.is_none() || !away.is_empty();
-        (is_held_up && waited > self.wait_max(&standing)?).then_some(away)
+        let waited = now - *disk.majority_since.get_or_insert(now);
+        let is_held_up = disk.floor.is_none() || !away.is_empty();
+        (is_held_up && waited > self.wait_max(&disk)?).then_some(away)
     }
 }

@@ -4,32 +4,19 @@
 //! came after an old disk's time, cannot be asked. It reports the same with its own pre-votes.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Weak;
 use std::time::Duration;
 
-use futures::future::join_all;
 use ticketrail_core::NodeId;
 use ticketrail_proto::peer;
 
 use super::acknowledged::Held;
-use super::{Floor, RollbackGuard, Standing, timer};
-use crate::codec;
-use crate::log_store::id_of;
-use crate::node::Node;
-use crate::runtime_traits::Runtime;
-use crate::transport::{PeerRequest, PeerResponse};
+use super::{DiskVerification, Floor, RollbackGuard};
+use crate::log::store::id_of;
 use crate::types::log_id;
+use crate::wire::codec;
 
-const ASK_EVERY: Duration = Duration::from_millis(50);
-const ANSWER_WAIT_MAX: Duration = Duration::from_millis(500);
-/// How often a verified node checks that it is still verified.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// How long a refused node keeps answering: others that started with it need its answer to go on without it.
-const LINGER: Duration = Duration::from_secs(2);
 /// How long another node's report of its wait is passed on to clients.
 const PEER_DOUBT_AGE_MAX: Duration = Duration::from_secs(2);
-/// The delay before a wait is first logged. The interval doubles each time.
-const TELL_AFTER: Duration = Duration::from_secs(2);
 
 /// What a node said of itself since this process started.
 #[derive(Clone, Default)]
@@ -40,76 +27,11 @@ pub(super) struct Answer {
     is_verified: bool,
 }
 
-impl Standing {
+impl DiskVerification {
     /// The highest term that another node has told.
     pub(super) fn newest_term(&self) -> u64 {
         let terms = self.answers.values().map(|answer| answer.holds.term);
         terms.max().unwrap_or(0)
-    }
-}
-
-/// Runs as long as the node does.
-pub(crate) async fn verify<R: Runtime>(node: Weak<Node<R>>) {
-    let mut tell_at = TELL_AFTER;
-    while let Some(node) = node.upgrade() {
-        let guard = &node.rollback;
-        let refusal = guard.lock().refusal.clone();
-        if let Some(refusal) = refusal {
-            R::sleep(LINGER).await;
-            return node.shared.fail(&refusal);
-        }
-        let mut pause = LOOK_EVERY;
-        if !guard.verify_if_caught_up() {
-            pause = ASK_EVERY;
-            ask_all(&node).await;
-            let now = (node.shared.now)();
-            if let Some(why) = guard.doubt().filter(|_| now >= tell_at) {
-                tracing::warn!(why, "this node's disk is not verified yet");
-                tell_at = 2 * now;
-            }
-        }
-        drop(node);
-        R::sleep(pause).await;
-    }
-}
-
-async fn ask_all<R: Runtime>(node: &Node<R>) {
-    let (guard, me) = (&node.rollback, node.config.node_id.0);
-    let voters = guard.voters();
-    let known = &voters | &newest_voters(&guard.lock().answers);
-    let others = known.into_iter().filter(|voter| *voter != me);
-    join_all(others.map(|voter| ask(node, NodeId(voter)))).await;
-    let mut answers = guard.lock().answers.clone();
-    answers.insert(
-        me,
-        Answer {
-            holds: guard.durable(),
-            voters,
-            is_verified: false,
-        },
-    );
-    let missing = floor(&answers).map(|floor| guard.learn(floor)).err();
-    guard.lock().waits_for = missing.unwrap_or_default();
-    timer::go_on_if_due(node, &newest_voters(&answers)).await;
-}
-
-async fn ask<R: Runtime>(node: &Node<R>, voter: NodeId) {
-    let question = PeerRequest::PreVote(peer::PreVoteRequest {
-        header: node.peer_header.to(voter),
-        vote: Some(peer::Vote {
-            node_id: node.config.node_id.0,
-            ..Default::default()
-        }),
-        last_log_id: None,
-        acknowledged: node.rollback.acknowledged.of(voter.0),
-        report: node.rollback.report_to(voter),
-        doubt: node.rollback.doubt().unwrap_or_default(),
-    });
-    let call = node.transport.call(voter, question, ANSWER_WAIT_MAX);
-    if let Ok(Ok(PeerResponse::PreVote(answer))) = R::timeout(ANSWER_WAIT_MAX, call).await
-        && node.peer_header.accepts(answer.header.as_ref(), voter)
-    {
-        node.rollback.hear_answer(voter, &answer);
     }
 }
 
@@ -133,7 +55,7 @@ fn floor(answers: &BTreeMap<u64, Answer>) -> Result<Floor, BTreeSet<u64>> {
         .iter()
         .filter(|(node, answer)| answer.is_verified && voters.contains(node));
     let is_enough = missing.is_empty() || 2 * verified.count() > voters.len();
-    // Without voters Raft has not told them yet, or this node was only just added: then a leader vouches.
+    // Without voters Raft has not told them yet, or this node was only just added: then a leader gives it a floor.
     if voters.is_empty() || !is_enough {
         return Err(missing);
     }
@@ -146,21 +68,45 @@ fn floor(answers: &BTreeMap<u64, Answer>) -> Result<Floor, BTreeSet<u64>> {
 }
 
 impl RollbackGuard {
+    /// Why this node must stop, if it must.
+    pub(crate) fn refusal(&self) -> Option<String> {
+        self.lock().refusal.clone()
+    }
+
+    /// The voters according to the other nodes' answers.
+    pub(crate) fn reported_voters(&self) -> BTreeSet<u64> {
+        newest_voters(&self.lock().answers)
+    }
+
+    /// Takes a floor from the answers, if they suffice. `voters` are those of this node's log. Returns those of the longest log.
+    pub(crate) fn end_round(&self, voters: BTreeSet<u64>) -> BTreeSet<u64> {
+        let mut answers = self.lock().answers.clone();
+        let own = Answer {
+            holds: self.durable(),
+            voters,
+            is_verified: false,
+        };
+        answers.insert(self.shared.node_id.0, own);
+        let missing = floor(&answers).map(|floor| self.learn(floor)).err();
+        self.lock().waits_for = missing.unwrap_or_default();
+        newest_voters(&answers)
+    }
+
     /// Records the data that comes with the answer to a pre-vote.
     pub(crate) fn hear_answer(&self, from: NodeId, answer: &peer::PreVoteResponse) {
         self.hear(from, answer.acknowledged.as_slice());
-        let mut standing = self.lock();
+        let mut disk = self.lock();
         match answer.header.as_ref().filter(|_| answer.unverified) {
-            Some(header) => standing.doubters.insert(from, header.boot_id),
-            None => standing.doubters.remove(&from),
+            Some(header) => disk.doubters.insert(from, header.boot_id),
+            None => disk.doubters.remove(&from),
         };
-        if standing.doubt.is_some() {
+        if disk.doubt.is_some() {
             let holds = Floor {
                 term: answer.vote.map_or(0, |vote| vote.term),
                 last: answer.last_log_id.map(codec::id_from_peer),
             };
             let voters = answer.voters.iter().copied().collect();
-            standing.answers.insert(
+            disk.answers.insert(
                 from.0,
                 Answer {
                     holds,
@@ -193,8 +139,8 @@ impl RollbackGuard {
             .as_ref()
             .filter(|report| report.boot_id == self.boot_id)
         {
-            let mut standing = self.lock();
-            let answer = standing.answers.entry(from.0).or_default();
+            let mut disk = self.lock();
+            let answer = disk.answers.entry(from.0).or_default();
             answer.holds = Floor {
                 term: report.term,
                 last: report.last_log_id.map(codec::id_from_peer),
@@ -205,8 +151,8 @@ impl RollbackGuard {
 
     /// Another node that is up and unverified, and what it waits for.
     pub(crate) fn peer_doubt(&self) -> Option<(NodeId, String)> {
-        let standing = self.lock();
-        let (node, doubt, at) = standing.peer_doubt.as_ref()?;
+        let disk = self.lock();
+        let (node, doubt, at) = disk.peer_doubt.as_ref()?;
         ((self.shared.now)() < *at + PEER_DOUBT_AGE_MAX).then(|| (*node, doubt.clone()))
     }
 
@@ -223,24 +169,24 @@ impl RollbackGuard {
     }
 
     /// Ends the doubt where the disk has reached its floor. Answers whether the node is verified.
-    fn verify_if_caught_up(&self) -> bool {
+    pub(crate) fn verify_if_caught_up(&self) -> bool {
         let own = self.durable();
-        let mut standing = self.lock();
-        if let Some(floor) = standing
+        let mut disk = self.lock();
+        if let Some(floor) = disk
             .floor
             .filter(|floor| own.term >= floor.term && own.last >= floor.last)
-            && let Some(doubt) = standing.doubt.take()
+            && let Some(doubt) = disk.doubt.take()
         {
             tracing::info!(doubt, "this node's disk is verified");
-            standing.evidence = None;
-            standing.majority_since = None;
+            disk.evidence = None;
+            disk.majority_since = None;
             // From here on Raft's own rule about logs is enough.
-            standing.floor = Some(Floor {
+            disk.floor = Some(Floor {
                 last: None,
                 ..floor
             });
         }
-        standing.doubt.is_none()
+        disk.doubt.is_none()
     }
 }
 

@@ -16,12 +16,12 @@ use ticketrail_storage::{Log, StorageError};
 
 use super::serving::{TOO_NEW, crc_of};
 use super::{Progress, TransferCounts};
-use crate::codec;
-use crate::hold::Holds;
-use crate::network::PeerHeader;
-use crate::runtime_traits::Runtime;
-use crate::snapshot_files::{Incoming, SnapshotFiles, StoredSnapshot};
-use crate::transport::{PeerRequest, PeerResponse, Transport, TransportError};
+use crate::runtime::Runtime;
+use crate::snapshot::files::{Incoming, SnapshotFiles, StoredSnapshot};
+use crate::snapshot::hold::Holds;
+use crate::wire::codec;
+use crate::wire::header::PeerHeader;
+use crate::wire::transport::{PeerRequest, PeerResponse, Transport, TransportError};
 
 /// Longest wait for a piece, or for the answer that a snapshot is open; it is asked for again then: of the
 /// same place, or for the same snapshot, which is made meanwhile (see `serving`).
@@ -152,8 +152,8 @@ impl Fetcher {
     ) -> Result<StoredSnapshot, FetchError> {
         let total = opened.snapshot.file_bytes + opened.snapshot.body_bytes;
         self.progress.set_total(total);
-        let mut pace = Pace::<R>::new(self.rate);
-        let incoming = self.fetch_file::<R>(opened, &mut pace).await?;
+        let mut throttle = Throttle::<R>::new(self.rate);
+        let incoming = self.fetch_file::<R>(opened, &mut throttle).await?;
         // Before the bodies, which are most of the work.
         let checked = R::blocking({
             let (snapshot_files, from) = (self.snapshot_files.clone(), opened.from);
@@ -170,7 +170,7 @@ impl Fetcher {
             _ => return Err(opened.broken("it does not end where it should".to_owned())),
         };
         let bodies = self
-            .fetch_bodies::<R>(opened, last_index, &mut pace)
+            .fetch_bodies::<R>(opened, last_index, &mut throttle)
             .await?;
         let (log, snapshot_files) = (self.log.clone(), self.snapshot_files.clone());
         let log_and_file = move || {
@@ -208,7 +208,7 @@ impl Fetcher {
     async fn fetch_file<R: Runtime>(
         &self,
         opened: &Opened,
-        pace: &mut Pace<R>,
+        throttle: &mut Throttle<R>,
     ) -> Result<Incoming, FetchError> {
         let mut incoming = self.snapshot_files.incoming()?;
         loop {
@@ -224,7 +224,7 @@ impl Fetcher {
                 return Err(opened.broken(format!("nothing at {offset}, and not the end")));
             }
             incoming.push(&piece.data)?;
-            self.received::<R>(piece.data.len(), pace).await?;
+            self.received::<R>(piece.data.len(), throttle).await?;
             if piece.last {
                 return Ok(incoming);
             }
@@ -235,7 +235,7 @@ impl Fetcher {
         &self,
         opened: &Opened,
         last_index: u64,
-        pace: &mut Pace<R>,
+        throttle: &mut Throttle<R>,
     ) -> Result<BodyWriter, FetchError> {
         let log = self.log.clone();
         let mut writer = R::blocking(move || log.snapshot_body_writer(last_index)).await??;
@@ -263,14 +263,14 @@ impl Fetcher {
                 Ok::<_, StorageError>(writer)
             });
             writer = written.await??;
-            self.received::<R>(bytes, pace).await?;
+            self.received::<R>(bytes, throttle).await?;
         }
     }
 
     async fn received<R: Runtime>(
         &self,
         bytes: usize,
-        pace: &mut Pace<R>,
+        throttle: &mut Throttle<R>,
     ) -> Result<(), FetchError> {
         let bytes = bytes as u64;
         self.progress.add(bytes);
@@ -278,7 +278,7 @@ impl Fetcher {
             .bytes_received
             .fetch_add(bytes, Ordering::Relaxed);
         self.check_stop()?;
-        pace.keep(bytes).await;
+        throttle.keep(bytes).await;
         Ok(())
     }
 
@@ -395,13 +395,13 @@ fn check_bodies(piece: &peer::BodyPiece, next: u64) -> Result<u64, String> {
 }
 
 /// Keeps a fetch from taking the whole network and disk.
-struct Pace<R: Runtime> {
+struct Throttle<R: Runtime> {
     rate: u64,
     start: R::Instant,
     bytes: u64,
 }
 
-impl<R: Runtime> Pace<R> {
+impl<R: Runtime> Throttle<R> {
     fn new(rate: u64) -> Self {
         Self {
             rate: rate.max(1),

@@ -3,7 +3,7 @@
 //! * `source`: an open snapshot that is read from, here (`Replica::export`) or by a peer (`serving`).
 //! * `offer`: the leader tells a peer that its log does not reach, and waits until it has caught up.
 //! * `fetch`: what a receiver does: rows, bodies, verification, the file in its own folder.
-//! * `receive`: one fetch at a time, driven by offers, and the install into Raft.
+//! * `receive`: one fetch at a time. `node/install_snapshot.rs` starts it at an offer, and installs the result.
 //! * `rejoin`: the same before Raft starts, for a node whose state is lost or proved wrong.
 //!
 //! What is durable before what, on a receiver: the bodies before the snapshot file, the file before
@@ -26,9 +26,10 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use ticketrail_core::NodeId;
 
 use crate::checkpoint::Readers;
-pub(crate) use fetch::Fetcher;
+use crate::status::TransferProgress;
+pub(crate) use fetch::{FetchError, Fetcher};
 pub(crate) use offer::Offering;
-pub(crate) use receive::{Receiving, on_offer};
+pub(crate) use receive::{FetchState, Receiving};
 pub(crate) use rejoin::rejoin;
 pub(crate) use serving::{Serving, too_new};
 pub use source::{Source, SourceError};
@@ -52,15 +53,6 @@ pub struct TransferCounts {
     pub replaced_wrong: AtomicU64,
     /// At the start, a state that ended before the log began was replaced by a peer's.
     pub replaced_lost: AtomicU64,
-}
-
-/// How far a transfer is.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct TransferProgress {
-    /// Bytes transferred so far.
-    pub bytes_done: u64,
-    /// The estimated total bytes; 0 while that is not known.
-    pub bytes_total: u64,
 }
 
 /// The progress counters of a running transfer.

@@ -13,13 +13,13 @@ use ticketrail_core::NodeId;
 use ticketrail_proto::peer::{self, OfferOutcome};
 
 use super::{TransferProgress, Transfers};
-use crate::applied::ReplicaState;
-use crate::codec;
-use crate::hold::Hold;
-use crate::network::PeerHeader;
-use crate::runtime_traits::Runtime;
-use crate::transport::{PeerRequest, PeerResponse, Transport, TransportError};
+use crate::runtime::Runtime;
+use crate::snapshot::hold::Hold;
+use crate::state::applied::ReplicaState;
 use crate::types::{LogId, SnapshotMeta, Types, Vote};
+use crate::wire::codec;
+use crate::wire::header::PeerHeader;
+use crate::wire::transport::{PeerRequest, PeerResponse, Transport, TransportError};
 
 /// How often the peer is asked.
 const ASK_EVERY: Duration = Duration::from_millis(100);
@@ -192,19 +192,19 @@ mod tests {
 
     use super::super::{Fetcher, Serving};
     use super::*;
-    use crate::applied::{AppliedEntry, AppliedSink, AppliedState, Clock, Replaced};
     use crate::checkpoint::Readers;
     use crate::config::ReplicaConfig;
-    use crate::runtime::NodeRuntime;
-    use crate::snapshot_files::SnapshotFiles;
+    use crate::runtime::production::NodeRuntime;
+    use crate::snapshot::files::SnapshotFiles;
+    use crate::state::applied::{AppliedEntry, AppliedSink, AppliedState, Clock, Replaced};
     use crate::types::{StoredMembership, log_id};
 
     const LEADER: NodeId = NodeId(1);
     const PEER: NodeId = NodeId(2);
 
-    struct Deaf;
+    struct NoSink;
 
-    impl AppliedSink for Deaf {
+    impl AppliedSink for NoSink {
         fn applied(&self, _: &State, _: AppliedEntry<'_>) {}
         fn replaced(&self, _: &State, _: Replaced) {}
         fn polls(&self) -> bool {
@@ -283,7 +283,7 @@ mod tests {
             shared: Arc::new(ReplicaState::new(
                 LEADER,
                 now,
-                Arc::new(Deaf),
+                Arc::new(NoSink),
                 applied,
                 None,
             )),

@@ -11,8 +11,8 @@ use std::time::Duration;
 use ticketrail_core::NodeId;
 
 use super::fetch::{FetchError, Fetcher};
-use crate::runtime_traits::Runtime;
-use crate::snapshot_files::StoredSnapshot;
+use crate::runtime::Runtime;
+use crate::snapshot::files::StoredSnapshot;
 
 /// Pause after every peer was asked in vain.
 const AGAIN_AFTER: Duration = Duration::from_secs(1);

@@ -12,11 +12,11 @@ use ticketrail_storage::Log;
 
 use super::TransferCounts;
 use super::source::{Bodies, Source, SourceError};
-use crate::applied::Clock;
-use crate::codec;
 use crate::config::ReplicaConfig;
-use crate::export::{Asked, ExportError, Exports};
-use crate::runtime_traits::Runtime;
+use crate::runtime::Runtime;
+use crate::snapshot::export::{ExportError, Exports, PendingExport};
+use crate::state::applied::Clock;
+use crate::wire::codec;
 
 /// Peers that may read at a time.
 const OPEN_MAX: usize = 2;
@@ -47,7 +47,7 @@ struct Table {
     /// Reserved while one is made.
     opening: usize,
     /// Asked for by peers that hung up before it was made: they come back.
-    asked: BTreeMap<NodeId, (Duration, Asked)>,
+    asked: BTreeMap<NodeId, (Duration, PendingExport)>,
     open: BTreeMap<NodeId, Open>,
 }
 
@@ -64,7 +64,7 @@ struct Opening<'a> {
     serving: &'a Serving,
     reader: NodeId,
     since: Duration,
-    asked: Option<Asked>,
+    asked: Option<PendingExport>,
 }
 
 impl Drop for Opening<'_> {
@@ -325,9 +325,9 @@ mod tests {
     use ticketrail_storage::{Identity, LogConfig};
 
     use super::*;
-    use crate::export::Export;
-    use crate::hold::Holds;
-    use crate::snapshot_files::{SnapshotFiles, push_all};
+    use crate::snapshot::export::Export;
+    use crate::snapshot::files::{SnapshotFiles, push_all};
+    use crate::snapshot::hold::Holds;
     use crate::types::{SnapshotMeta, log_id};
 
     const READER: NodeId = NodeId(2);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use ticketrail_storage::{DiskFile, Log, StorageError};
 
-use crate::export::Export;
+use crate::snapshot::export::Export;
 use crate::types::{LogId, term_of};
 
 /// A consistent copy of a replica, to be read in pieces. What it refers to is kept until it is

@@ -1,0 +1,61 @@
+//! Reads of data that is not in memory. They run outside the runtime's threads, so a slow or hanging disk delays only callers that need
+//! its bytes. Raft and the readers of messages have a budget each: neither waits for the other.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use ticketrail_storage::Stretch;
+use tokio::sync::{Semaphore, oneshot};
+
+use crate::config::{READ_BYTES_MAX, READ_THREADS_MAX};
+use crate::runtime::Runtime;
+
+type Job = Box<dyn FnOnce() + Send>;
+
+/// One budget; clones share it.
+#[derive(Clone)]
+pub(crate) struct DiskReads {
+    budget: Arc<Semaphore>,
+    bytes_read: Arc<AtomicU64>,
+    /// [`Runtime::blocking`], for those who do not know the runtime's type.
+    blocking: fn(Job) -> BoxFuture<'static, io::Result<()>>,
+}
+
+impl DiskReads {
+    pub(crate) fn new<R: Runtime>() -> Self {
+        Self {
+            budget: Arc::new(Semaphore::new(READ_BYTES_MAX)),
+            bytes_read: Arc::default(),
+            blocking: |job| R::blocking(job).boxed(),
+        }
+    }
+
+    /// Runs `read` on a stretch on another thread, in the order of the calls. Fails if the runtime is shutting down.
+    pub(crate) async fn run<T: Send + 'static>(
+        &self,
+        stretch: Stretch,
+        read: impl FnOnce(Stretch) -> T + Send + 'static,
+    ) -> io::Result<T> {
+        let bytes = stretch.bytes();
+        let share = bytes.clamp(READ_BYTES_MAX / READ_THREADS_MAX, READ_BYTES_MAX);
+        let share = self.budget.clone().acquire_many_owned(share as u32).await;
+        let share = share.map_err(io::Error::other)?;
+        let (done, result) = oneshot::channel();
+        // The thread has the share: a read that hangs keeps it when its caller gives up, so threads do not pile up.
+        let job = move || {
+            drop(done.send(read(stretch)));
+            drop(share);
+        };
+        (self.blocking)(Box::new(job)).await?;
+        self.bytes_read.fetch_add(bytes as u64, Ordering::Relaxed);
+        result.await.map_err(io::Error::other)
+    }
+
+    /// Bytes read since the start.
+    pub(crate) fn bytes_read(&self) -> u64 {
+        self.bytes_read.load(Ordering::Relaxed)
+    }
+}

@@ -1,0 +1,158 @@
+//! A follower's answer to the offer of a snapshot. It carries the fetch to its end whoever leads meanwhile, and then installs the
+//! snapshot into Raft with the newest leader's vote.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use openraft::async_runtime::WatchReceiver;
+use ticketrail_core::NodeId;
+use ticketrail_proto::peer::{self, OfferOutcome};
+
+use super::Node;
+use crate::error::PeerRefusal;
+use crate::runtime::Runtime;
+use crate::snapshot::files::StoredSnapshot;
+use crate::state_machine::as_snapshot;
+use crate::transfer::{FetchError, FetchState};
+use crate::types::{LogId, Vote, term_of};
+use crate::wire::codec;
+
+/// Answers a leader that offers a snapshot of entries up to `wanted`, or asks how far it is.
+pub(crate) fn on_offer<R: Runtime>(
+    node: &Arc<Node<R>>,
+    sender: NodeId,
+    vote: Vote,
+    wanted: LogId,
+) -> Result<peer::OfferSnapshotResponse, PeerRefusal> {
+    if !vote.is_committed() || term_of(&wanted) > vote.leader_id().term {
+        let what = "`vote` is not a leader's, or older than `last_log_id`".to_owned();
+        return Err(PeerRefusal::Malformed(what));
+    }
+    let mut response = peer::OfferSnapshotResponse {
+        header: node.peer_header.to(sender),
+        ..Default::default()
+    };
+    let own = node.raft.metrics().borrow_watched().vote;
+    if own > vote {
+        response.set_outcome(OfferOutcome::HigherVote);
+        response.vote = Some(codec::vote_to_peer(&own));
+        return Ok(response);
+    }
+    if node.shared.lock().last >= Some(wanted) {
+        let is_kept = node.transfers.receiving.fetcher.keeps(wanted.index);
+        response.set_outcome(match is_kept {
+            true => OfferOutcome::Installed,
+            false => OfferOutcome::Fetching,
+        });
+        return Ok(response);
+    }
+    if node.transfers.is_stopping() {
+        return Err(PeerRefusal::Stopped);
+    }
+    let mut state = node.transfers.receiving.lock();
+    match &mut *state {
+        FetchState::Running(newest) if *newest < vote => *newest = vote,
+        FetchState::Running(_) => {}
+        FetchState::Failed(reason) => {
+            response.set_outcome(OfferOutcome::Failed);
+            response.reason = std::mem::take(reason);
+            *state = FetchState::Idle;
+            return Ok(response);
+        }
+        FetchState::Idle => {
+            *state = FetchState::Running(vote);
+            drop(R::spawn(run(node.clone(), sender, wanted)));
+        }
+    }
+    drop(state);
+    response.set_outcome(OfferOutcome::Fetching);
+    let progress = node.transfers.receiving.fetcher.progress.get();
+    response.bytes_done = progress.bytes_done;
+    response.bytes_total = progress.bytes_total;
+    Ok(response)
+}
+
+async fn run<R: Runtime>(node: Arc<Node<R>>, from: NodeId, wanted: LogId) {
+    let done = fetch_and_install(&node, from, wanted).await;
+    let counts = &node.transfers.counts;
+    let state = match done {
+        Ok(Some(last)) => {
+            counts.installed.fetch_add(1, Ordering::Relaxed);
+            tracing::info!(%from, index = last.index, "a snapshot was installed");
+            FetchState::Idle
+        }
+        Ok(None) => {
+            tracing::info!(%from, "the log was quicker than a snapshot");
+            FetchState::Idle
+        }
+        Err(reason) => {
+            counts.failed.fetch_add(1, Ordering::Relaxed);
+            tracing::warn!(%from, reason, "a snapshot was not installed");
+            FetchState::Failed(reason)
+        }
+    };
+    *node.transfers.receiving.lock() = state;
+}
+
+async fn fetch_and_install<R: Runtime>(
+    node: &Arc<Node<R>>,
+    from: NodeId,
+    wanted: LogId,
+) -> Result<Option<LogId>, String> {
+    // Compaction waits: it would work on a state that is about to be replaced.
+    let _hold = {
+        let applied = node.shared.lock();
+        let holds = &node.transfers.readers.holds;
+        holds.take(applied.last.map(|id| id.index), applied.bytes)
+    };
+    let fetcher = node.transfers.receiving.fetcher.clone();
+    let fetched = fetcher.fetch::<R>(from, wanted.index).await;
+    if let Err(error @ FetchError::TooNew { .. }) = &fetched {
+        node.shared.fail(&error.to_string());
+    }
+    let stored = fetched.map_err(|error| error.to_string())?;
+    let last = stored.meta().last_log_id.ok_or("a snapshot of nothing")?;
+    match install(node, stored, last).await? {
+        Installed::Yes => Ok(Some(last)),
+        Installed::Overtaken => {
+            fetcher.discard_or_warn::<R>(None).await;
+            Ok(None)
+        }
+        Installed::Refused => {
+            fetcher.discard_or_warn::<R>(Some(last.index)).await;
+            Err("the leader that offered it is not in office any more".to_owned())
+        }
+    }
+}
+
+/// What became of a snapshot for certain.
+enum Installed {
+    Yes,
+    /// The log came further meanwhile.
+    Overtaken,
+    Refused,
+}
+
+/// After an error, Raft has stopped and the snapshot's fate is unknown: the next start checks what is on disk.
+async fn install<R: Runtime>(
+    node: &Arc<Node<R>>,
+    stored: StoredSnapshot,
+    last: LogId,
+) -> Result<Installed, String> {
+    let vote = node.transfers.receiving.newest_vote();
+    // Raft takes a snapshot that is newer than the leader who offers it for a broken one.
+    let Some(vote) = vote.filter(|vote| vote.leader_id().term >= term_of(&last)) else {
+        return Ok(Installed::Refused);
+    };
+    let snapshot = as_snapshot(stored);
+    let installed = node.raft.install_full_snapshot(vote, snapshot).await;
+    let response = installed.map_err(|error| error.to_string())?;
+    if response.vote > vote {
+        return Ok(Installed::Refused);
+    }
+    // It was installed, or passed over as the log is committed further.
+    match node.transfers.receiving.fetcher.log.bodies_wait_for() {
+        None => Ok(Installed::Yes),
+        Some(_) => Ok(Installed::Overtaken),
+    }
+}

@@ -1,0 +1,186 @@
+//! Space on the disk: what waits for it, and what hurries because of it.
+//!
+//! The log is the durable state, and its segments are written ahead, so a full disk harms nothing as
+//! long as checkpoint and snapshot files, which take fresh space, wait until there is some. And a disk
+//! that is short gets space back the sooner the more often the log is purged.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use ticketrail_storage::StorageError;
+use ticketrail_storage::checkpoint::CheckpointError;
+use ticketrail_storage::disk::is_shortage;
+
+use crate::config::ReplicaConfig;
+
+/// The delay before a write that ran out of space is retried.
+pub(crate) const AGAIN_AFTER: Duration = Duration::from_secs(1);
+/// What a checkpoint may take beside its rows: sled writes whole leaves, and twice.
+const CHECKPOINT_SPACE_BYTES: u64 = 16 << 20;
+/// On a disk that is short, a snapshot file is written this often while something changes...
+const SHORT_SNAPSHOT_EVERY: Duration = Duration::from_secs(10);
+/// ...or when this many bytes of entries were applied since the last one...
+const SHORT_SNAPSHOT_BYTES: u64 = 64 << 20;
+/// ...and this many bytes of the log are kept for lagging peers.
+const SHORT_LOG_BYTES_KEPT: u64 = 64 << 20;
+
+/// What is known of the disk. Without anybody who measures it, there is always space.
+#[derive(Debug)]
+pub(crate) struct DiskSpace {
+    free_bytes: AtomicU64,
+    is_short: AtomicBool,
+    waits: AtomicBool,
+}
+
+impl Default for DiskSpace {
+    fn default() -> Self {
+        Self {
+            free_bytes: AtomicU64::new(u64::MAX),
+            is_short: AtomicBool::new(false),
+            waits: AtomicBool::new(false),
+        }
+    }
+}
+
+impl DiskSpace {
+    /// The disk was measured.
+    pub(crate) fn measured(&self, free_bytes: u64, is_short: bool) {
+        self.set_free(free_bytes);
+        self.is_short.store(is_short, Ordering::Relaxed);
+    }
+
+    pub(crate) fn set_free(&self, bytes: u64) {
+        self.free_bytes.store(bytes, Ordering::Relaxed);
+    }
+
+    /// Whether these rows surely fit: the store is not even asked otherwise.
+    pub(crate) fn is_enough_for(&self, row_bytes: u64) -> bool {
+        let free = self.free_bytes.load(Ordering::Relaxed);
+        free >= row_bytes
+            .saturating_mul(4)
+            .saturating_add(CHECKPOINT_SPACE_BYTES)
+    }
+
+    /// Whether a checkpoint or a snapshot file waits for space.
+    pub(crate) fn waits(&self) -> bool {
+        self.waits.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_waits(&self, waits: bool) {
+        self.waits.store(waits, Ordering::Relaxed);
+    }
+
+    /// Returns the limits that apply now.
+    pub(crate) fn schedule(&self, config: &ReplicaConfig) -> SnapshotSchedule {
+        let usual = SnapshotSchedule {
+            snapshot_every: config.snapshot_every,
+            snapshot_bytes: config.snapshot_bytes,
+            log_bytes_kept: config.log_bytes_kept,
+        };
+        if !self.is_short.load(Ordering::Relaxed) {
+            return usual;
+        }
+        SnapshotSchedule {
+            snapshot_every: usual.snapshot_every.min(SHORT_SNAPSHOT_EVERY),
+            snapshot_bytes: usual.snapshot_bytes.min(SHORT_SNAPSHOT_BYTES),
+            log_bytes_kept: usual.log_bytes_kept.min(SHORT_LOG_BYTES_KEPT),
+        }
+    }
+}
+
+/// How often snapshot files are written, and how much of the log is kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SnapshotSchedule {
+    pub(crate) snapshot_every: Duration,
+    pub(crate) snapshot_bytes: u64,
+    pub(crate) log_bytes_kept: u64,
+}
+
+/// Why a checkpoint or a snapshot file was not written.
+#[derive(Debug)]
+pub(crate) enum WriteError {
+    /// The disk is full, or no file may be opened; nothing is broken.
+    NoSpace(String),
+    /// The node must stop.
+    Broken(String),
+}
+
+impl From<CheckpointError> for WriteError {
+    fn from(error: CheckpointError) -> Self {
+        Self::of(error.to_string())
+    }
+}
+
+impl From<StorageError> for WriteError {
+    fn from(error: StorageError) -> Self {
+        Self::of(error.to_string())
+    }
+}
+
+impl From<std::io::Error> for WriteError {
+    fn from(error: std::io::Error) -> Self {
+        Self::of(error.to_string())
+    }
+}
+
+impl WriteError {
+    fn of(reason: String) -> Self {
+        match is_shortage(&reason) {
+            true => Self::NoSpace(reason),
+            false => Self::Broken(reason),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io;
+
+    use ticketrail_core::{BootId, NodeId};
+
+    use super::*;
+
+    #[test]
+    fn a_short_disk_is_purged_sooner() {
+        let (space, config) = (
+            DiskSpace::default(),
+            ReplicaConfig::new(1, NodeId(1), BootId(1)),
+        );
+        assert_eq!(
+            space.schedule(&config).log_bytes_kept,
+            config.log_bytes_kept
+        );
+        assert!(space.is_enough_for(u64::MAX / 8));
+        space.measured(20 << 20, true);
+        assert_eq!(space.schedule(&config).log_bytes_kept, SHORT_LOG_BYTES_KEPT);
+        assert!(space.is_enough_for(1 << 20) && !space.is_enough_for(2 << 20));
+    }
+
+    #[test]
+    fn a_full_disk_is_told_from_a_broken_one_however_it_is_wrapped() {
+        let full = || io::Error::from(io::ErrorKind::StorageFull);
+        let stored = |source| StorageError::Io {
+            operation: "write",
+            file: "snapshot".to_owned(),
+            source,
+        };
+        let wrapped = io::Error::other(stored(full()));
+        assert!(matches!(WriteError::from(wrapped), WriteError::NoSpace(_)));
+        assert!(matches!(WriteError::from(full()), WriteError::NoSpace(_)));
+        assert!(matches!(
+            WriteError::from(stored(full())),
+            WriteError::NoSpace(_)
+        ));
+        let broken = || io::Error::from(io::ErrorKind::PermissionDenied);
+        assert!(matches!(
+            WriteError::from(stored(broken())),
+            WriteError::Broken(_)
+        ));
+        let source = full();
+        let error = CheckpointError::Io {
+            operation: "write",
+            source,
+        };
+        assert!(matches!(WriteError::from(error), WriteError::NoSpace(_)));
+    }
+}
