@@ -370,69 +370,63 @@
 #[doc = include_str!("../README.md")]
 struct Readme;
 
+// A folder uses only folders that stand before it in this table.
+//
+// | folder | subject |
+// | --- | --- |
+// | `error` | `Error`, and what it says about retries |
+// | `data` | messages, deliveries, settlements |
+// | `transport` | endpoints, TLS, logins, the pool of connections, backoff |
+// | `client` | `Client` and its options, a unary call with its retries, and checks for older nodes |
+// | `publish` | publishing by unary calls |
+// | `producer` | publishing over a stream |
+// | `receive` | receiving, settling and peeking by unary calls |
+// | `transaction` | settling and publishing in one call |
+// | `topology` | namespaces, queues, exchanges, bindings, labels |
+// | `streams` | consumer groups, and reading without a group |
+// | `admin` | an operator's calls on queues, dead letters and the cluster |
+// | `consumer` | consuming over a stream |
+// | `worker` | calling a handler with each delivery |
+// | `overview` | polling a cluster, for programs that display it |
+// | `users` | users, their secrets and the audit log |
+
 mod admin;
-mod backup;
-mod call;
 mod client;
-mod clock;
 mod consumer;
-mod convert;
-mod dead_letter_summary;
-mod dead_letters;
-mod delivery;
-mod endpoints;
-mod environment;
+mod data;
 mod error;
-mod failed_streams;
-mod failure_reason;
-mod health;
-mod jobs;
-mod keys;
-mod login;
-mod members;
-mod message;
-mod messages;
-mod offsets;
-mod outage;
 pub mod overview;
-mod pool;
 mod producer;
-mod program;
 mod publish;
-mod publishing;
-mod random_id;
 mod receive;
-mod retry;
-mod socket;
 mod streams;
-mod tls;
 mod topology;
 mod transaction;
-mod upgraded;
+mod transport;
 mod users;
-mod way;
 mod worker;
 
-pub use backup::{Backup, BackupPart};
+pub use admin::backup::{Backup, BackupPart};
+pub use admin::dead_letter_summary::DeadLetterSummary;
+pub use admin::health::HealthOf;
+pub use client::clock::Clock;
 pub use client::{Client, ClientOptions};
-pub use clock::Clock;
 pub use consumer::{
     ConsumedQueue, Consumer, ConsumerBuilder, ConsumerHealth, Leased, Settling, WorkSummary,
 };
-pub use dead_letter_summary::DeadLetterSummary;
-pub use delivery::{Delivery, Receipt, last_death};
-pub use endpoints::{Endpoints, parse_endpoints};
+pub use data::delivery::{Delivery, Receipt, last_death};
+pub use data::message::{HeaderValue, Message};
+pub use data::settlement::Settlement;
 pub use error::{Error, RefusedItem, Result};
-pub use health::HealthOf;
-pub use login::Login;
-pub use message::{HeaderValue, Message};
 pub use producer::{Confirm, OpenedProducer, Producer, ProducerBuilder, Setbacks};
+pub use publish::single::Publishing;
 pub use publish::{Publication, Published};
-pub use publishing::Publishing;
-pub use receive::{Settlement, Wanted};
+pub use receive::Wanted;
 pub use streams::{ConsumerGroup, KeptMessage, ResumePosition, StreamPosition, StreamReader};
 pub use topology::{Binding, ExchangeOptions, Labelled, Labels, QueueOptions, Target};
 pub use transaction::{Transacted, Transaction};
+pub use transport::endpoints::{Endpoints, parse_endpoints};
+pub use transport::login::Login;
 pub use users::LoginActivity;
 pub use worker::{Failure, Job, Worker};
 

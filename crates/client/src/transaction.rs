@@ -3,14 +3,14 @@
 use ticketrail_api::Reason;
 use ticketrail_api::v1;
 
-use crate::call::Repeat;
 use crate::client::Client;
-use crate::delivery::Receipt;
+use crate::client::call::Repeat;
+use crate::data::delivery::Receipt;
+use crate::data::message::Message;
+use crate::data::random_id::random_id;
+use crate::data::settlement::{Settlement, settle_item};
 use crate::error::{Error, Result};
-use crate::message::Message;
 use crate::publish::{Publication, Published};
-use crate::random_id::random_id;
-use crate::receive::{Settlement, settle_item};
 
 /// Settlements and messages that take effect together: see [`Client::transact`].
 #[derive(Debug, Clone, Default)]

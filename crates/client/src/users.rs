@@ -1,4 +1,4 @@
-//! Users, their secrets and rights, and the audit log. All but [`Client::who_am_i`] need the right `admin`.
+//! Users, their secrets and rights, and the audit log. These calls need the right `admin`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -6,16 +6,15 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use ticketrail_api::v1;
 
-use crate::call::Repeat;
 use crate::client::Client;
+use crate::client::call::Repeat;
+use crate::client::compatibility::USER_CALL;
 use crate::error::Result;
-use crate::overview::{ask_members, for_a_look};
+use crate::overview::{ask_members, polling_options};
 use crate::topology::PAGE_SIZE;
 
 /// How long one node may take to report its login activity.
 const NODE_TIMEOUT: Duration = Duration::from_secs(3);
-/// How the `NOT_YET` error for an older cluster names these calls.
-const WHAT: &str = "a call about users";
 
 /// What the nodes have seen of logins since their start. Each counts for itself.
 #[derive(Debug, Clone, Default)]
@@ -27,17 +26,6 @@ pub struct LoginActivity {
 }
 
 impl Client {
-    /// The user of this client, and what it may do. It needs no right.
-    ///
-    /// # Errors
-    ///
-    /// `NOT_LOGGED_IN` for a wrong login; `NOT_YET` from nodes older than release 0.3.0; and what any call may end with: see
-    /// [`Error`](crate::Error).
-    pub async fn who_am_i(&self) -> Result<v1::WhoAmIResponse> {
-        let request = v1::WhoAmIRequest {};
-        self.call_newer(WHAT, Repeat::Always, request).await
-    }
-
     /// Creates a user. Only this answer has its token.
     ///
     /// # Errors
@@ -48,7 +36,8 @@ impl Client {
         &self,
         request: v1::CreateUserRequest,
     ) -> Result<v1::CreateUserResponse> {
-        self.call_newer(WHAT, Repeat::IfNothingDone, request).await
+        self.call_newer(USER_CALL, Repeat::IfNothingDone, request)
+            .await
     }
 
     /// A user, without the values of its secrets.
@@ -58,7 +47,7 @@ impl Client {
     /// `USER_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
     pub async fn user(&self, name: impl Into<String>) -> Result<v1::User> {
         let request = v1::GetUserRequest { name: name.into() };
-        let answer = self.call_newer(WHAT, Repeat::Always, request);
+        let answer = self.call_newer(USER_CALL, Repeat::Always, request);
         Ok(answer.await?.user.unwrap_or_default())
     }
 
@@ -74,7 +63,7 @@ impl Client {
                 page_size: Some(PAGE_SIZE),
                 page_token,
             };
-            let page = self.call_newer(WHAT, Repeat::Always, request);
+            let page = self.call_newer(USER_CALL, Repeat::Always, request);
             let page = page.await?;
             all.extend(page.users);
             page_token = page.next_page_token;
@@ -93,7 +82,7 @@ impl Client {
         &self,
         request: v1::UpdateUserRequest,
     ) -> Result<v1::UpdateUserResponse> {
-        self.call_newer(WHAT, Repeat::Always, request).await
+        self.call_newer(USER_CALL, Repeat::Always, request).await
     }
 
     /// Deletes a user. `anonymous` stays, and loses all its rights.
@@ -104,7 +93,8 @@ impl Client {
     /// Not repeated where the outcome is unknown.
     pub async fn delete_user(&self, name: impl Into<String>) -> Result<v1::DeleteUserResponse> {
         let request = v1::DeleteUserRequest { name: name.into() };
-        self.call_newer(WHAT, Repeat::IfNothingDone, request).await
+        self.call_newer(USER_CALL, Repeat::IfNothingDone, request)
+            .await
     }
 
     /// Gives a user another secret. Only this answer has the token.
@@ -114,7 +104,8 @@ impl Client {
     /// `USER_NOT_FOUND`, `LAST_ADMIN`, `INVALID_FIELD`; and what any call may end with: see [`Error`](crate::Error).
     /// Not repeated where the outcome is unknown.
     pub async fn add_secret(&self, request: v1::AddSecretRequest) -> Result<v1::AddSecretResponse> {
-        self.call_newer(WHAT, Repeat::IfNothingDone, request).await
+        self.call_newer(USER_CALL, Repeat::IfNothingDone, request)
+            .await
     }
 
     /// Sets when a secret expires, and returns its user.
@@ -123,7 +114,7 @@ impl Client {
     ///
     /// `USER_NOT_FOUND`, `SECRET_NOT_FOUND`, `LAST_ADMIN`; and what any call may end with: see [`Error`](crate::Error).
     pub async fn end_secret(&self, request: v1::EndSecretRequest) -> Result<v1::User> {
-        let answer = self.call_newer(WHAT, Repeat::Always, request);
+        let answer = self.call_newer(USER_CALL, Repeat::Always, request);
         Ok(answer.await?.user.unwrap_or_default())
     }
 
@@ -141,7 +132,7 @@ impl Client {
             user: user.into(),
             wanted: Some(wanted),
         };
-        self.call_newer(WHAT, Repeat::Always, request).await
+        self.call_newer(USER_CALL, Repeat::Always, request).await
     }
 
     /// A page of the audit log, the newest entry first. An empty namespace in the request matches all.
@@ -171,7 +162,7 @@ impl Client {
         let others = known
             .iter()
             .filter(|node| node.node_id != first && node.own.is_some());
-        let options = for_a_look(self, NODE_TIMEOUT);
+        let options = polling_options(self, NODE_TIMEOUT);
         let others = others.filter_map(|node| options.clone().connect_lazy(node.endpoint?).ok());
         let others: Vec<Self> = others.collect();
         let asked = join_all(others.iter().map(|one| one.activity_of_one_node(user))).await;
@@ -189,6 +180,6 @@ impl Client {
         let request = v1::GetLoginActivityRequest {
             user: user.to_owned(),
         };
-        self.call_newer(WHAT, Repeat::Always, request).await
+        self.call_newer(USER_CALL, Repeat::Always, request).await
     }
 }

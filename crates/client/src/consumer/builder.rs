@@ -1,4 +1,4 @@
-//! The settings of a consumer or worker, and starting one.
+//! The settings of a consumer or worker, and the start of a consumer.
 
 use std::fmt;
 use std::sync::Arc;
@@ -10,45 +10,70 @@ use super::driver::Driver;
 use super::prefetch::{AdaptivePrefetch, Credit};
 use super::{ConsumedQueue, Consumer, Shared};
 use crate::client::Client;
+use crate::client::compatibility::not_yet;
 use crate::error::{Error, Result};
-use crate::publish::Publication;
-use crate::upgraded::not_yet;
-use crate::worker::{Failure, Handling, Job, Output, Worker};
 
 /// The default maximum of unsettled deliveries.
 const PREFETCH: u32 = 100;
-/// The most handlers that may run at a time.
-const CONCURRENCY_MAX: u32 = 10_000;
 /// How long a handler may work on a message, unless said otherwise.
 const JOB_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 /// How long handlers may take to end when their worker stops, unless said otherwise.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Makes a [`Consumer`], which is a stream of deliveries, or a [`Worker`], which calls a handler with each.
+/// Makes a [`Consumer`], which is a stream of deliveries, or a [`Worker`](crate::Worker), which calls a handler with each.
 #[derive(Clone)]
 pub struct ConsumerBuilder {
-    pub(super) client: Client,
+    pub(crate) client: Client,
     pub(super) queue: String,
     pub(super) group: String,
     pub(super) exclusive: bool,
     pub(super) name: String,
-    prefetch: Option<u32>,
+    pub(crate) prefetch: Option<u32>,
     prefetch_bytes: Option<u64>,
-    pub(super) key_prefetch: Option<u32>,
+    pub(crate) key_prefetch: Option<u32>,
     /// Its deliveries are acknowledged in transactions.
-    pub(super) transacts: bool,
+    pub(crate) transacts: bool,
     pub(super) priority: Option<i32>,
     pub(super) lease: Option<Duration>,
     pub(super) auto_extend: bool,
     pub(super) give_up_after: Duration,
     pub(super) wait_for_ready: bool,
-    concurrency: u32,
-    job_timeout: Duration,
-    drain_timeout: Duration,
+    pub(crate) concurrency: u32,
+    pub(crate) job_timeout: Duration,
+    pub(crate) drain_timeout: Duration,
+}
+
+impl Client {
+    /// Consumes a work queue, or a stream as a member of a [`group`](ConsumerBuilder::group). See [`crate::Consumer`].
+    pub fn consumer(&self, queue: impl Into<String>) -> ConsumerBuilder {
+        ConsumerBuilder::new(self.clone(), queue.into())
+    }
+
+    /// Consumes a queue that is created for this consumer alone, with a name that the cluster generates: for replies to its requests,
+    /// for example. See [`ConsumerBuilder::exclusive`].
+    ///
+    /// ```no_run
+    /// use ticketrail_client::{Client, Message, Publication};
+    ///
+    /// # async fn example(client: Client) -> ticketrail_client::Result<()> {
+    /// let mut answers = client.exclusive_consumer().start().await?;
+    /// let question = Message::new("3 + 4").reply_to(answers.queue().name()).correlation_id("sum-1");
+    /// client.publish([Publication::to_queue("sums", question)]).await?;
+    /// if let Some(answer) = answers.next().await {
+    ///     let answer = answer?;
+    ///     println!("{:?}", answer.body());
+    ///     answer.ack().await?;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn exclusive_consumer(&self) -> ConsumerBuilder {
+        self.consumer("").exclusive(true)
+    }
 }
 
 impl ConsumerBuilder {
-    pub(crate) fn new(client: Client, queue: String) -> Self {
+    fn new(client: Client, queue: String) -> Self {
         Self {
             client,
             queue,
@@ -96,7 +121,7 @@ impl ConsumerBuilder {
 
     /// The most unsettled deliveries that this consumer holds: 1..10,000. The default of a plain stream is 100.
     ///
-    /// By default the prefetch of a [`Worker`] follows its work. It begins at the [`concurrency`](Self::concurrency), so that no
+    /// By default the prefetch of a [`Worker`](crate::Worker) follows its work. It begins at the [`concurrency`](Self::concurrency), so that no
     /// message waits behind slow handlers while another process is idle. It grows by up to 256 messages and 16 MiB while handlers
     /// are so quick that they would wait for the cluster. When a message has waited a second for a handler, the worker releases
     /// all that wait, without using up a delivery, and begins again at the concurrency.
@@ -118,7 +143,7 @@ impl ConsumerBuilder {
     /// trip for each message of a busy key. If one of them fails or is released, the leases of those behind it end, without using up a
     /// delivery.
     ///
-    /// A [`Worker`] runs the messages of a key one after the other, and does not begin those behind one that failed. Its
+    /// A [`Worker`](crate::Worker) runs the messages of a key one after the other, and does not begin those behind one that failed. Its
     /// [`prefetch`](Self::prefetch) is then fixed: by default this number times the [`concurrency`](Self::concurrency), up to 10,000.
     /// With a plain stream, the order is your task.
     #[must_use]
@@ -141,7 +166,7 @@ impl ConsumerBuilder {
         self
     }
 
-    /// Extends every lease that is held until its [`Leased`] is settled or dropped, so that work may take
+    /// Extends every lease that is held until its [`Leased`](crate::Leased) is settled or dropped, so that work may take
     /// longer than a lease; off where unset. A [`handle`](Self::handle)r's leases are always extended.
     #[must_use]
     pub fn auto_extend(mut self, auto_extend: bool) -> Self {
@@ -191,7 +216,7 @@ impl ConsumerBuilder {
         self
     }
 
-    /// How long a [`Worker`] that stops waits for handlers that run; 15 s where unset. Those that have not ended by
+    /// How long a [`Worker`](crate::Worker) that stops waits for handlers that run; 15 s where unset. Those that have not ended by
     /// then are dropped where they wait, and their messages are released without using up a delivery. Whoever ends the
     /// process should allow 11 s more, for the settlements: 26 s where unset, within the 30 s that Kubernetes gives. A plain
     /// stream does not look at this.
@@ -202,129 +227,6 @@ impl ConsumerBuilder {
     pub fn drain_timeout(mut self, timeout: Duration) -> Self {
         self.drain_timeout = timeout;
         self
-    }
-
-    /// Calls a handler with each delivery, in tasks of their own, and settles the delivery by what it returns;
-    /// returns when the queue is known to exist. See [`Worker`].
-    ///
-    /// # Errors
-    ///
-    /// As [`start`](Self::start).
-    pub async fn handle<H, F>(self, handler: H) -> Result<Worker>
-    where
-        H: Fn(Job) -> F + Send + Sync + 'static,
-        F: Future<Output = Result<(), Failure>> + Send + 'static,
-    {
-        self.work(handler).await
-    }
-
-    /// As [`handle`](Self::handle), for a handler that returns what is to be published. The ack and these messages are one
-    /// [transaction](Client::transact). So each delivery has its output once, however often its handler is called.
-    ///
-    /// | the transaction | the worker |
-    /// | --- | --- |
-    /// | has no answer, or a queue is full | repeats it for as long as it takes, and keeps the lease; that does not count for the [`job_timeout`](Self::job_timeout) |
-    /// | drops a result for its [`deduplication_id`](crate::Message::deduplication_id) | logs a warning |
-    /// | is refused because the lease was lost | counts the message as [`lost`](crate::WorkSummary::lost); nothing is published |
-    /// | is refused for good, such as with `UNROUTABLE` | gives the message back as failed, with the refusal as the reason |
-    ///
-    /// ```no_run
-    /// use ticketrail_client::{Client, Failure, Job, Publication};
-    ///
-    /// async fn bill(order: Job) -> Result<Vec<Publication>, Failure> {
-    ///     let invoice = format!("invoice for {}", order.text()?);
-    ///     Ok(vec![Publication::to_queue("invoices", invoice)])
-    /// }
-    ///
-    /// # async fn example(client: Client) -> ticketrail_client::Result<()> {
-    /// let mut worker = client.consumer("orders").concurrency(16).transform(bill).await?;
-    /// worker.run_until(tokio::signal::ctrl_c()).await?;
-    /// # Ok(())
-    /// # }
-    /// ```
-    ///
-    /// # Errors
-    ///
-    /// As [`start`](Self::start); `NOT_YET` until the cluster is upgraded to release 0.3.0.
-    pub async fn transform<H, F>(mut self, handler: H) -> Result<Worker>
-    where
-        H: Fn(Job) -> F + Send + Sync + 'static,
-        F: Future<Output = Result<Vec<Publication>, Failure>> + Send + 'static,
-    {
-        self.transacts = true;
-        self.work(handler).await
-    }
-
-    async fn work<H, F, O>(mut self, handler: H) -> Result<Worker>
-    where
-        H: Fn(Job) -> F + Send + Sync + 'static,
-        F: Future<Output = Result<O, Failure>> + Send + 'static,
-        O: Output,
-    {
-        let concurrency = self.concurrency;
-        if !(1..=CONCURRENCY_MAX).contains(&concurrency) {
-            let message =
-                format!("`concurrency` is {concurrency}; it must be 1..{CONCURRENCY_MAX}");
-            return Err(Error::invalid("INVALID_FIELD", message));
-        }
-        let per_key = self.key_prefetch.filter(|messages| *messages > 1);
-        if let Some(per_key) = per_key {
-            // An adaptive prefetch releases waiting messages, which would end the leases of their followers.
-            let enough = concurrency.saturating_mul(per_key).min(CONCURRENCY_MAX);
-            self.prefetch.get_or_insert(enough);
-        }
-        let adaptive = self.prefetch.is_none();
-        let adaptive = adaptive.then(|| AdaptivePrefetch::new(concurrency));
-        let handling = Handling {
-            concurrency: concurrency.min(self.prefetch.unwrap_or(concurrency)) as usize,
-            job_timeout: match self.job_timeout.is_zero() {
-                true => Duration::MAX,
-                false => self.job_timeout,
-            },
-            drain_timeout: self.drain_timeout,
-            orders_keys: per_key.is_some(),
-        };
-        let client = self.client.clone();
-        let consumer = self.auto_extend(true).open(adaptive).await?;
-        Ok(Worker::start(client, consumer, handling, handler))
-    }
-
-    /// As [`handle`](Self::handle), for a handler with an error type of its own, such as `anyhow::Result<()>` or
-    /// `Result<(), Box<dyn Error>>`. Every such error is a failed delivery, and its text is the reason.
-    ///
-    /// To reject a message or to choose its delay, return a [`Failure`] from `handle`. There `?` takes an `anyhow::Error`, too.
-    ///
-    /// ```no_run
-    /// use anyhow::Context;
-    /// use ticketrail_client::{Client, Job};
-    ///
-    /// async fn lay_table(job: Job) -> anyhow::Result<()> {
-    ///     let table: u32 = job.text()?.parse().context("no table")?;
-    ///     println!("table {table} is laid");
-    ///     Ok(())
-    /// }
-    ///
-    /// # async fn example(client: Client) -> ticketrail_client::Result<()> {
-    /// let worker = client.consumer("tables").try_handle(lay_table).await?;
-    /// # Ok(())
-    /// # }
-    /// ```
-    ///
-    /// # Errors
-    ///
-    /// As [`start`](Self::start).
-    // A method of its own: if `handle` took any error, the compiler could not infer the type of `async { Ok(()) }`.
-    pub async fn try_handle<H, F, E>(self, handler: H) -> Result<Worker>
-    where
-        H: Fn(Job) -> F + Send + Sync + 'static,
-        F: Future<Output = Result<(), E>> + Send + 'static,
-        E: fmt::Display + 'static,
-    {
-        self.handle(move |job| {
-            let answer = handler(job);
-            async move { answer.await.map_err(Failure::from_any) }
-        })
-        .await
     }
 
     /// Opens the stream, and returns when the queue is known to exist. It waits for a cluster that is away, and logs that.
@@ -338,7 +240,7 @@ impl ConsumerBuilder {
         self.open(None).await
     }
 
-    async fn open(self, adaptive: Option<AdaptivePrefetch>) -> Result<Consumer> {
+    pub(crate) async fn open(self, adaptive: Option<AdaptivePrefetch>) -> Result<Consumer> {
         let client = self.client.clone();
         let newer = match self.key_prefetch {
             Some(2..) => Some(not_yet("`key_prefetch`").with_field("key_prefetch")),

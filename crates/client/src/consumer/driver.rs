@@ -20,12 +20,12 @@ use super::ledger::Call;
 use super::session::{SILENCE_MAX, Session, Stopped, ended};
 use super::{ConsumerBuilder, Shared};
 use crate::client::Client;
+use crate::client::failed_streams::FailedStreams;
 use crate::error::{Error, Result};
-use crate::failed_streams::FailedStreams;
-use crate::outage::Outage;
-use crate::pool::Pick;
-use crate::retry::{Backoff, TurnedAway};
-use crate::tls::TlsFailures;
+use crate::transport::outage::Outage;
+use crate::transport::pool::Pick;
+use crate::transport::retry::{Backoff, Failover};
+use crate::transport::tls::TlsFailures;
 
 /// How long settling by receipt may hold up taking the session over, whose grace is limited.
 const SETTLE_FIRST_MAX: Duration = Duration::from_secs(2);
@@ -103,7 +103,7 @@ impl Driver {
     async fn keep_open(mut self) {
         let mut backoff = Backoff::default();
         let mut down_since = Instant::now();
-        let mut turned_away = TurnedAway::default();
+        let mut failover = Failover::default();
         loop {
             let error = match self.stream(&mut backoff, &mut down_since).await {
                 End::Closed => return self.finish(None).await,
@@ -111,7 +111,7 @@ impl Driver {
                 End::Broken(error) => error,
                 End::Left => {
                     self.shared.lock().ledger.stream_broke();
-                    turned_away.reset();
+                    failover.reset();
                     continue;
                 }
             };
@@ -130,7 +130,7 @@ impl Driver {
                 return self.finish(None).await;
             }
             let shared = &self.options.client.shared;
-            let pause = match turned_away.ask_next(&error, shared.pool.len()) {
+            let pause = match failover.ask_next(&error, shared.pool.len()) {
                 true => Duration::ZERO,
                 false => backoff.next_within(&shared.stream_budget, error.retry_after()),
             };

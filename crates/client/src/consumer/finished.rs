@@ -5,8 +5,8 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use crate::delivery::Receipt;
-use crate::receive::Settlement;
+use crate::data::delivery::Receipt;
+use crate::data::settlement::Settlement;
 
 /// How many settlements are remembered: as many as a consumer can hold.
 const FINISHED_MAX: usize = 10_000;

@@ -12,12 +12,12 @@ use ticketrail_api::v1::SettleOutcome;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
+use super::job_lease::JobLease;
 use super::ledger::{Asker, Key, PendingSettlement};
 use super::shared::Shared;
-use super::worked::Worked;
-use crate::delivery::{Delivery, Receipt};
+use crate::data::delivery::{Delivery, Receipt};
+use crate::data::settlement::Settlement;
 use crate::error::{Error, Result};
-use crate::receive::Settlement;
 
 /// A delivery that this consumer holds. It dereferences to [`Delivery`].
 ///
@@ -127,8 +127,8 @@ impl Leased {
     }
 
     /// The delivery for a handler, and the lease for whoever calls it.
-    pub(crate) fn split(self) -> (Delivery, Worked) {
-        (self.delivery, Worked::new(self.lease))
+    pub(crate) fn split(self) -> (Delivery, JobLease) {
+        (self.delivery, JobLease::new(self.lease))
     }
 }
 

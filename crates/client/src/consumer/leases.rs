@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::ledger::Key;
 use super::renewals::Renewals;
-use crate::delivery::Receipt;
+use crate::data::delivery::Receipt;
 
 /// Every lease that is not settled, by receipt, whatever stream it came on.
 #[derive(Debug, Default)]

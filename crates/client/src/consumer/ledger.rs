@@ -18,12 +18,12 @@ use super::exceptions::Exceptions;
 use super::finished::Finished;
 use super::leases::Leases;
 use super::ranges::{self, RANGES_MAX};
-use super::tally::WorkSummary;
-use crate::convert;
-use crate::delivery::{Delivery, Receipt};
+use super::summary::WorkSummary;
+use crate::data::convert;
+use crate::data::delivery::{Delivery, Receipt};
+use crate::data::failure_reason::FailureReason;
+use crate::data::settlement::Settlement;
 use crate::error::Result;
-use crate::failure_reason::FailureReason;
-use crate::receive::Settlement;
 
 pub(super) type Key = u64;
 

@@ -6,6 +6,7 @@ mod driver;
 mod exceptions;
 mod finished;
 mod health;
+mod job_lease;
 mod leased;
 mod leases;
 mod ledger;
@@ -14,8 +15,7 @@ mod ranges;
 mod renewals;
 mod session;
 mod shared;
-mod tally;
-mod worked;
+mod summary;
 
 use std::fmt;
 use std::pin::Pin;
@@ -26,15 +26,16 @@ use std::time::Duration;
 use futures_util::Stream;
 use tokio::task::JoinHandle;
 
-use crate::delivery::Delivery;
+use crate::data::delivery::Delivery;
 use crate::error::{Error, Result};
 pub use builder::ConsumerBuilder;
 pub use consumed_queue::ConsumedQueue;
 pub use health::ConsumerHealth;
+pub(crate) use job_lease::JobLease;
 pub use leased::{Leased, Settling};
+pub(crate) use prefetch::AdaptivePrefetch;
 pub(crate) use shared::Shared;
-pub use tally::WorkSummary;
-pub(crate) use worked::Worked;
+pub use summary::WorkSummary;
 
 /// How long a clean end may take.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);

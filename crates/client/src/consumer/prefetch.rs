@@ -34,7 +34,7 @@ pub(super) struct Credit {
 }
 
 #[derive(Debug)]
-pub(super) struct AdaptivePrefetch {
+pub(crate) struct AdaptivePrefetch {
     concurrency: u32,
     prefetch: u32,
     /// The highest prefetch since the last release.
@@ -53,7 +53,7 @@ pub(super) struct AdaptivePrefetch {
 }
 
 impl AdaptivePrefetch {
-    pub(super) fn new(concurrency: u32) -> Self {
+    pub(crate) fn new(concurrency: u32) -> Self {
         Self {
             concurrency,
             prefetch: concurrency,

@@ -2,7 +2,7 @@
 
 use ticketrail_api::v1::SettleRange;
 
-use crate::receive::Settlement;
+use crate::data::settlement::Settlement;
 
 /// How many ranges one frame holds at most.
 pub(super) const RANGES_MAX: usize = 1_000;

@@ -12,7 +12,7 @@ use tonic::Streaming;
 use super::leases::extend_after;
 use super::prefetch::Credit;
 use crate::error::{CONNECTION_BROKEN, Error, Result};
-use crate::pool::Pick;
+use crate::transport::pool::Pick;
 
 /// How long a settlement may wait for its answer before another node is asked.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(5);

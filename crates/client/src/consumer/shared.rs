@@ -12,10 +12,10 @@ use tokio_util::sync::CancellationToken;
 use super::health::ConsumerHealth;
 use super::ledger::{Key, Ledger, PendingSettlement};
 use super::prefetch::{AdaptivePrefetch, Credit, WAIT_MAX};
-use super::tally::WorkSummary;
-use crate::delivery::Receipt;
+use super::summary::WorkSummary;
+use crate::data::delivery::Receipt;
+use crate::data::settlement::Settlement;
 use crate::error::Error;
-use crate::receive::Settlement;
 
 /// Not `Debug`: it holds the messages that wait. Handles use [`Shared::describe`].
 #[derive(Default)]
@@ -286,10 +286,10 @@ mod tests {
         ];
         for (settlement, is_told) in settlements {
             let mut consumer = Consumer::holding(1);
-            let (_, worked) = consumer.next().await.unwrap().unwrap().split();
+            let (_, lease) = consumer.next().await.unwrap().unwrap().split();
             let shared = consumer.shared().clone();
             shared.lock().ledger.lost(&[1], false);
-            assert!(!worked.settle(settlement, "", false), "{settlement:?}");
+            assert!(!lease.settle(settlement, "", false), "{settlement:?}");
             let mut state = shared.lock();
             assert!(state.ledger.next_frame().is_empty());
             let call = state.ledger.next_call().map(|call| call.items[0].1);

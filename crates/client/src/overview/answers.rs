@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use ticketrail_api::v1::{GetClusterResponse, Node, PublishesRefused};
 
 use super::node::KnownNode;
-use crate::endpoints::address_of;
 use crate::error::{Error, Result};
+use crate::transport::endpoints::address_of;
 
 /// What one endpoint answered.
 #[derive(Debug, Clone)]

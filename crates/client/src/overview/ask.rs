@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 
 use super::answers::{Answer, Answers};
 use crate::client::{Client, ClientOptions};
-use crate::endpoints::is_socket;
+use crate::transport::endpoints::is_socket;
 
 /// Asks each endpoint of a client, all at the same time. One that takes longer than `timeout` is down.
 pub async fn ask_all(client: &Client, timeout: Duration) -> Answers {
@@ -50,7 +50,7 @@ pub(super) struct NodeClients {
 impl NodeClients {
     pub(super) fn new(like: &Client, timeout: Duration) -> Self {
         Self {
-            options: for_a_look(like, timeout),
+            options: polling_options(like, timeout),
             only_sockets: like.shared.pool.is_socket(),
             wanted: Vec::new(),
             clients: Vec::new(),
@@ -94,7 +94,7 @@ impl NodeClients {
 }
 
 /// The options of a polling client: it does not wait for an unreachable node, since the next poll tries again.
-pub(crate) fn for_a_look(like: &Client, timeout: Duration) -> ClientOptions {
+pub(crate) fn polling_options(like: &Client, timeout: Duration) -> ClientOptions {
     ClientOptions::new()
         .tls_of(like)
         .login_of(like)

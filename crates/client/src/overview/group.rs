@@ -8,7 +8,7 @@ use ticketrail_api::v1::{Group, Queue, QueueStats};
 use super::queue::QueueRow;
 use super::watcher::PAGES_MAX;
 use crate::client::Client;
-use crate::convert::from_proto;
+use crate::data::convert::from_proto;
 use crate::error::Result;
 
 /// A consumer group of a stream, as of one poll.

@@ -39,11 +39,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use ticketrail_api::v1::{Openness, PublishesRefused};
 
-use crate::clock::Clock;
+use crate::client::clock::Clock;
 use crate::error::Error;
 
 pub use answers::{Answer, Answers};
-pub(crate) use ask::for_a_look;
+pub(crate) use ask::polling_options;
 pub use ask::{ask_all, ask_members};
 pub use group::GroupRow;
 pub use node::{KnownNode, NodeRow, NodeState};

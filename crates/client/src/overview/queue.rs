@@ -7,7 +7,7 @@ use ticketrail_api::v1::{
 };
 use tokio::time::Instant;
 
-use crate::convert::from_proto;
+use crate::data::convert::from_proto;
 
 /// A queue, as of one poll.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -48,7 +48,7 @@ pub struct QueueRow {
     /// Its settings.
     pub settings: QueueSettings,
     /// Those of its labels whose keys begin with `tr.`.
-    pub labels: crate::Labels,
+    pub labels: crate::topology::Labels,
     /// What a stream keeps. None for a work queue.
     pub stream: Option<StreamState>,
 }

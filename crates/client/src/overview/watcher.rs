@@ -12,13 +12,13 @@ use tokio::time::Instant;
 
 use super::Overview;
 use super::answers::Answers;
-use super::ask::{NodeClients, for_a_look};
+use super::ask::{NodeClients, polling_options};
 use super::group::GroupRow;
 use super::node::{NodeRow, NodeState};
 use super::queue::{Counted, QueueRow};
 use super::workers::Workers;
 use crate::client::Client;
-use crate::clock::Clock;
+use crate::client::clock::Clock;
 use crate::error::{Error, Result};
 
 /// How long one node may take: a node that hangs should be shown as such, soon.
@@ -307,7 +307,7 @@ fn client_of_all<'a>(
     like: &Client,
     endpoints: impl IntoIterator<Item = &'a String>,
 ) -> Result<Client> {
-    for_a_look(like, QUEUE_TIMEOUT)
+    polling_options(like, QUEUE_TIMEOUT)
         .namespace(like.namespace())
         .connect_lazy(endpoints)
 }

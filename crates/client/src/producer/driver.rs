@@ -14,17 +14,17 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
 use super::claim::Claim;
-use super::setbacks::Counters;
+use super::retry_counts::Counters;
 use super::window::{Progress, Window};
 use super::{Command, OpenedProducer, Reply};
 use crate::client::Client;
-use crate::convert::millis;
+use crate::client::failed_streams::FailedStreams;
+use crate::data::convert::millis;
 use crate::error::{Error, Result};
-use crate::failed_streams::FailedStreams;
-use crate::outage::Outage;
-use crate::pool::{Pick, StreamCount};
 use crate::publish::Published;
-use crate::retry::{Backoff, TurnedAway};
+use crate::transport::outage::Outage;
+use crate::transport::pool::{Pick, StreamCount};
+use crate::transport::retry::{Backoff, Failover};
 
 /// How many messages may be unconfirmed, whatever the server would allow.
 const UNCONFIRMED_MAX: usize = 1_024;
@@ -132,7 +132,7 @@ impl Driver {
 
     async fn run(mut self) {
         let mut backoff = Backoff::default();
-        let mut turned_away = TurnedAway::default();
+        let mut failover = Failover::default();
         loop {
             // No stream is opened before there is something to send.
             if self.window.is_empty() && !self.wait_for_work().await {
@@ -143,7 +143,7 @@ impl Driver {
                 End::Fatal(error) => return self.fail(error),
                 End::Broken(error) => error,
                 End::Left => {
-                    turned_away.reset();
+                    failover.reset();
                     continue;
                 }
             };
@@ -153,7 +153,7 @@ impl Driver {
             }
             self.setbacks.note(&error);
             let shared = &self.client.shared;
-            let pause = match turned_away.ask_next(&error, shared.pool.len()) {
+            let pause = match failover.ask_next(&error, shared.pool.len()) {
                 true => Duration::ZERO,
                 false => backoff.next_within(&shared.stream_budget, error.retry_after()),
             };

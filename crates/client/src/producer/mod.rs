@@ -3,7 +3,7 @@
 mod claim;
 mod driver;
 mod names;
-mod setbacks;
+mod retry_counts;
 mod window;
 
 use std::fmt;
@@ -14,18 +14,19 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ticketrail_api::v1::ProducerExpectation;
+use ticketrail_api::v1::{self, ProducerExpectation};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 
 use crate::client::Client;
+use crate::client::call::Repeat;
+use crate::data::message::Message;
 use crate::error::{Error, Result};
-use crate::message::Message;
 use crate::publish::{Publication, Published};
 use claim::Claims;
 use driver::Driver;
-use setbacks::Counters;
-pub use setbacks::Setbacks;
+use retry_counts::Counters;
+pub use retry_counts::Setbacks;
 
 /// How many messages may wait for the driver on top of the unconfirmed ones.
 const QUEUED_MAX: usize = 256;
@@ -76,8 +77,44 @@ pub struct ProducerBuilder {
     strict: bool,
 }
 
+impl Client {
+    /// Publishes many messages with confirms, each stored once. See [`crate::Producer`].
+    pub fn producer(&self) -> ProducerBuilder {
+        ProducerBuilder::new(self.clone())
+    }
+
+    /// Publishes a batch as the messages `first_sequence`, `first_sequence` + 1 and so on of a producer, so that
+    /// it is stored once however often it is tried.
+    ///
+    /// # Errors
+    ///
+    /// As [`publish`](Client::publish); `PRODUCER_FENCED`, `UNKNOWN_PRODUCER`, `SEQUENCE_REUSED`,
+    /// `OUT_OF_SEQUENCE` (metadata `expected_sequence`).
+    pub async fn publish_sequenced(
+        &self,
+        producer: &OpenedProducer,
+        first_sequence: u64,
+        batch: impl IntoIterator<Item = Publication>,
+    ) -> Result<Vec<Published>> {
+        let sequence = v1::ProducerSequence {
+            producer_id: producer.id.clone(),
+            epoch: producer.epoch,
+            first_sequence,
+        };
+        let request = v1::PublishRequest {
+            producer: Some(sequence),
+            ..self.publish_request(batch)
+        };
+        let end = first_sequence.saturating_add(request.items.len() as u64);
+        if end > producer.last_sequence + 1 {
+            producer.claims.claim();
+        }
+        self.send_batch(Repeat::Always, request).await
+    }
+}
+
 impl ProducerBuilder {
-    pub(crate) fn new(client: Client) -> Self {
+    fn new(client: Client) -> Self {
         Self {
             client,
             name: String::new(),

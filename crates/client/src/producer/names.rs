@@ -4,8 +4,8 @@ use ticketrail_api::Reason;
 use ticketrail_api::v1::{self, ProducerExpectation};
 
 use super::{Claims, OpenedProducer};
-use crate::call::Repeat;
 use crate::client::Client;
+use crate::client::call::Repeat;
 use crate::error::{Error, Result};
 
 /// How many names a page of the listing asks for.

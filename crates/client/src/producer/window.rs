@@ -13,8 +13,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use crate::data::message::Message;
 use crate::error::Error;
-use crate::message::Message;
 use crate::publish::Published;
 use ticketrail_api::v1::{self, publish_exception::Kind};
 

@@ -3,8 +3,8 @@
 use ticketrail_api::v1;
 
 use super::StreamPosition;
-use crate::call::Repeat;
 use crate::client::Client;
+use crate::client::call::Repeat;
 use crate::error::{Error, Result};
 use crate::topology::{PAGE_SIZE, QueueOptions};
 

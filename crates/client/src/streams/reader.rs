@@ -11,13 +11,13 @@ use tokio::time::Instant;
 use tonic::Code;
 
 use super::{ResumePosition, StreamPosition};
-use crate::call::Repeat;
 use crate::client::Client;
-use crate::convert::{from_proto, millis, to_proto};
+use crate::client::call::Repeat;
+use crate::data::convert::{from_proto, millis, to_proto};
+use crate::data::message::Message;
 use crate::error::{Error, Result, TLS_FAILED};
-use crate::message::Message;
-use crate::outage::{Outage, Warning};
-use crate::retry::Backoff;
+use crate::transport::outage::{Outage, Warning};
+use crate::transport::retry::Backoff;
 
 /// How long one call of a reader that follows waits at the end of the stream.
 const FOLLOW_WAIT: Duration = Duration::from_secs(10);

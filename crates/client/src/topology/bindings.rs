@@ -5,10 +5,10 @@ use ticketrail_api::v1::list_bindings_request::Filter;
 use ticketrail_api::v1::{self, HeadersMatch};
 
 use super::PAGE_SIZE;
-use crate::call::Repeat;
 use crate::client::Client;
+use crate::client::call::Repeat;
+use crate::data::message::HeaderValue;
 use crate::error::Result;
-use crate::message::HeaderValue;
 
 /// A rule by which an exchange sends messages on. What it takes depends on the type of the exchange:
 ///

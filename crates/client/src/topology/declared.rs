@@ -2,8 +2,8 @@
 
 use ticketrail_api::v1;
 
-use crate::call::Repeat;
 use crate::client::Client;
+use crate::client::call::Repeat;
 use crate::error::Result;
 
 impl Client {

@@ -3,8 +3,8 @@
 use ticketrail_api::v1;
 
 use super::{Labels, PAGE_SIZE};
-use crate::call::Repeat;
 use crate::client::Client;
+use crate::client::call::Repeat;
 use crate::error::Result;
 use crate::publish::Publication;
 

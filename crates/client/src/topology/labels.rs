@@ -3,12 +3,9 @@
 use std::collections::BTreeMap;
 
 use ticketrail_api::v1::{self, update_labels_request::Subject};
-use tonic::Code;
 
-use crate::call::Repeat;
 use crate::client::Client;
 use crate::error::Result;
-use crate::upgraded::not_yet;
 
 /// Keys and their texts. One thing has up to 1,024 labels, with 32 KiB of keys and texts together. A key has 1 to 255 bytes and no control
 /// characters.
@@ -63,14 +60,7 @@ impl Client {
             set,
             remove,
         };
-        let answer = self.call(Repeat::Always, request);
-        answer.await.map_err(|error| match error.code() {
-            // An older node does not know the call, and cannot say why.
-            Code::Unimplemented => not_yet("`labels`")
-                .with_field("labels")
-                .with_outcome_unknown(error.is_outcome_unknown()),
-            _ => error,
-        })
+        self.call_labels(request).await
     }
 
     /// Refuses labels while a node of an older release may get them: it would create the resource and ignore its labels.

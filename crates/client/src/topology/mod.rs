@@ -16,7 +16,6 @@ pub use exchange_options::ExchangeOptions;
 pub use labels::{Labelled, Labels};
 pub use queue_options::QueueOptions;
 pub use target::Target;
-pub(crate) use tuned::TunedLog;
 
 /// How many items a page of a listing asks for.
 pub(crate) const PAGE_SIZE: u32 = 500;

@@ -6,7 +6,7 @@ use ticketrail_api::v1::{self, DeduplicationMode, KeyFailurePolicy, OverflowPoli
 
 use super::{Labels, Target};
 use crate::client::Client;
-use crate::convert::to_proto;
+use crate::data::convert::to_proto;
 use crate::error::Result;
 
 /// The first wait of a queue without a `retry_backoff`.

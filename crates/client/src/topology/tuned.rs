@@ -1,8 +1,7 @@
 //! Logs where an operator's setting is in force instead of the declared one.
 
-use std::collections::HashSet;
 use std::hash::BuildHasher;
-use std::sync::{Mutex, PoisonError};
+use std::sync::PoisonError;
 
 use ticketrail_api::v1::SettingChange;
 
@@ -11,16 +10,13 @@ use crate::client::Client;
 /// How many logged differences a client remembers before it forgets them.
 const LOGGED_MAX: usize = 10_000;
 
-/// The hashes of the differences that were logged.
-pub(crate) type TunedLog = Mutex<HashSet<u64>>;
-
 impl Client {
     pub(crate) fn log_tuned(&self, queue: &str, group: Option<&str>, tuned: &[SettingChange]) {
         for change in tuned {
             let (setting, declared, in_force) = (&*change.name, &*change.before, &*change.after);
             let mut logged = self
                 .shared
-                .tuned
+                .logged_overrides
                 .lock()
                 .unwrap_or_else(PoisonError::into_inner);
             if logged.len() >= LOGGED_MAX {

@@ -15,7 +15,7 @@ use super::key_order::KeyOrder;
 use super::{Failure, Handling, Job, Output};
 use crate::client::Client;
 use crate::consumer::{Consumer, Leased};
-use crate::delivery::Delivery;
+use crate::data::delivery::Delivery;
 use crate::error::Result;
 
 /// How long an aborted handler may take to reach an await point.
@@ -91,8 +91,8 @@ where
         let turn = self.keys.as_ref().and_then(|keys| keys.take_turn(&leased));
         let span = about.span();
         // Split before spawning: a task that is dropped before it ran still has to give its message back.
-        let (delivery, worked) = leased.split();
-        let work = self.handler.clone().work(delivery, worked, about, turn);
+        let (delivery, lease) = leased.split();
+        let work = self.handler.clone().work(delivery, lease, about, turn);
         self.running.spawn(work.instrument(span));
     }
 

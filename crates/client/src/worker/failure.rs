@@ -7,7 +7,7 @@ use std::panic::Location;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::receive::{DELAY_MAX, Settlement};
+use crate::data::settlement::{DELAY_MAX, Settlement};
 
 type Cause = Box<dyn StdError + Send + Sync>;
 

@@ -13,8 +13,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::fate;
 use crate::client::Client;
+use crate::data::settlement::Settlement;
 use crate::error::Result;
-use crate::receive::Settlement;
 
 /// How long the settings are used before the queue is asked again.
 const SETTINGS_AGE_MAX: Duration = Duration::from_secs(5);

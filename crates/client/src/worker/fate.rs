@@ -6,8 +6,8 @@ use ticketrail_api::v1::{
     DeadLetterTarget, KeyFailurePolicy, QueueSettings, RejectPolicy, RetryBackoff,
 };
 
-use crate::convert::from_proto;
-use crate::receive::Settlement;
+use crate::data::convert::from_proto;
+use crate::data::settlement::Settlement;
 
 /// `try 2 of 5`; `try 2` if there is no limit, or the settings are not known.
 pub(super) fn attempt(settings: Option<&QueueSettings>, delivery_count: u32) -> String {
@@ -90,7 +90,7 @@ fn again(word: &str, wait: Duration) -> String {
 mod tests {
     use super::*;
     use crate::Target;
-    use crate::convert::to_proto;
+    use crate::data::convert::to_proto;
 
     const NACK: Settlement = Settlement::Nack(None);
 

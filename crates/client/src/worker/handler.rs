@@ -14,12 +14,12 @@ use super::failure_log::{Failed, FailureLog};
 use super::key_order::Turn;
 use super::{Failure, Job, Output, output};
 use crate::client::Client;
-use crate::consumer::Worked;
-use crate::convert::millis;
-use crate::delivery::Delivery;
+use crate::consumer::JobLease;
+use crate::data::convert::millis;
+use crate::data::delivery::Delivery;
+use crate::data::settlement::Settlement;
 use crate::error::Error;
 use crate::publish::{Publication, Published};
-use crate::receive::Settlement;
 
 /// How long a handler may go on after its message was taken away. A healthy one gets to its end, or notices `Job::lease_lost`.
 const REVOKED_GRACE: Duration = Duration::from_secs(2);
@@ -58,19 +58,19 @@ where
     pub(super) async fn work(
         self: Arc<Self>,
         delivery: Delivery,
-        mut worked: Worked,
+        mut lease: JobLease,
         about: About,
         turn: Option<Turn>,
     ) {
         let Some(turn) = turn else {
-            self.call(delivery, worked, about).await;
+            self.call(delivery, lease, about).await;
             return;
         };
-        if !worked.is_current(turn.is_in_doubt()).await {
-            return worked.skip();
+        if !lease.is_current(turn.is_in_doubt()).await {
+            return lease.skip();
         }
-        let answered = worked.answered();
-        match self.call(delivery, worked, about).await {
+        let answered = lease.answered();
+        match self.call(delivery, lease, about).await {
             true => turn.acknowledged(),
             // Only after this answer does the cluster report the followers' leases correctly.
             false => drop(answered.await),
@@ -78,8 +78,8 @@ where
     }
 
     /// Calls the handler. Returns whether it succeeded while it had the lease.
-    async fn call(&self, delivery: Delivery, worked: Worked, about: About) -> bool {
-        let job = Job::new(delivery, worked.shared().clone());
+    async fn call(&self, delivery: Delivery, lease: JobLease, about: About) -> bool {
+        let job = Job::new(delivery, lease.shared().clone());
         // The async block also covers a handler that panics before it returns its future.
         let called = async { (self.function)(job).await.map(O::publications) };
         let called = AssertUnwindSafe(called).catch_unwind();
@@ -87,9 +87,9 @@ where
         let ended = tokio::select! {
             biased;
             ended = timeout(job_timeout, called) => ended,
-            true = worked.is_revoked(REVOKED_GRACE) => {
+            true = lease.is_revoked(REVOKED_GRACE) => {
                 about.revoked();
-                worked.settle(Settlement::Release, "", false);
+                lease.settle(Settlement::Release, "", false);
                 return false;
             }
         };
@@ -99,17 +99,17 @@ where
         });
         match ended {
             Ok(Ok(None)) => {
-                let is_settled = worked.settle(Settlement::Ack, "", false);
+                let is_settled = lease.settle(Settlement::Ack, "", false);
                 about.handled(is_settled);
                 return is_settled;
             }
             // Boxed, so that the task of a plain handler stays small.
-            Ok(Ok(Some(output))) => return Box::pin(self.commit(output, worked, about)).await,
-            Ok(Err(failure)) => fail(&failure, worked, about),
+            Ok(Ok(Some(output))) => return Box::pin(self.commit(output, lease, about)).await,
+            Ok(Err(failure)) => fail(&failure, lease, about),
             Err(panic) => {
                 let text = text_of(&*panic);
                 let reason = format!("panic: {text}");
-                let is_settled = worked.settle(Settlement::Nack(None), &reason, true);
+                let is_settled = lease.settle(Settlement::Nack(None), &reason, true);
                 let failure = Failure::without_location(text.to_owned());
                 about.failed(&failure, true, is_settled);
             }
@@ -118,23 +118,23 @@ where
     }
 
     /// Publishes the output and acknowledges the delivery. Returns whether that succeeded.
-    async fn commit(&self, output: Vec<Publication>, worked: Worked, about: About) -> bool {
-        worked.begin_transaction();
-        let committed = output::commit(&self.client, &about.queue, worked.receipt(), output).await;
+    async fn commit(&self, output: Vec<Publication>, lease: JobLease, about: About) -> bool {
+        lease.begin_transaction();
+        let committed = output::commit(&self.client, &about.queue, lease.receipt(), output).await;
         let error = match committed {
             Ok(published) => {
                 about.committed(&published);
-                worked.end_transaction(Ok(SettleOutcome::Ok));
+                lease.end_transaction(Ok(SettleOutcome::Ok));
                 return true;
             }
             Err(error) => error,
         };
         if error.refused_settlements().is_empty() {
-            fail(&Failure::without_location(error.to_string()), worked, about);
+            fail(&Failure::without_location(error.to_string()), lease, about);
             return false;
         }
         about.output_dropped(&error);
-        worked.end_transaction(match error.is_outcome_unknown() {
+        lease.end_transaction(match error.is_outcome_unknown() {
             true => Err(error),
             false => Ok(SettleOutcome::LeaseLost),
         });
@@ -142,9 +142,9 @@ where
     }
 }
 
-fn fail(failure: &Failure, worked: Worked, about: About) {
+fn fail(failure: &Failure, lease: JobLease, about: About) {
     let settlement = failure.settlement();
-    let is_settled = worked.settle(settlement, &failure.chain(), false);
+    let is_settled = lease.settle(settlement, &failure.chain(), false);
     match settlement {
         Settlement::ReleaseAfter(delay) => about.postponed(failure, delay, is_settled),
         _ => about.failed(failure, false, is_settled),

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
 use crate::consumer::Shared;
-use crate::delivery::Delivery;
+use crate::data::delivery::Delivery;
 
 /// A delivery that a handler works on. It dereferences to [`Delivery`].
 ///

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::delivery::Delivery;
+use crate::data::delivery::Delivery;
 
 /// The minimum time that a key stays in doubt. A stream on which a delivery takes this long has been given up.
 const DOUBT_MIN: Duration = Duration::from_secs(120);
@@ -98,7 +98,7 @@ impl Drop for Turn {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::message::Message;
+    use crate::data::message::Message;
 
     fn delivery(key: &str) -> Delivery {
         let delivery = ticketrail_api::v1::Delivery {

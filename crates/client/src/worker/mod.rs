@@ -1,5 +1,6 @@
 //! Calling a handler with each delivery: a handle, and a task that takes, calls and settles.
 
+mod builder;
 mod cut_log;
 mod dispatcher;
 mod failure;
@@ -26,7 +27,7 @@ use dispatcher::Dispatcher;
 pub use failure::Failure;
 use failure_log::FailureLog;
 pub use job::Job;
-pub(crate) use output::Output;
+use output::Output;
 
 /// Calls a handler with each delivery of a queue, up to `concurrency` at a time, and settles the delivery by what it returns.
 ///

@@ -4,12 +4,12 @@ use ticketrail_api::Reason;
 use tonic::Code;
 
 use crate::client::Client;
-use crate::delivery::Receipt;
+use crate::data::delivery::Receipt;
+use crate::data::random_id::random_id;
 use crate::error::{Error, Result};
 use crate::publish::{Publication, Published};
-use crate::random_id::random_id;
-use crate::retry::Backoff;
 use crate::transaction::Transaction;
+use crate::transport::retry::Backoff;
 
 /// The result of a handler.
 pub(crate) trait Output: Send + 'static {

@@ -15,9 +15,9 @@ use crate::client::Client;
 use crate::consumer::leases::extend_after;
 use crate::consumer::prefetch::AdaptivePrefetch;
 use crate::consumer::session::{Session, ended};
-use crate::convert;
+use crate::data::convert;
 use crate::error::{Error, Result};
-use crate::pool::Pick;
+use crate::transport::pool::Pick;
 
 /// How many frames are buffered between the driver and the connection.
 const FRAMES_MAX: usize = 4;

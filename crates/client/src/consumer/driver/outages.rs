@@ -5,9 +5,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::Driver;
-use crate::convert::millis;
+use crate::data::convert::millis;
 use crate::error::Error;
-use crate::outage::Warning;
+use crate::transport::outage::Warning;
 
 impl Driver {
     /// Whether the consumer has had no stream yet and should fail as a call would.

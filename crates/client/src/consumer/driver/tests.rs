@@ -1,14 +1,14 @@
 use super::super::Consumer;
 use super::*;
 use crate::client::ClientOptions;
-use crate::receive::Settlement;
+use crate::data::settlement::Settlement;
 
 /// A consumer whose work is done, and which has no stream; and what is to be settled by receipt.
 async fn without_stream() -> (Consumer, Call) {
     let mut consumer = Consumer::holding(1);
-    let (_, worked) = consumer.next().await.unwrap().unwrap().split();
+    let (_, lease) = consumer.next().await.unwrap().unwrap().split();
     consumer.shared.lock().ledger.stream_broke();
-    assert!(worked.settle(Settlement::Ack, "", false));
+    assert!(lease.settle(Settlement::Ack, "", false));
     let call = consumer.shared.lock().ledger.next_call().unwrap();
     (consumer, call)
 }

@@ -5,8 +5,8 @@ use std::collections::HashSet;
 use tokio::time::Instant;
 
 use super::{Asker, Key, Ledger, PendingSettlement};
-use crate::delivery::Receipt;
-use crate::receive::Settlement;
+use crate::data::delivery::Receipt;
+use crate::data::settlement::Settlement;
 
 impl Ledger {
     /// The arrival time of the oldest delivery that the user has not taken.

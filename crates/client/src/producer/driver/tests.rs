@@ -6,7 +6,7 @@ use tonic_prost::ProstCodec;
 
 use super::*;
 use crate::client::ClientOptions;
-use crate::message::Message;
+use crate::data::message::Message;
 
 const PATIENCE: Duration = Duration::from_secs(1);
 

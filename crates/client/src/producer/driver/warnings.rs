@@ -5,9 +5,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::Driver;
-use crate::convert::millis;
+use crate::data::convert::millis;
 use crate::error::Error;
-use crate::outage::Warning;
+use crate::transport::outage::Warning;
 
 impl Driver {
     pub(super) fn note_outage(&mut self, error: &Error, pause: Duration) {

@@ -1,0 +1,57 @@
+//! Dead letters that are chosen by their offsets or their failures, in a cluster whose nodes may not know that.
+//!
+//! A node of release 0.2.0 ignores these fields, and would take each dead letter that matches the rest of a request. So until all nodes
+//! are upgraded, a request with offsets is sent only if the rest selects the same dead letters, and one with failures is refused.
+
+use ticketrail_api::v1::{MessageFilter, PeekRequest};
+
+use crate::client::Client;
+use crate::client::compatibility::not_yet;
+use crate::error::{Error, Result};
+
+impl Client {
+    /// A filter of dead letters as all nodes of this cluster understand it.
+    ///
+    /// # Errors
+    ///
+    /// `NOT_YET`: only offsets or failures tell the letters from others, and the cluster is not upgraded.
+    pub(crate) async fn understood(
+        &self,
+        queue: &str,
+        filter: Option<MessageFilter>,
+    ) -> Result<Option<MessageFilter>> {
+        let Some(mut filter) = filter else {
+            return Ok(None);
+        };
+        self.check_filter_known(&filter).await?;
+        if filter.offsets.is_empty() || self.is_upgraded().await? {
+            return Ok(Some(filter));
+        }
+        let offsets = std::mem::take(&mut filter.offsets);
+        if filter.message_ids.is_empty() {
+            return Err(offsets_not_yet());
+        }
+        let mut request = PeekRequest {
+            queue: queue.to_owned(),
+            filter: Some(filter),
+            dead_letters_only: true,
+            without_bodies: true,
+            ..PeekRequest::default()
+        };
+        loop {
+            let page = self.peek(request.clone()).await?;
+            let mut found = page.messages.iter();
+            if found.any(|letter| !offsets.contains(&letter.offset)) {
+                return Err(offsets_not_yet());
+            }
+            if page.next_page_token.is_empty() {
+                return Ok(request.filter);
+            }
+            request.page_token = page.next_page_token;
+        }
+    }
+}
+
+fn offsets_not_yet() -> Error {
+    not_yet("telling dead letters apart by their `offsets`").with_field("filter.offsets")
+}

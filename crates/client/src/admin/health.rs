@@ -1,0 +1,45 @@
+//! Asks whether a node is healthy, through the standard gRPC health service.
+
+use std::time::Duration;
+
+use tonic_health::pb::health_check_response::ServingStatus;
+use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
+
+use crate::client::Client;
+use crate::client::call::Repeat;
+use crate::error::Result;
+
+const CHECK: &str = "/grpc.health.v1.Health/Check";
+
+/// What is asked of a node's health.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum HealthOf {
+    /// The node is ready for clients: it serves, and has caught up.
+    Readiness,
+    /// The process lives, with or without a majority.
+    Liveness,
+}
+
+impl HealthOf {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Readiness => "readiness",
+            Self::Liveness => "liveness",
+        }
+    }
+}
+
+impl Client {
+    /// Whether the node that answers is healthy. A client of one endpoint asks that node.
+    ///
+    /// # Errors
+    ///
+    /// `CONNECT_FAILED` and its like when no node answers in time.
+    pub async fn health(&self, of: HealthOf) -> Result<bool> {
+        let service = of.name().to_owned();
+        let request = HealthCheckRequest { service };
+        let answer = self.call_path(CHECK, Repeat::Always, Duration::ZERO, request);
+        let answer: HealthCheckResponse = answer.await?.into_inner();
+        Ok(answer.status == i32::from(ServingStatus::Serving))
+    }
+}

@@ -1,0 +1,116 @@
+//! Jobs: work on many dead letters, which goes on when the client or a node dies.
+
+use std::time::Duration;
+
+use ticketrail_api::v1::{self, JobState};
+
+use crate::client::Client;
+use crate::client::call::Repeat;
+use crate::error::Result;
+
+/// How many jobs a page asks for.
+const PAGE_SIZE: u32 = 500;
+/// The first pause between polls of a job: most jobs are done at once.
+const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(50);
+/// The maximum time between two polls.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+impl Client {
+    /// Shows a job. The last 1,000 of a cluster are remembered.
+    ///
+    /// # Errors
+    ///
+    /// `JOB_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
+    pub async fn job(&self, job_id: u64) -> Result<v1::Job> {
+        let request = v1::GetJobRequest {
+            namespace: self.namespace.clone(),
+            job_id,
+        };
+        let response = self.call(Repeat::Always, request).await?;
+        Ok(response.job.unwrap_or_default())
+    }
+
+    /// The jobs of the namespace, the newest first.
+    ///
+    /// # Errors
+    ///
+    /// `NAMESPACE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
+    pub async fn jobs(&self) -> Result<Vec<v1::Job>> {
+        let mut all = Vec::new();
+        let mut page_token = String::new();
+        loop {
+            let request = v1::ListJobsRequest {
+                namespace: self.namespace.clone(),
+                page_size: Some(PAGE_SIZE),
+                page_token,
+            };
+            let page = self.call(Repeat::Always, request).await?;
+            all.extend(page.jobs);
+            page_token = page.next_page_token;
+            if page_token.is_empty() {
+                return Ok(all);
+            }
+        }
+    }
+
+    /// Waits until a job has ended, across changes of leader, and returns its final state. `seen` is called at each poll, about
+    /// once a second. Dropping the future stops only the polling.
+    ///
+    /// # Errors
+    ///
+    /// As [`job`](Client::job). The job goes on all the same.
+    pub async fn follow_job(&self, job_id: u64, mut seen: impl FnMut(&v1::Job)) -> Result<v1::Job> {
+        let mut pause = LOOK_AGAIN_AFTER;
+        loop {
+            let job = self.job(job_id).await?;
+            seen(&job);
+            if matches!(job.state(), JobState::Done | JobState::Cancelled) {
+                return Ok(job);
+            }
+            tokio::time::sleep(pause).await;
+            pause = (pause * 2).min(LOOK_EVERY);
+        }
+    }
+
+    /// Stops a job until it is resumed.
+    ///
+    /// # Errors
+    ///
+    /// `JOB_NOT_FOUND`, `JOB_ENDED`; and what any call may end with: see [`Error`](crate::Error).
+    pub async fn pause_job(&self, job_id: u64) -> Result<v1::Job> {
+        let request = v1::PauseJobRequest {
+            namespace: self.namespace.clone(),
+            job_id,
+        };
+        let response = self.call(Repeat::Always, request).await?;
+        Ok(response.job.unwrap_or_default())
+    }
+
+    /// Lets a job go on.
+    ///
+    /// # Errors
+    ///
+    /// As [`pause_job`](Client::pause_job).
+    pub async fn resume_job(&self, job_id: u64) -> Result<v1::Job> {
+        let request = v1::ResumeJobRequest {
+            namespace: self.namespace.clone(),
+            job_id,
+        };
+        let response = self.call(Repeat::Always, request).await?;
+        Ok(response.job.unwrap_or_default())
+    }
+
+    /// Ends a job. What it did stays: see [`undo_redrive`](Client::undo_redrive).
+    ///
+    /// # Errors
+    ///
+    /// As [`pause_job`](Client::pause_job). Not repeated where the outcome is unknown, since an ended job refuses it.
+    pub async fn cancel_job(&self, job_id: u64) -> Result<v1::Job> {
+        let request = v1::CancelJobRequest {
+            namespace: self.namespace.clone(),
+            job_id,
+        };
+        let response = self.call(Repeat::IfNothingDone, request).await?;
+        Ok(response.job.unwrap_or_default())
+    }
+}

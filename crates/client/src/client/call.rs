@@ -1,0 +1,345 @@
+//! One unary call with its retries: which endpoint, how long, and whether to try again.
+
+use std::any::Any;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use prost::Message;
+use ticketrail_api::Reason;
+use ticketrail_api::unary::{AnyCodec, Outgoing, Unary, decode};
+use tokio::time::{Instant, timeout_at};
+use tonic::client::Grpc;
+use tonic::codegen::http::uri::PathAndQuery;
+use tonic::transport::Channel;
+use tonic::{Code, Request, Response, Status};
+use tracing::Instrument;
+
+use super::{Client, DECODE_BYTES_MAX, FOR_EVER};
+use crate::data::convert::millis;
+use crate::error::{Error, NOT_PROPOSED, Result};
+use crate::transport::pool::Pick;
+use crate::transport::retry::{Backoff, Failover};
+use crate::transport::tls::TlsFailures;
+
+/// How long the first node may take before another is asked, for calls that can be repeated. Each further attempt that is not answered in time
+/// doubles it: the node may be fine, and the request large on a slow line.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(4);
+/// How long the answer may come after the deadline that the server was told.
+const ANSWER_GRACE: Duration = Duration::from_millis(250);
+/// After a refusal for lack of room, another attempt needs this much time, or a quarter of the call's. One that is cut off would turn a
+/// certain refusal into an unknown outcome.
+const LAST_ATTEMPT_TIME: Duration = Duration::from_millis(500);
+/// How long after an attempt with an unknown outcome a request id is still sent. The cluster forgets it after 5 minutes, and would then
+/// store the same again.
+const REQUEST_ID_KNOWN_FOR: Duration = Duration::from_secs(240);
+
+/// When a call may be repeated.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Repeat {
+    /// The call is idempotent.
+    Always,
+    /// The call's request id is optional: as `WithOwnRequestId`, until the cluster remembers too many ids.
+    WithRequestId,
+    /// The call has the caller's request id: as `Always`, while the cluster is sure to remember the id.
+    WithOwnRequestId,
+    /// Only after failures that surely did nothing.
+    IfNothingDone,
+}
+
+/// A call without the types of its messages, so that all calls share the code of their attempts.
+#[derive(Clone, Copy)]
+struct Method {
+    request_name: &'static str,
+    path: &'static str,
+    decode: fn(Response<Bytes>) -> std::result::Result<Answer, Status>,
+}
+
+/// A `Response` of the call's own type.
+type Answer = Box<dyn Any + Send>;
+
+impl Method {
+    async fn send(
+        self,
+        channel: Channel,
+        request: Request<Outgoing>,
+    ) -> std::result::Result<Response<Answer>, Status> {
+        let mut grpc = Grpc::new(channel).max_decoding_message_size(DECODE_BYTES_MAX);
+        let ready = grpc.ready().await;
+        ready.map_err(|error| Status::unknown(format!("Service was not ready: {error}")))?;
+        let path = PathAndQuery::from_static(self.path);
+        (self.decode)(grpc.unary(request, path, AnyCodec).await?).map(Response::new)
+    }
+}
+
+impl Client {
+    /// Retries a call until it is answered, may not be repeated, or times out. Dropping the future undoes nothing.
+    pub(crate) fn call<Q: Unary>(
+        &self,
+        repeat: Repeat,
+        request: Q,
+    ) -> impl Future<Output = Result<Q::Response>> {
+        self.call_waiting(repeat, Duration::ZERO, request)
+    }
+
+    /// As `call`, for a request that the server may hold back for `wait` on purpose.
+    pub(crate) async fn call_waiting<Q: Unary>(
+        &self,
+        repeat: Repeat,
+        wait: Duration,
+        request: Q,
+    ) -> Result<Q::Response> {
+        let answer = self.call_path(Q::PATH, repeat, wait, request).await;
+        answer.map(Response::into_inner)
+    }
+
+    /// As `call_waiting`, for any service, and with the metadata of the answer.
+    pub(crate) async fn call_path<Q: Message + 'static, R: Message + Default + 'static>(
+        &self,
+        path: &'static str,
+        repeat: Repeat,
+        wait: Duration,
+        request: Q,
+    ) -> Result<Response<R>> {
+        let method = Method {
+            request_name: name_of::<Q>(),
+            path,
+            decode: |response| {
+                let (metadata, bytes, extensions) = response.into_parts();
+                let message: R = decode(bytes)?;
+                Ok(Box::new(Response::from_parts(
+                    metadata, message, extensions,
+                )))
+            },
+        };
+        let answer = self.start(method, repeat, wait, Arc::new(request)).await?;
+        Ok(*answer.downcast().expect("`decode` above has made it"))
+    }
+
+    /// Boxed and not inlined, so that the attempts are compiled once, and not by each crate that makes a call.
+    #[inline(never)]
+    fn start(
+        &self,
+        method: Method,
+        repeat: Repeat,
+        wait: Duration,
+        request: Outgoing,
+    ) -> BoxFuture<'_, Result<Answer>> {
+        let span = tracing::debug_span!("call", request = method.request_name);
+        let send = move |channel, request| method.send(channel, request);
+        Box::pin(self.attempt(repeat, wait, request, send).instrument(span))
+    }
+
+    /// Makes the attempts of a call through `send`, which tests replace.
+    pub(crate) async fn attempt<Q, R, F, Fut>(
+        &self,
+        repeat: Repeat,
+        wait: Duration,
+        request: Q,
+        send: F,
+    ) -> Result<R>
+    where
+        Q: Clone,
+        F: Fn(Channel, Request<Q>) -> Fut,
+        Fut: Future<Output = std::result::Result<Response<R>, Status>>,
+    {
+        let mut attempts = Attempts::new(self, repeat, wait);
+        let mut is_login_renewed = false;
+        loop {
+            let (pick, timeout) = attempts.begin()?;
+            let mut framed = pick.request(request.clone());
+            framed.set_timeout(timeout);
+            let answer =
+                tokio::time::timeout(timeout + ANSWER_GRACE, send(pick.channel.clone(), framed));
+            let error = match answer.await {
+                Ok(Ok(response)) => {
+                    attempts.succeeded(&pick);
+                    return Ok(response.into_inner());
+                }
+                Ok(Err(status)) => Error::from_status(&status, &pick.endpoint),
+                Err(_) => Error::timed_out(&pick.endpoint, timeout),
+            };
+            let renewal = || self.shared.pool.has_new_login(&pick, &error);
+            if !is_login_renewed && timeout_at(attempts.deadline, renewal()).await == Ok(true) {
+                is_login_renewed = true;
+                continue;
+            }
+            let pause = attempts.failed(&pick, error)?;
+            tokio::time::sleep(pause).await;
+        }
+    }
+}
+
+/// The name of a request, such as `PublishRequest`.
+fn name_of<Q>() -> &'static str {
+    let path = std::any::type_name::<Q>();
+    path.rsplit("::").next().unwrap_or(path)
+}
+
+/// The attempts of one call.
+struct Attempts<'a> {
+    client: &'a Client,
+    repeat: Repeat,
+    wait: Duration,
+    started: Instant,
+    /// When the last attempt began.
+    sent: Instant,
+    deadline: Instant,
+    backoff: Backoff,
+    /// Endpoints that could not be connected to when they were last tried.
+    unreachable: BTreeSet<usize>,
+    tls_failures: TlsFailures,
+    /// The last error that a node returned. It is more informative than a failure to reach another node.
+    answered: Option<Error>,
+    /// The last error from any source.
+    last: Option<Error>,
+    failover: Failover,
+    /// Attempts that were not answered in time.
+    timed_out: u32,
+    outcome_unknown: bool,
+}
+
+impl<'a> Attempts<'a> {
+    fn new(client: &'a Client, repeat: Repeat, wait: Duration) -> Self {
+        let started = Instant::now();
+        let deadline = started + client.timeout + wait.min(FOR_EVER);
+        Self {
+            client,
+            repeat,
+            wait,
+            started,
+            sent: started,
+            deadline,
+            backoff: Backoff::default(),
+            unreachable: BTreeSet::new(),
+            tls_failures: TlsFailures::default(),
+            answered: None,
+            last: None,
+            failover: Failover::default(),
+            timed_out: 0,
+            outcome_unknown: false,
+        }
+    }
+
+    /// Which node to ask, and how long it may take.
+    fn begin(&mut self) -> Result<(Pick, Duration)> {
+        let now = Instant::now();
+        let left = self.deadline.saturating_duration_since(now);
+        if left.is_zero() {
+            return Err(self.over());
+        }
+        self.sent = now;
+        let timeout = match self.repeat {
+            Repeat::Always | Repeat::WithRequestId | Repeat::WithOwnRequestId => {
+                let doubled = ATTEMPT_TIMEOUT.saturating_mul(2_u32.saturating_pow(self.timed_out));
+                left.min(doubled.saturating_add(self.wait))
+            }
+            Repeat::IfNothingDone => left,
+        };
+        Ok((self.client.shared.pool.pick(now), timeout))
+    }
+
+    fn succeeded(&self, pick: &Pick) {
+        self.client.shared.pool.succeeded(pick.index);
+        self.client.shared.budget.succeeded();
+    }
+
+    /// How long to pause before the next attempt, or the error if there should be none.
+    fn failed(&mut self, pick: &Pick, error: Error) -> Result<Duration> {
+        let now = Instant::now();
+        let shared = &self.client.shared;
+        shared.pool.note(pick.index, &error, now);
+        self.outcome_unknown |= error.is_outcome_unknown();
+        let has_id = matches!(
+            self.repeat,
+            Repeat::WithRequestId | Repeat::WithOwnRequestId
+        );
+        if has_id && error.is_outcome_unknown() {
+            self.deadline = self.deadline.min(self.sent + REQUEST_ID_KNOWN_FOR);
+        }
+        self.timed_out += u32::from(error.code() == Code::DeadlineExceeded);
+        self.tls_failures.note(pick.index, &error);
+        let is_unreachable = error.is_unreachable();
+        if is_unreachable {
+            self.unreachable.insert(pick.index);
+        } else {
+            self.unreachable.remove(&pick.index);
+            // The last attempt often times out before the node can return the same error again.
+            let has_no_leader = self
+                .answered
+                .as_ref()
+                .is_some_and(|last| last.is(Reason::NoLeader));
+            if !(has_no_leader && error.is_connection()) {
+                self.answered = Some(error.clone());
+            }
+        }
+
+        // An attempt at an unreachable or stopping node costs nothing: ask the next node at once.
+        let next_at_once = self.failover.ask_next(&error, shared.pool.len());
+        let pause = if next_at_once {
+            Duration::ZERO
+        } else {
+            self.backoff.next(error.retry_after())
+        };
+        let needed = match error.code() {
+            Code::ResourceExhausted => LAST_ATTEMPT_TIME.min(self.client.timeout / 4),
+            _ => Duration::ZERO,
+        };
+        let in_time = now + pause + needed < self.deadline;
+        let is_down =
+            self.is_all_unreachable() && now - self.started >= self.client.unreachable_max;
+        let is_hopeless = self.tls_failures.everywhere(shared.pool.len()).is_some();
+        let wants_to = self.may_repeat(&error) && in_time && !is_down && !is_hopeless;
+        let (endpoint, reason) = (&*pick.endpoint, error.reason());
+        // A connection that is refused is no load for a node, so it takes nothing from the budget.
+        let again = wants_to && (next_at_once || is_unreachable || shared.budget.take(now));
+        if again {
+            tracing::debug!(endpoint, reason, pause_ms = millis(pause), "trying again");
+        } else if wants_to && shared.budget.should_warn(now) {
+            tracing::warn!(endpoint, reason, "too many calls fail: not trying again");
+        }
+        self.last = Some(error);
+        if again { Ok(pause) } else { Err(self.over()) }
+    }
+
+    fn is_all_unreachable(&self) -> bool {
+        self.unreachable.len() >= self.client.shared.pool.len()
+    }
+
+    /// The error to return when no attempt is left.
+    fn over(&mut self) -> Error {
+        // A failed handshake is more informative than a failure to reach another node.
+        let last = self.tls_failures.anywhere().cloned().or(self.last.take());
+        let error = match (self.answered.take(), last) {
+            (_, Some(last)) if self.is_all_unreachable() => self.client.none_answered(last),
+            (Some(error), _) | (None, Some(error)) => error,
+            (None, None) => Error::new(
+                Code::DeadlineExceeded,
+                NOT_PROPOSED,
+                "the time for the call was over before it could be sent",
+            ),
+        };
+        error.with_outcome_unknown(self.outcome_unknown)
+    }
+
+    fn may_repeat(&self, error: &Error) -> bool {
+        let invited = error.is_retryable() || error.code() == Code::DeadlineExceeded;
+        match self.repeat {
+            Repeat::Always | Repeat::WithOwnRequestId => invited,
+            Repeat::WithRequestId => {
+                invited && (self.outcome_unknown || !is_full_of_request_ids(error))
+            }
+            Repeat::IfNothingDone => invited && !error.is_outcome_unknown(),
+        }
+    }
+}
+
+/// Whether the error says that the cluster is at its limit of request ids.
+pub(crate) fn is_full_of_request_ids(error: &Error) -> bool {
+    error.is(Reason::Overloaded) && error.field() == Some("request_id")
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,203 @@
+//! Asks whether all nodes run release 0.3.0 or later. An older node ignores fields that it does not know, so labels and newer filters
+//! are sent only after this question. A call that it does not know needs no question, because it refuses that.
+
+use std::sync::atomic::Ordering::Relaxed;
+
+use ticketrail_api::Reason;
+use ticketrail_api::unary::Unary;
+use ticketrail_api::v1::update_labels_request::Subject;
+use ticketrail_api::v1::{self, DeduplicationMode, KeyFailurePolicy, MessageFilter, QueueSettings};
+use tonic::Code;
+
+use super::Client;
+use super::call::Repeat;
+use crate::error::{Error, Result};
+
+/// How the `NOT_YET` error for an older cluster names the calls about users.
+pub(crate) const USER_CALL: &str = "a call about users";
+
+impl Client {
+    /// Fails with `NOT_YET`, which names `labels`, until the cluster is upgraded.
+    ///
+    /// It reads the labels of the namespace that always exists. `GetCluster` would not do: it answers from one node's state without waiting,
+    /// so a new cluster or a node that lags would look like an old one. Only an upgraded cluster has users, so a login
+    /// that names one answers the question, too, and so does a missing right.
+    pub(crate) async fn check_upgraded(&self) -> Result<()> {
+        let has_users = &self.shared.has_users;
+        if has_users.load(Relaxed) || self.is_logged_in().await? {
+            has_users.store(true, Relaxed);
+            return Ok(());
+        }
+        let read = self.call_labels(v1::UpdateLabelsRequest {
+            namespace: "default".to_owned(),
+            subject: Some(Subject::NamespaceItself(true)),
+            ..Default::default()
+        });
+        match read.await {
+            Err(error) if error.is_about_access() => has_users.store(true, Relaxed),
+            answer => drop(answer?),
+        }
+        Ok(())
+    }
+
+    /// Calls `UpdateLabels`, which fails with `NOT_YET` until the cluster is upgraded.
+    pub(crate) async fn call_labels(
+        &self,
+        request: v1::UpdateLabelsRequest,
+    ) -> Result<v1::UpdateLabelsResponse> {
+        let answer = self.call(Repeat::Always, request);
+        answer.await.map_err(|error| match error.code() {
+            // An older node does not know the call, and cannot say why.
+            Code::Unimplemented => not_yet("`labels`")
+                .with_field("labels")
+                .with_outcome_unknown(error.is_outcome_unknown()),
+            _ => error,
+        })
+    }
+
+    /// Whether the cluster recognizes the login. An older node ignores a login, and a certificate may belong to no user.
+    async fn is_logged_in(&self) -> Result<bool> {
+        if !self.has_login() {
+            return Ok(false);
+        }
+        match self.who_am_i().await {
+            Err(error) if error.is(Reason::NotYet) => Ok(false),
+            answer => Ok(!answer?.secret_id.is_empty()),
+        }
+    }
+
+    /// Whether the cluster is upgraded, for a caller that has a fallback for an older one.
+    pub(crate) async fn is_upgraded(&self) -> Result<bool> {
+        match self.check_upgraded().await {
+            Ok(()) => Ok(true),
+            Err(error) if error.is(Reason::NotYet) => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Fails with `NOT_YET` if a request names a group and the cluster is not upgraded. An older node would act on the work queue itself.
+    pub(crate) async fn check_group(&self, group: &str) -> Result<()> {
+        match group.is_empty() || self.is_upgraded().await? {
+            true => Ok(()),
+            false => Err(not_yet("naming a consumer group").with_field("group")),
+        }
+    }
+
+    /// Fails with `NOT_YET`, which names this field of a request, until the cluster is upgraded. It asks only until it has heard yes.
+    pub(crate) async fn check_field(&self, field: &str) -> Result<()> {
+        let is_known = &self.shared.knows_newer_fields;
+        if !is_known.load(Relaxed) && !self.is_upgraded().await? {
+            let name = field.rsplit('.').next().unwrap_or(field);
+            return Err(not_yet(&format!("`{name}`")).with_field(field));
+        }
+        is_known.store(true, Relaxed);
+        Ok(())
+    }
+
+    /// As `check_field`, for the settings that an older node would ignore.
+    pub(crate) async fn check_settings(&self, settings: &QueueSettings) -> Result<()> {
+        if settings.deduplication() == DeduplicationMode::UntilDone {
+            self.check_field("settings.deduplication").await?;
+        }
+        if settings.on_key_failure() == KeyFailurePolicy::Hold {
+            self.check_field("settings.on_key_failure").await?;
+        }
+        Ok(())
+    }
+
+    /// Fails with `NOT_YET` if the filter asks about failures or a group and the cluster is not upgraded. Neither is recorded until then.
+    pub(crate) async fn check_filter_known(&self, filter: &MessageFilter) -> Result<()> {
+        self.check_group(&filter.source_group).await?;
+        let fields = [
+            ("filter.failure_kinds", !filter.failure_kinds.is_empty()),
+            ("filter.failure_reason", filter.failure_reason.is_some()),
+            ("filter.failure_pattern", filter.failure_pattern.is_some()),
+        ];
+        match fields.into_iter().find(|(_, is_set)| *is_set) {
+            Some((field, _)) if !self.is_upgraded().await? => {
+                Err(not_yet("choosing messages by their failures").with_field(field))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Makes a call that is new in release 0.3.0. After an older node the next one is asked, since a cluster has both during an upgrade.
+    /// If all are older, it fails with `NOT_YET` and a sentence about `what`.
+    pub(crate) async fn call_newer<Q: Unary + Clone>(
+        &self,
+        what: &str,
+        repeat: Repeat,
+        request: Q,
+    ) -> Result<Q::Response> {
+        self.past_older_nodes(what, || self.call(repeat, request.clone()))
+            .await
+    }
+
+    async fn past_older_nodes<R, F>(&self, what: &str, call: impl Fn() -> F) -> Result<R>
+    where
+        F: Future<Output = Result<R>>,
+    {
+        let mut outcome_unknown = false;
+        for _ in 0..self.shared.pool.len() {
+            match call().await {
+                // A refusal that names a field comes from a node that knows the call.
+                Err(error) if error.code() == Code::Unimplemented && error.field().is_none() => {
+                    outcome_unknown |= error.is_outcome_unknown();
+                }
+                answer => {
+                    return answer.map_err(|error| error.with_outcome_unknown(outcome_unknown));
+                }
+            }
+        }
+        Err(not_yet(what).with_outcome_unknown(outcome_unknown))
+    }
+}
+
+/// The refusal of something that only an upgraded cluster does.
+pub(crate) fn not_yet(what: &str) -> Error {
+    let text = format!(
+        "{what} must wait until the cluster is upgraded: `ticketrail cluster status` says what it waits for"
+    );
+    Error::new(Code::Unimplemented, Reason::NotYet.as_str(), text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::client::ClientOptions;
+    use std::cell::Cell;
+    use std::time::Duration;
+    use tonic::{Response, Status};
+    use tonic_types::{ErrorDetails, StatusExt};
+
+    /// What a node of release 0.2.0 answers.
+    fn no_such_method() -> Status {
+        let details = ErrorDetails::with_error_info("NOT_YET", "ticketrail", []);
+        Status::with_error_details(Code::Unimplemented, "no such method", details)
+    }
+
+    /// The answer of a cluster of three nodes, of which the first `older` that are asked do not know the call; and how many were asked.
+    async fn asked(older: u32) -> (Result<()>, u32) {
+        let client = ClientOptions::new().connect_lazy(["http://127.0.0.1:1,2,3"]);
+        let (client, calls) = (client.unwrap(), Cell::new(0));
+        let send = |_, _| {
+            calls.set(calls.get() + 1);
+            std::future::ready(match calls.get() <= older {
+                true => Err(no_such_method()),
+                false => Ok(Response::new(())),
+            })
+        };
+        let call = || client.attempt(Repeat::Always, Duration::ZERO, (), send);
+        let answer = client.past_older_nodes("searching", call);
+        (answer.await, calls.get())
+    }
+
+    #[tokio::test]
+    async fn a_newer_call_passes_over_older_nodes() {
+        assert!(matches!(asked(2).await, (Ok(()), 3)));
+        let (answer, calls) = asked(3).await;
+        let error = answer.unwrap_err();
+        assert_eq!((error.reason(), calls), ("NOT_YET", 3));
+        assert!(error.message().starts_with("searching must wait"));
+    }
+}

@@ -1,0 +1,64 @@
+//! The user that a client logs in as.
+
+use ticketrail_api::v1;
+
+use super::call::Repeat;
+use super::compatibility::USER_CALL;
+use super::{Client, ClientOptions};
+use crate::error::Result;
+use crate::transport::login::Login;
+
+impl ClientOptions {
+    /// Logs in, in place of an earlier login and of that of the environment.
+    #[must_use]
+    pub fn login(mut self, login: Login) -> Self {
+        self.login = Some(login);
+        self
+    }
+
+    /// Logs in as that client does, or not at all if it does not. Use it beside [`tls_of`](Self::tls_of).
+    #[must_use]
+    pub fn login_of(mut self, client: &Client) -> Self {
+        self.login = client.login().cloned();
+        self
+    }
+}
+
+impl Client {
+    /// A client with another login, or with none. It has the same nodes, TLS, namespace and timeouts, and connections of its own. It
+    /// connects when it is first used.
+    ///
+    /// # Errors
+    ///
+    /// `INVALID_LOGIN`; `INVALID_ENDPOINT` for a certificate, if this client is without TLS.
+    pub fn with_login(&self, login: Option<Login>) -> Result<Self> {
+        let mut options = ClientOptions::new()
+            .tls_of(self)
+            .namespace(self.namespace())
+            .timeout(self.timeout)
+            .unreachable_max(self.unreachable_max);
+        options.login = login;
+        options.connect_lazy(self.endpoints())
+    }
+
+    /// Whether it logs in, in any way.
+    pub fn has_login(&self) -> bool {
+        self.login().is_some()
+    }
+
+    /// How it logs in. [`who_am_i`](Self::who_am_i) asks the cluster which user that is.
+    pub fn login(&self) -> Option<&Login> {
+        self.shared.pool.dialer().login()
+    }
+
+    /// The user of this client, and what it may do. It needs no right.
+    ///
+    /// # Errors
+    ///
+    /// `NOT_LOGGED_IN` for a wrong login; `NOT_YET` from nodes older than release 0.3.0; and what any call may end with: see
+    /// [`Error`](crate::Error).
+    pub async fn who_am_i(&self) -> Result<v1::WhoAmIResponse> {
+        let request = v1::WhoAmIRequest {};
+        self.call_newer(USER_CALL, Repeat::Always, request).await
+    }
+}

@@ -1,0 +1,275 @@
+//! The client: endpoints, a namespace, and how long a call may take.
+
+pub(crate) mod call;
+pub(crate) mod clock;
+pub(crate) mod compatibility;
+mod environment;
+pub(crate) mod failed_streams;
+mod login;
+mod tls;
+
+use std::collections::HashSet;
+use std::fmt;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use ticketrail_api::unary::Unary;
+use ticketrail_api::v1;
+use ticketrail_api::v1::cluster_service_client::ClusterServiceClient;
+use ticketrail_api::v1::consumer_service_client::ConsumerServiceClient;
+use ticketrail_api::v1::publisher_service_client::PublisherServiceClient;
+use tokio::time::Instant;
+use tonic::transport::Channel;
+
+use self::call::Repeat;
+use crate::error::{Error, Result, TLS_FAILED};
+use crate::transport::dialer::Dialer;
+use crate::transport::endpoints::{self, Endpoints};
+use crate::transport::login::Login;
+use crate::transport::pool::Pool;
+use crate::transport::retry::RetryBudget;
+use crate::transport::tls::TlsOptions;
+
+/// How long a call may take with all its retries, unless said otherwise.
+const CALL_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long to go on while no endpoint even accepts a connection, unless said otherwise: then the cluster is down, not failing
+/// over.
+pub(crate) const UNREACHABLE_MAX: Duration = Duration::from_secs(4);
+/// Stands for a longer time, such as `Duration::MAX`: 30 years can be added to any clock, and sent as a deadline.
+pub(crate) const FOR_EVER: Duration = Duration::from_secs(30 * 365 * 24 * 60 * 60);
+/// The largest answer that is accepted; above what the server sends, so that it is the server that refuses.
+pub(crate) const DECODE_BYTES_MAX: usize = 20 * 1024 * 1024;
+
+/// A connection to a cluster. Cheap to clone; clones share their connections.
+///
+/// Each call goes to the next endpoint in turn. Any node serves any call, so it does not matter which one
+/// answers. Calls that fail because a node is gone or has no leader are repeated, on another node, until
+/// [`ClientOptions::timeout`], but only where a repetition does no harm: see [`Error::is_outcome_unknown`].
+#[derive(Clone)]
+pub struct Client {
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) namespace: String,
+    pub(crate) timeout: Duration,
+    pub(crate) unreachable_max: Duration,
+}
+
+impl fmt::Debug for Client {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Client")
+            .field("endpoints", &self.endpoints().collect::<Vec<_>>())
+            .field("namespace", &self.namespace)
+            .field("timeout", &self.timeout)
+            .finish_non_exhaustive()
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Shared {
+    pub(crate) pool: Pool,
+    /// The retry budget for calls.
+    pub(crate) budget: RetryBudget,
+    /// The retry budget for streams, which are reopened more slowly when it is spent.
+    pub(crate) stream_budget: RetryBudget,
+    /// The cluster has said that it knows the fields of release 0.3.0. An upgrade is never taken back.
+    pub(crate) knows_newer_fields: AtomicBool,
+    /// The cluster has recognized the login, or has denied a permission.
+    pub(crate) has_users: AtomicBool,
+    /// The hashes of the overridden settings that were logged.
+    pub(crate) logged_overrides: Mutex<HashSet<u64>>,
+}
+
+/// How a [`Client`] behaves.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct ClientOptions {
+    /// The namespace of all queues; `default` unless set.
+    pub namespace: String,
+    /// How long a call may take with all its retries, from the first attempt; 15 s by default. Waiting for messages comes on top.
+    pub timeout: Duration,
+    /// How long a call retries while no endpoint accepts a connection, as in a restart of all nodes; within the timeout. It is 4 s by
+    /// default, and follows [`timeout()`](Self::timeout()) unless it is set itself. With zero each endpoint is tried once.
+    pub unreachable_max: Duration,
+    is_unreachable_max_set: bool,
+    pub(crate) tls: TlsOptions,
+    pub(crate) login: Option<Login>,
+}
+
+impl Default for ClientOptions {
+    fn default() -> Self {
+        Self {
+            namespace: String::new(),
+            timeout: CALL_TIMEOUT,
+            unreachable_max: UNREACHABLE_MAX,
+            is_unreachable_max_set: false,
+            tls: TlsOptions::default(),
+            login: None,
+        }
+    }
+}
+
+impl ClientOptions {
+    /// The defaults.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Sets the namespace of all queues.
+    #[must_use]
+    pub fn namespace(mut self, namespace: impl Into<String>) -> Self {
+        self.namespace = namespace.into();
+        self
+    }
+
+    /// Sets how long a call may take with all its retries. `Duration::MAX` means for ever.
+    ///
+    /// This also applies while no node accepts a connection, unless [`unreachable_max()`](Self::unreachable_max()) is set.
+    #[must_use]
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
+        if !self.is_unreachable_max_set {
+            self.unreachable_max = timeout;
+        }
+        self
+    }
+
+    /// Sets how long a call goes on while no endpoint accepts a connection.
+    #[must_use]
+    pub fn unreachable_max(mut self, unreachable_max: Duration) -> Self {
+        self.unreachable_max = unreachable_max;
+        self.is_unreachable_max_set = true;
+        self
+    }
+
+    /// Connects, and returns when a node has answered. With a [`timeout()`](Self::timeout()) it waits for a cluster that is still starting.
+    ///
+    /// # Errors
+    ///
+    /// `INVALID_ENDPOINT`, `INVALID_CA`, `INVALID_LOGIN`, `TLS_FAILED`, `TLS_REQUIRED`, `NOT_LOGGED_IN`; `CONNECT_FAILED` and its like
+    /// when no node answers in time.
+    pub async fn connect<E>(self, endpoints: impl Endpoints<E>) -> Result<Client> {
+        let client = self.connect_lazy(endpoints)?;
+        client.cluster().await?;
+        Ok(client)
+    }
+
+    /// Makes a client that connects when it is first used. Call it inside a Tokio runtime.
+    ///
+    /// # Errors
+    ///
+    /// `INVALID_ENDPOINT`, `INVALID_CA`, `INVALID_LOGIN`.
+    pub fn connect_lazy<E>(self, endpoints: impl Endpoints<E>) -> Result<Client> {
+        let endpoints = endpoints::parse(&endpoints.joined(), self.wants_tls())?;
+        let dialer = Dialer::new(self.tls.connector(&endpoints)?, self.login)?;
+        let shared = Shared {
+            pool: Pool::new(&endpoints, dialer)?,
+            budget: RetryBudget::new(Instant::now()),
+            stream_budget: RetryBudget::new(Instant::now()),
+            knows_newer_fields: AtomicBool::new(false),
+            has_users: AtomicBool::new(false),
+            logged_overrides: Mutex::default(),
+        };
+        Ok(Client {
+            shared: Arc::new(shared),
+            namespace: self.namespace,
+            timeout: self.timeout.min(FOR_EVER),
+            unreachable_max: self.unreachable_max.min(FOR_EVER),
+        })
+    }
+}
+
+impl Client {
+    /// Connects with the default options, and returns when a node has answered.
+    ///
+    /// ```no_run
+    /// use ticketrail_client::Client;
+    ///
+    /// # async fn example() -> ticketrail_client::Result<()> {
+    /// let client = Client::connect("node-1:7400,node-2:7400,node-3:7400").await?;
+    /// let same = Client::connect(["node-1:7400", "node-2:7400", "node-3:7400"]).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// `INVALID_ENDPOINT`; `CONNECT_FAILED` if no node accepts a connection within 4 s. A service that may start before the cluster uses
+    /// [`connect_lazy`](Client::connect_lazy) or [`from_env`](Client::from_env).
+    pub async fn connect<E>(endpoints: impl Endpoints<E>) -> Result<Self> {
+        ClientOptions::new().connect(endpoints).await
+    }
+
+    /// Makes a client with the default options that connects when it is first used. Call it inside a Tokio runtime.
+    ///
+    /// # Errors
+    ///
+    /// `INVALID_ENDPOINT`.
+    pub fn connect_lazy<E>(endpoints: impl Endpoints<E>) -> Result<Self> {
+        ClientOptions::new().connect_lazy(endpoints)
+    }
+
+    /// Returns a client for another namespace that shares these connections.
+    #[must_use]
+    pub fn with_namespace(&self, namespace: impl Into<String>) -> Self {
+        Self {
+            namespace: namespace.into(),
+            ..self.clone()
+        }
+    }
+
+    /// The namespace of all queues; empty is `default`.
+    pub fn namespace(&self) -> &str {
+        &self.namespace
+    }
+
+    /// The endpoints, in their order, each with its scheme.
+    pub fn endpoints(&self) -> impl Iterator<Item = &str> {
+        self.shared.pool.endpoints()
+    }
+
+    /// The cluster as one node sees it.
+    ///
+    /// # Errors
+    ///
+    /// What any call may end with: see [`Error`].
+    pub async fn cluster(&self) -> Result<v1::GetClusterResponse> {
+        let (path, request) = (v1::GetClusterRequest::PATH, v1::GetClusterRequest {});
+        let answer = self.call_path(path, Repeat::Always, Duration::ZERO, request);
+        Ok(clock::with_time(answer.await?).into_inner())
+    }
+
+    /// Puts this client's namespace into a request that names none.
+    pub(crate) fn fill_namespace(&self, namespace: &mut String) {
+        if namespace.is_empty() {
+            namespace.clone_from(&self.namespace);
+        }
+    }
+
+    pub(crate) fn publisher(channel: Channel) -> PublisherServiceClient<Channel> {
+        PublisherServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
+    }
+
+    pub(crate) fn consumer_service(channel: Channel) -> ConsumerServiceClient<Channel> {
+        ConsumerServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
+    }
+
+    pub(crate) fn cluster_service(channel: Channel) -> ClusterServiceClient<Channel> {
+        ClusterServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
+    }
+
+    /// Says which endpoints did not answer, where one error stands for all of them.
+    pub(crate) fn none_answered(&self, last: Error) -> Error {
+        let endpoints: Vec<_> = self.endpoints().collect();
+        let message = match endpoints.as_slice() {
+            [_] => last.message().to_owned(),
+            // That node did answer.
+            _ if last.reason() == TLS_FAILED => last.message().to_owned(),
+            all => format!(
+                "none of {} answered; the last: {}",
+                all.join(", "),
+                last.message()
+            ),
+        };
+        last.with_message(message)
+    }
+}

@@ -1,0 +1,146 @@
+//! The lease of a delivery that a handler works on.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ticketrail_api::v1::SettleOutcome;
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+use super::leased::Lease;
+use super::ledger::{Asker, PendingSettlement};
+use super::shared::Shared;
+use crate::data::delivery::Receipt;
+use crate::data::settlement::Settlement;
+use crate::error::Result;
+
+/// What a handler works on, to be settled by the worker that called it. Dropped without being settled, it is released if a drain
+/// interrupted its handler, and has failed otherwise.
+pub(crate) struct JobLease {
+    lease: Lease,
+    begun: Instant,
+    /// Goes with the settlement: see [`JobLease::answered`].
+    watcher: Option<oneshot::Sender<()>>,
+}
+
+impl JobLease {
+    pub(super) fn new(lease: Lease) -> Self {
+        Self {
+            lease,
+            begun: Instant::now(),
+            watcher: None,
+        }
+    }
+
+    pub(crate) fn shared(&self) -> &Arc<Shared> {
+        &self.lease.shared
+    }
+
+    pub(crate) fn receipt(&self) -> &Receipt {
+        &self.lease.receipt
+    }
+
+    /// Resolves when the settlement is answered, or when it is clear that none is sent.
+    pub(crate) fn answered(&mut self) -> oneshot::Receiver<()> {
+        let (watcher, answered) = oneshot::channel();
+        self.watcher = Some(watcher);
+        answered
+    }
+
+    /// Whether the lease lasts. It asks the cluster, by an extension, if `is_in_doubt` or if no stream would tell of its end.
+    pub(crate) async fn is_current(&self, is_in_doubt: bool) -> bool {
+        let (is_held, is_on_stream, lease) = {
+            let ledger = &mut self.shared().lock().ledger;
+            let is_held = ledger.leases().is_held(self.receipt());
+            let is_on_stream = ledger.is_on_stream(self.lease.key);
+            (is_held, is_on_stream, ledger.leases().duration())
+        };
+        if !is_held || (is_on_stream && !is_in_doubt) {
+            return is_held;
+        }
+        let extended = self.lease.settle_soon(Settlement::Extend(lease), "");
+        matches!(extended.await, Ok(SettleOutcome::Ok))
+    }
+
+    /// Waits for the end of the lease. `true`, after `grace` more, if an operator has taken the message away.
+    pub(crate) async fn is_revoked(&self, grace: Duration) -> bool {
+        let watcher = self
+            .shared()
+            .lock()
+            .ledger
+            .leases()
+            .watch_revocation(self.receipt());
+        let Some(watcher) = watcher else { return false };
+        if watcher.await.is_err() {
+            return false;
+        }
+        tokio::time::sleep(grace).await;
+        true
+    }
+
+    /// Lets go of a lease that had ended before its handler was called.
+    pub(crate) fn skip(mut self) {
+        self.lease.settled = true;
+        let ledger = &mut self.lease.shared.lock().ledger;
+        ledger.forget(self.lease.key, &self.lease.receipt);
+        ledger.summary().begun -= 1;
+    }
+
+    /// Notes that a transaction is about to settle the delivery, so the end of its lease is expected.
+    pub(crate) fn begin_transaction(&self) {
+        self.shared().lock().ledger.expect_end(self.lease.key);
+    }
+
+    /// The transaction has acknowledged it, or has found that its lease was lost.
+    pub(crate) fn end_transaction(mut self, outcome: Result<SettleOutcome>) {
+        self.lease.settled = true;
+        let mut state = self.lease.shared.lock();
+        if let Some(adaptive) = &mut state.adaptive {
+            adaptive.handled(self.begun.elapsed());
+        }
+        state
+            .ledger
+            .answer(self.entry(Settlement::Ack, None), outcome);
+        drop(state);
+        // The prefetch may have changed.
+        self.lease.shared.asked.notify_one();
+    }
+
+    /// Settles the delivery. Returns `false` if the lease was already lost, as in [`Shared::settle_worked`].
+    pub(crate) fn settle(mut self, settlement: Settlement, reason: &str, panicked: bool) -> bool {
+        self.settle_once(settlement, reason, panicked)
+    }
+
+    fn settle_once(&mut self, settlement: Settlement, reason: &str, panicked: bool) -> bool {
+        self.lease.settled = true;
+        let watcher = self.watcher.take();
+        // Made before the lock is taken: many handlers end at a time.
+        let entry = self.entry(settlement, watcher).because(reason);
+        self.shared().settle_worked(entry, self.begun, panicked)
+    }
+
+    fn entry(
+        &self,
+        settlement: Settlement,
+        watcher: Option<oneshot::Sender<()>>,
+    ) -> PendingSettlement {
+        let asker = watcher.map_or(Asker::Worker, Asker::WaitingWorker);
+        PendingSettlement::new(self.lease.key, self.receipt().clone(), settlement, asker)
+    }
+}
+
+impl Drop for JobLease {
+    fn drop(&mut self) {
+        if self.lease.settled {
+            return;
+        }
+        if self.shared().lock().interrupting {
+            self.lease.settled = true;
+            self.shared()
+                .interrupted(self.lease.key, &self.lease.receipt);
+        } else {
+            let reason = "the handler was dropped before it ended";
+            self.settle_once(Settlement::Nack(None), reason, false);
+        }
+    }
+}

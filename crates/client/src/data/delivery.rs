@@ -1,0 +1,212 @@
+//! One message, leased to this client.
+
+use std::fmt;
+use std::time::Duration;
+
+use bytes::Bytes;
+use prost_types::Timestamp;
+use ticketrail_api::v1;
+use tokio::time::Instant;
+
+use super::message::Message;
+
+/// The token of a lease: opaque, and valid on any node until the lease ends.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub struct Receipt(Bytes);
+
+impl Receipt {
+    /// A receipt that was kept as bytes.
+    pub fn from_bytes(bytes: impl Into<Bytes>) -> Self {
+        Self(bytes.into())
+    }
+
+    /// Its bytes, to keep it elsewhere.
+    pub fn as_bytes(&self) -> &Bytes {
+        &self.0
+    }
+}
+
+impl fmt::Debug for Receipt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Receipt({} bytes)", self.0.len())
+    }
+}
+
+/// A message and the lease on it. Its `Debug` shows neither the body nor the headers.
+#[derive(Clone)]
+pub struct Delivery {
+    message: Message,
+    receipt: Receipt,
+    lease_end: Instant,
+    rest: v1::Delivery,
+}
+
+impl Delivery {
+    pub(crate) fn new(mut delivery: v1::Delivery, lease_end: Instant) -> Self {
+        Self {
+            message: delivery.message.take().unwrap_or_default().into(),
+            receipt: Receipt(std::mem::take(&mut delivery.receipt)),
+            lease_end,
+            rest: delivery,
+        }
+    }
+
+    /// The payload.
+    pub fn body(&self) -> &Bytes {
+        self.message.body()
+    }
+
+    /// The payload as text.
+    ///
+    /// # Errors
+    ///
+    /// It is not UTF-8.
+    pub fn text(&self) -> Result<&str, std::str::Utf8Error> {
+        self.message.text()
+    }
+
+    /// The value of a header, if it is text. [`message`](Self::message) has the other types.
+    pub fn header_text(&self, key: &str) -> Option<&str> {
+        self.message.header_text(key)
+    }
+
+    /// The value of a header, if it is a whole number.
+    pub fn header_integer(&self, key: &str) -> Option<i64> {
+        self.message.header_integer(key)
+    }
+
+    /// Its [key](Message::group_key), if it has one.
+    pub fn group_key(&self) -> Option<&str> {
+        let key = self.message.properties()?.group_key.as_str();
+        (!key.is_empty()).then_some(key)
+    }
+
+    /// Its [deduplication id](Message::deduplication_id), if it has one.
+    pub fn deduplication_id(&self) -> Option<&str> {
+        let id = self.message.properties()?.deduplication_id.as_str();
+        (!id.is_empty()).then_some(id)
+    }
+
+    /// Body, headers and properties.
+    pub fn message(&self) -> &Message {
+        &self.message
+    }
+
+    /// The receipt with which any node can settle the message.
+    pub fn receipt(&self) -> &Receipt {
+        &self.receipt
+    }
+
+    /// The message's id: unique in the cluster, and increasing within a namespace.
+    pub fn message_id(&self) -> u64 {
+        self.rest.message_id
+    }
+
+    /// The message's place in its queue, from 0.
+    pub fn offset(&self) -> u64 {
+        self.rest.offset
+    }
+
+    /// How many times the message was granted, this time included: above 1, it was worked on before.
+    pub fn delivery_count(&self) -> u32 {
+        self.rest.delivery_count
+    }
+
+    /// The time left on the lease as it was delivered; settle or extend the lease before then.
+    /// This does not include extensions, or renewals by settling earlier deliveries.
+    pub fn lease_remaining(&self) -> Duration {
+        self.lease_end.saturating_duration_since(Instant::now())
+    }
+
+    /// When it was committed, in the cluster's time.
+    pub fn published_at(&self) -> Option<&Timestamp> {
+        self.rest.published_at.as_ref()
+    }
+
+    /// Where it was committed to this queue.
+    pub fn position(&self) -> Option<&v1::CommitPosition> {
+        self.rest.position.as_ref()
+    }
+
+    /// The exchange that it was published to; empty is the default exchange.
+    pub fn exchange(&self) -> &str {
+        &self.rest.exchange
+    }
+
+    /// The routing key that it was published with.
+    pub fn routing_key(&self) -> &str {
+        &self.rest.routing_key
+    }
+
+    /// Its earlier deaths, oldest first; empty for a message that was never dead-lettered.
+    pub fn deaths(&self) -> &[v1::DeathRecord] {
+        &self.rest.deaths
+    }
+
+    /// The message that it replaced; `None` for other messages.
+    pub fn corrected_from(&self) -> Option<&v1::CorrectedFrom> {
+        self.rest.corrected_from.as_ref()
+    }
+
+    /// For a dead letter, the failed deliveries that made it one: their number, and how and why the last one failed. `None` for other
+    /// messages, and for a dead letter that never failed, such as one that expired.
+    pub fn failures(&self) -> Option<&v1::Failures> {
+        self.rest.failures.as_ref()
+    }
+
+    /// Why it is a dead letter now; `None` for a message that was never dead-lettered.
+    pub fn last_death(&self) -> Option<&v1::DeathRecord> {
+        last_death(&self.rest.deaths)
+    }
+
+    /// The `Debug` of a type with this name that holds the delivery.
+    pub(crate) fn describe(
+        &self,
+        name: &str,
+        queue: Option<&str>,
+        f: &mut fmt::Formatter<'_>,
+    ) -> fmt::Result {
+        let mut fields = f.debug_struct(name);
+        if let Some(queue) = queue {
+            fields.field("queue", &queue);
+        }
+        fields
+            .field("message_id", &self.message_id())
+            .field("delivery_count", &self.delivery_count())
+            .field("body_bytes", &self.body().len())
+            .finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for Delivery {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.describe("Delivery", None, f)
+    }
+}
+
+/// The line of a history that says why the message is a dead letter now.
+pub fn last_death(deaths: &[v1::DeathRecord]) -> Option<&v1::DeathRecord> {
+    let marked = deaths.iter().find(|death| death.is_last);
+    // Release 0.1.0 marks none.
+    marked.or(deaths.last())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_last_death_may_be_in_any_line() {
+        let death = |queue: &str, is_last| v1::DeathRecord {
+            queue: queue.to_owned(),
+            is_last,
+            ..Default::default()
+        };
+        let last = |deaths: &[v1::DeathRecord]| Some(last_death(deaths)?.queue.clone());
+        assert_eq!(last(&[]), None);
+        let again = [death("jobs", true), death("late", false)];
+        assert_eq!(last(&again).as_deref(), Some("jobs"));
+        let unmarked = [death("jobs", false), death("late", false)];
+        assert_eq!(last(&unmarked).as_deref(), Some("late"));
+    }
+}

@@ -1,0 +1,127 @@
+//! How a client reaches each of its nodes: plain, with TLS or through a socket, and as which user.
+
+use std::net::IpAddr;
+use std::path::Path;
+use std::time::Duration;
+
+use ticketrail_tls::{ClientIdentity, Connector, KeyPair, Pem};
+use tonic::transport::{Channel, Endpoint, Uri};
+
+use super::endpoints::{self, HTTP, INVALID_ENDPOINT, UNIX, address_of};
+use super::login::{self, Authorization, Login};
+use super::user_agent::USER_AGENT;
+use super::{socket, tls};
+use crate::error::{Error, Result};
+
+/// The timeout for opening a plain connection. A connector has its own limits.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(20);
+const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(10);
+const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
+const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
+/// The largest frame of HTTP/2 that a node may send. Each frame is a write of its own there, and 16 KiB are the default.
+const HTTP2_FRAME_BYTES_MAX: u32 = 256 * 1024;
+
+/// A client's TLS and login. They also apply to the nodes that it learns of from others.
+#[derive(Debug, Default)]
+pub(crate) struct Dialer {
+    /// None if the connections are plain. It shows no certificate of the login, so another login can share it.
+    connector: Option<Connector>,
+    /// The connector that presents the login's certificate.
+    with_certificate: Option<Connector>,
+    login: Option<Login>,
+    authorization: Option<Authorization>,
+}
+
+impl Dialer {
+    pub(crate) fn new(connector: Option<Connector>, login: Option<Login>) -> Result<Self> {
+        let with_certificate = match (&connector, &login) {
+            (Some(connector), Some(Login::Certificate { certificate, key })) => {
+                Some(showing(connector, certificate, key)?)
+            }
+            _ => None,
+        };
+        Ok(Self {
+            authorization: login.as_ref().map(Authorization::of).transpose()?.flatten(),
+            connector,
+            with_certificate,
+            login,
+        })
+    }
+
+    pub(crate) fn connector(&self) -> Option<&Connector> {
+        self.connector.as_ref()
+    }
+
+    pub(crate) fn login(&self) -> Option<&Login> {
+        self.login.as_ref()
+    }
+
+    pub(crate) fn authorization(&self) -> Option<&Authorization> {
+        self.authorization.as_ref()
+    }
+
+    /// A channel that connects when first used, and again whenever its connection was lost.
+    pub(crate) fn channel(&self, endpoint: &str) -> Result<Channel> {
+        if endpoints::is_socket(endpoint) {
+            let path = endpoint.strip_prefix(UNIX).unwrap_or(endpoint);
+            let transport = tuned(Endpoint::from_static("http://localhost"));
+            return Ok(socket::channel(&transport, path.into()));
+        }
+        let uri = |text: &str| {
+            text.parse::<Uri>().map_err(|error| {
+                let message = format!("`{endpoint}` is no endpoint: {error}");
+                Error::invalid(INVALID_ENDPOINT, message)
+            })
+        };
+        let plain = uri(&format!("{HTTP}{}", address_of(endpoint)))?;
+        let is_local = is_loopback(plain.host().unwrap_or_default());
+        let transport = tuned(Endpoint::from(plain));
+        match self.with_certificate.as_ref().or(self.connector()) {
+            Some(connector) => Ok(tls::channel(
+                transport,
+                uri(endpoint)?,
+                connector.clone(),
+                self.with_certificate.is_some(),
+            )),
+            None if self.authorization.is_some() && !is_local => Err(login::invalid(format!(
+                "a token or password is not sent to {endpoint}, because that connection is not encrypted: give the cluster's CA, or write https://"
+            ))),
+            None => Ok(transport.connect_timeout(CONNECT_TIMEOUT).connect_lazy()),
+        }
+    }
+}
+
+fn tuned(transport: Endpoint) -> Endpoint {
+    transport
+        .tcp_nodelay(true)
+        .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
+        .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
+        .keep_alive_while_idle(true)
+        .initial_stream_window_size(STREAM_WINDOW_BYTES)
+        .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+        .max_frame_size(HTTP2_FRAME_BYTES_MAX)
+        .user_agent(USER_AGENT.as_str())
+        .expect("the user agent is made of visible ASCII")
+}
+
+fn showing(connector: &Connector, certificate: &Path, key: &Path) -> Result<Connector> {
+    if login::is_a_secret(certificate) || login::is_a_secret(key) {
+        return Err(login::invalid(
+            "a certificate and its key are given as the paths of PEM files, not as their text",
+        ));
+    }
+    let read = || {
+        let (certificate, key) = (Pem::file(certificate)?, Pem::file(key)?);
+        ClientIdentity::read(&KeyPair { certificate, key })
+    };
+    let identity = read().map_err(|error| login::invalid(error.to_string()))?;
+    Ok(connector.with_identity(Some(identity)))
+}
+
+/// Whether the host is loopback, judged by its text alone: what another name resolves to can change.
+fn is_loopback(host: &str) -> bool {
+    let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
+    host.eq_ignore_ascii_case("localhost")
+        || address.is_ok_and(|ip| ip.to_canonical().is_loopback())
+}

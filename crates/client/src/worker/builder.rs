@@ -1,0 +1,138 @@
+//! The methods of [`ConsumerBuilder`] that start a worker.
+
+use std::fmt;
+use std::time::Duration;
+
+use super::output::Output;
+use super::{Failure, Handling, Job, Worker};
+use crate::consumer::{AdaptivePrefetch, ConsumerBuilder};
+use crate::error::{Error, Result};
+use crate::publish::Publication;
+
+/// The most handlers that may run at a time.
+const CONCURRENCY_MAX: u32 = 10_000;
+
+impl ConsumerBuilder {
+    /// Calls a handler with each delivery, in tasks of their own, and settles the delivery by what it returns;
+    /// returns when the queue is known to exist. See [`Worker`].
+    ///
+    /// # Errors
+    ///
+    /// As [`start`](Self::start).
+    pub async fn handle<H, F>(self, handler: H) -> Result<Worker>
+    where
+        H: Fn(Job) -> F + Send + Sync + 'static,
+        F: Future<Output = Result<(), Failure>> + Send + 'static,
+    {
+        self.work(handler).await
+    }
+
+    /// As [`handle`](Self::handle), for a handler with an error type of its own, such as `anyhow::Result<()>` or
+    /// `Result<(), Box<dyn Error>>`. Every such error is a failed delivery, and its text is the reason.
+    ///
+    /// To reject a message or to choose its delay, return a [`Failure`] from `handle`. There `?` takes an `anyhow::Error`, too.
+    ///
+    /// ```no_run
+    /// use anyhow::Context;
+    /// use ticketrail_client::{Client, Job};
+    ///
+    /// async fn lay_table(job: Job) -> anyhow::Result<()> {
+    ///     let table: u32 = job.text()?.parse().context("no table")?;
+    ///     println!("table {table} is laid");
+    ///     Ok(())
+    /// }
+    ///
+    /// # async fn example(client: Client) -> ticketrail_client::Result<()> {
+    /// let worker = client.consumer("tables").try_handle(lay_table).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// As [`start`](Self::start).
+    // A method of its own: if `handle` took any error, the compiler could not infer the type of `async { Ok(()) }`.
+    pub async fn try_handle<H, F, E>(self, handler: H) -> Result<Worker>
+    where
+        H: Fn(Job) -> F + Send + Sync + 'static,
+        F: Future<Output = Result<(), E>> + Send + 'static,
+        E: fmt::Display + 'static,
+    {
+        self.handle(move |job| {
+            let answer = handler(job);
+            async move { answer.await.map_err(Failure::from_any) }
+        })
+        .await
+    }
+
+    /// As [`handle`](Self::handle), for a handler that returns what is to be published. The ack and these messages are one
+    /// [transaction](crate::Client::transact). So each delivery has its output once, however often its handler is called.
+    ///
+    /// | the transaction | the worker |
+    /// | --- | --- |
+    /// | has no answer, or a queue is full | repeats it for as long as it takes, and keeps the lease; that does not count for the [`job_timeout`](Self::job_timeout) |
+    /// | drops a result for its [`deduplication_id`](crate::Message::deduplication_id) | logs a warning |
+    /// | is refused because the lease was lost | counts the message as [`lost`](crate::WorkSummary::lost); nothing is published |
+    /// | is refused for good, such as with `UNROUTABLE` | gives the message back as failed, with the refusal as the reason |
+    ///
+    /// ```no_run
+    /// use ticketrail_client::{Client, Failure, Job, Publication};
+    ///
+    /// async fn bill(order: Job) -> Result<Vec<Publication>, Failure> {
+    ///     let invoice = format!("invoice for {}", order.text()?);
+    ///     Ok(vec![Publication::to_queue("invoices", invoice)])
+    /// }
+    ///
+    /// # async fn example(client: Client) -> ticketrail_client::Result<()> {
+    /// let mut worker = client.consumer("orders").concurrency(16).transform(bill).await?;
+    /// worker.run_until(tokio::signal::ctrl_c()).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// As [`start`](Self::start); `NOT_YET` until the cluster is upgraded to release 0.3.0.
+    pub async fn transform<H, F>(mut self, handler: H) -> Result<Worker>
+    where
+        H: Fn(Job) -> F + Send + Sync + 'static,
+        F: Future<Output = Result<Vec<Publication>, Failure>> + Send + 'static,
+    {
+        self.transacts = true;
+        self.work(handler).await
+    }
+
+    async fn work<H, F, O>(mut self, handler: H) -> Result<Worker>
+    where
+        H: Fn(Job) -> F + Send + Sync + 'static,
+        F: Future<Output = Result<O, Failure>> + Send + 'static,
+        O: Output,
+    {
+        let concurrency = self.concurrency;
+        if !(1..=CONCURRENCY_MAX).contains(&concurrency) {
+            let message =
+                format!("`concurrency` is {concurrency}; it must be 1..{CONCURRENCY_MAX}");
+            return Err(Error::invalid("INVALID_FIELD", message));
+        }
+        let per_key = self.key_prefetch.filter(|messages| *messages > 1);
+        if let Some(per_key) = per_key {
+            // An adaptive prefetch releases waiting messages, which would end the leases of their followers.
+            let enough = concurrency.saturating_mul(per_key).min(CONCURRENCY_MAX);
+            self.prefetch.get_or_insert(enough);
+        }
+        let adaptive = self.prefetch.is_none();
+        let adaptive = adaptive.then(|| AdaptivePrefetch::new(concurrency));
+        let handling = Handling {
+            concurrency: concurrency.min(self.prefetch.unwrap_or(concurrency)) as usize,
+            job_timeout: match self.job_timeout.is_zero() {
+                true => Duration::MAX,
+                false => self.job_timeout,
+            },
+            drain_timeout: self.drain_timeout,
+            orders_keys: per_key.is_some(),
+        };
+        let client = self.client.clone();
+        let consumer = self.auto_extend(true).open(adaptive).await?;
+        Ok(Worker::start(client, consumer, handling, handler))
+    }
+}
