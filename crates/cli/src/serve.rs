@@ -9,16 +9,15 @@ use std::path::Path;
 use ticketrail_client::ClientOptions;
 use ticketrail_console::{Console, Options};
 use ticketrail_server::{
-    ServerConfig, WrittenConfig, WrittenConsole, WrittenLog, WrittenMetrics, WrittenTls,
-    has_files_to_spare, standard_error,
+    RawConfig, RawConsole, RawLog, RawMetrics, RawTls, ServerConfig, has_files_to_spare,
+    standard_error,
 };
 use tokio::net::lookup_host;
 
 use crate::args::Serve;
-use crate::environment;
 use crate::failure::{Failure, Result};
-use crate::logging;
 use crate::verbs::topology::Format;
+use crate::{environment, logging};
 
 /// Runs the node and exits the process itself: the final output of other verbs would hang on a blocked standard error.
 pub(crate) async fn run(args: Serve) -> Result {
@@ -130,8 +129,8 @@ fn on_loopback(listen: &str) -> Option<String> {
 pub(crate) fn config(args: Serve) -> Result<ServerConfig> {
     let usage = |error: &dyn std::fmt::Display| Failure::Usage(error.to_string());
     let file = match &args.config {
-        Some(path) => WrittenConfig::read(path).map_err(|error| usage(&error))?,
-        None => WrittenConfig::default(),
+        Some(path) => RawConfig::read(path).map_err(|error| usage(&error))?,
+        None => RawConfig::default(),
     };
     let (path, test_segment_bytes) = (args.config.clone(), args.test_segment_bytes);
     let flags = written(args);
@@ -150,8 +149,8 @@ pub(crate) fn config(args: Serve) -> Result<ServerConfig> {
 }
 
 /// The settings from flags and environment; clap has given the flags precedence.
-fn written(args: Serve) -> WrittenConfig {
-    WrittenConfig {
+fn written(args: Serve) -> RawConfig {
+    RawConfig {
         node_id: args.node_id,
         listen: args.listen,
         peer_listen: args.peer_listen,
@@ -167,24 +166,24 @@ fn written(args: Serve) -> WrittenConfig {
         advertise: args.advertise,
         peer_advertise: args.peer_advertise,
         election_timeout_ms: args.election_timeout_ms,
-        tls: WrittenTls {
+        tls: RawTls {
             certificate: args.tls_certificate,
             key: args.tls_key,
             ca: args.tls_ca,
             require: args.tls_require.then_some(true),
-            ..WrittenTls::default()
+            ..RawTls::default()
         },
-        console: WrittenConsole {
+        console: RawConsole {
             listen: args.console_listen,
         },
-        metrics: WrittenMetrics {
+        metrics: RawMetrics {
             listen: args.metrics_listen,
-            ..WrittenMetrics::default()
+            ..RawMetrics::default()
         },
-        log: WrittenLog {
+        log: RawLog {
             format: args.log_format,
             filter: args.log,
         },
-        ..WrittenConfig::default()
+        ..RawConfig::default()
     }
 }

@@ -14,7 +14,7 @@ pub use ticketrail_core::Overdue;
 pub use ticketrail_raft::{BackupContents, check_backup};
 pub use ticketrail_storage::{BackupError, BackupManifest, BackupWriter, Identity, LogPosition};
 
-use crate::config::{Bootstrap, Entrance, ServerConfig, is_reachable};
+use crate::config::{Bootstrap, JoinMode, ServerConfig, is_reachable};
 
 /// Why nothing was restored.
 #[derive(Debug, Error)]
@@ -24,7 +24,7 @@ pub enum RestoreError {
         "leave out `{setting}`, or let `ticketrail init` write the settings of one new node: a restored node is the only member of a \
          new cluster; the others join through it, with `join` and empty data folders"
     )]
-    Entrance {
+    JoinMode {
         /// The name of the setting.
         setting: &'static str,
     },
@@ -121,13 +121,13 @@ fn give_to_its_owner(folder: &Path) -> io::Result<()> {
 
 /// Where the node is reached: written into the new cluster as its only member's address.
 fn address(config: &ServerConfig) -> Result<PeerAddress, RestoreError> {
-    let address = match &config.entrance {
-        Entrance::Join { .. } => return Err(RestoreError::Entrance { setting: "join" }),
-        Entrance::Bootstrap(Bootstrap { members, .. }) if members.len() > 1 => {
+    let address = match &config.join_mode {
+        JoinMode::Join { .. } => return Err(RestoreError::JoinMode { setting: "join" }),
+        JoinMode::Bootstrap(Bootstrap { members, .. }) if members.len() > 1 => {
             let setting = "bootstrap";
-            return Err(RestoreError::Entrance { setting });
+            return Err(RestoreError::JoinMode { setting });
         }
-        Entrance::Bootstrap(_) | Entrance::None => config.address.clone(),
+        JoinMode::Bootstrap(_) | JoinMode::None => config.address.clone(),
     };
     for (setting, found) in [
         ("advertise", &address.client),
@@ -144,11 +144,11 @@ fn address(config: &ServerConfig) -> Result<PeerAddress, RestoreError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::WrittenConfig;
+    use crate::config::RawConfig;
 
     fn refused(more: &str) -> String {
         let text = format!("node_id = 1\ndata_dir = \"nowhere\"\n{more}");
-        let written: WrittenConfig = toml::from_str(&text).unwrap();
+        let written: RawConfig = toml::from_str(&text).unwrap();
         let config = written.validate().unwrap();
         let error = restore(&config, Path::new("no-backup"), 0, false).unwrap_err();
         error.to_string()

@@ -38,10 +38,10 @@ mod when_woken;
 
 pub use access::new_token;
 pub use config::{
-    Bootstrap, ConfigError, Entrance, LogConfig, LogFormat, MetricsConfig, OverloadLimits,
-    ServerConfig, Snapshots, TlsConfig, UsersConfig, WrittenConfig, WrittenConsole, WrittenLimits,
-    WrittenLog, WrittenMetrics, WrittenSnapshots, WrittenStop, WrittenTls, WrittenTracing,
-    WrittenUsers, setting_called, toml_mistake, toml_syntax_mistake,
+    Bootstrap, ConfigError, JoinMode, LogConfig, LogFormat, MetricsConfig, OverloadLimits,
+    RawConfig, RawConsole, RawLimits, RawLog, RawMetrics, RawSnapshots, RawStop, RawTls,
+    RawTracing, RawUsers, ServerConfig, Snapshots, TlsConfig, UsersConfig, setting_called,
+    toml_mistake, toml_syntax_mistake,
 };
 pub use host::files::has_files_to_spare;
 pub use panics::end_at_a_panic;

@@ -9,14 +9,14 @@ use ticketrail_tls::Certificates;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 
-use crate::config::{ConfigError, ServerConfig, TlsConfig, WrittenConfig};
+use crate::config::{ConfigError, RawConfig, ServerConfig, TlsConfig};
 use crate::limits;
 use crate::tls::{self, Encryption};
 
 /// Checks periodically whether this node could restart with its current settings file and certificates.
 pub(crate) struct RestartCheck {
     /// The settings file, and the flags that win over it.
-    file: Option<(PathBuf, WrittenConfig)>,
+    file: Option<(PathBuf, RawConfig)>,
     running: Option<TlsConfig>,
     encryption: Encryption,
     /// When the files were read, and the result.
@@ -79,7 +79,7 @@ impl RestartCheck {
                 .transpose()
                 .map_err(ConfigError::Tls);
         };
-        let config = flags.clone().or(WrittenConfig::read(path)?).validate()?;
+        let config = flags.clone().or(RawConfig::read(path)?).validate()?;
         Ok(config.tls.map(|tls| tls.certificates))
     }
 }

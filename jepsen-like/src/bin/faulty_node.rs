@@ -29,9 +29,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use std::{env, fs, io, thread};
 
 use anyhow::{Context as _, bail};
-use ticketrail_server::{
-    Listeners, Machine, WrittenConfig, end_at_a_panic, run_with, standard_error,
-};
+use ticketrail_server::{Listeners, Machine, RawConfig, end_at_a_panic, run_with, standard_error};
 use ticketrail_storage::disk::PowerCutDisk;
 use ticketrail_storage::{Disk, DiskFile, disk::DiskLock};
 use tokio::signal::unix::{SignalKind, signal};
@@ -63,7 +61,7 @@ async fn serve() -> anyhow::Result<()> {
         .with_ansi(false)
         .with_writer(standard_error::Lines::default)
         .init();
-    let mut config = WrittenConfig::read(&config_path()?)?;
+    let mut config = RawConfig::read(&config_path()?)?;
     if let Ok(listen) = env::var("TICKETRAIL_METRICS_LISTEN") {
         config.metrics.listen = Some(listen);
     }

@@ -4,10 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::support::{Cluster, PATIENCE, seconds};
 use ticketrail_proto::error::reason_of;
 use ticketrail_proto::v1::{self, consume_request, publish_stream_request};
-use ticketrail_server::WrittenLimits;
+use ticketrail_server::RawLimits;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
@@ -17,15 +16,17 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status, Streaming};
 use tonic_types::StatusExt;
 
+use crate::support::{Cluster, PATIENCE, seconds};
+
 /// So many of each.
 const MAX: u32 = 2;
 
 async fn cluster() -> Cluster {
-    let limits = WrittenLimits {
+    let limits = RawLimits {
         publish_streams_max: Some(MAX),
         consumers_max: Some(MAX),
         long_polls_max: Some(MAX),
-        ..WrittenLimits::default()
+        ..RawLimits::default()
     };
     let cluster = Cluster::start_with(1, limits).await;
     cluster.queue("orders").await;
@@ -261,9 +262,9 @@ async fn streams_of_a_connection_are_bounded() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn connections_are_bounded() {
-    let limits = WrittenLimits {
+    let limits = RawLimits {
         connections_max: Some(MAX),
-        ..WrittenLimits::default()
+        ..RawLimits::default()
     };
     let cluster = Cluster::start_with(1, limits).await;
     // There is no call to give a status to: the connection itself is told.

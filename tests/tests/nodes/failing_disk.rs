@@ -5,14 +5,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::support::{PATIENCE, channel, item};
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::publisher_service_client::PublisherServiceClient;
 use ticketrail_proto::v1::topology_service_client::TopologyServiceClient;
-use ticketrail_server::{Listeners, Machine, RunError, WrittenConfig, run_with};
+use ticketrail_server::{Listeners, Machine, RawConfig, RunError, run_with};
 use ticketrail_storage::{Disk, DiskFile, DiskLock, OsDisk};
 use tokio::net::TcpListener;
 use tokio::time::timeout;
+
+use crate::support::{PATIENCE, channel, item};
 
 struct FailingDisk {
     real: OsDisk,
@@ -95,13 +96,13 @@ async fn a_node_whose_disk_refuses_to_sync_stops_and_confirms_nothing() {
     let peers = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = clients.local_addr().unwrap().to_string();
     let peer_address = peers.local_addr().unwrap().to_string();
-    let config = WrittenConfig {
+    let config = RawConfig {
         node_id: Some(1),
         bootstrap: Some(format!("1={peer_address}@{address}")),
         listen: Some(address.clone()),
         peer_listen: Some(peer_address),
         data_dir: Some(folder.path().to_owned()),
-        ..WrittenConfig::default()
+        ..RawConfig::default()
     };
     let fails = Arc::new(AtomicBool::new(false));
     let switch = Arc::clone(&fails);

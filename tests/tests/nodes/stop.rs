@@ -2,7 +2,6 @@
 
 use std::time::{Duration, Instant};
 
-use crate::support::{Cluster, PATIENCE, channel, item, seconds};
 use ticketrail_proto::error::{reason_of, retry_after_of};
 use ticketrail_proto::v1::{
     self, consume_request, consume_response, publish_stream_request, publish_stream_response,
@@ -11,6 +10,8 @@ use tokio::time::timeout;
 use tonic::{Code, Status};
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
+
+use crate::support::{Cluster, PATIENCE, channel, item, seconds};
 
 #[track_caller]
 fn shutting_down(status: &Status) {
@@ -187,7 +188,7 @@ async fn a_node_starts_again_without_being_told_of_the_others() {
 async fn a_folder_of_another_cluster_or_an_empty_one_is_refused() {
     let mut cluster = Cluster::start(1).await;
     cluster.stop(0).await.unwrap();
-    let other = ticketrail_server::WrittenConfig {
+    let other = ticketrail_server::RawConfig {
         cluster_id: Some("1".repeat(32)),
         ..cluster.config(0)
     };
@@ -196,7 +197,7 @@ async fn a_folder_of_another_cluster_or_an_empty_one_is_refused() {
         .await
         .unwrap_err();
     assert!(error.to_string().contains("`cluster_id` says"), "{error}");
-    let empty = ticketrail_server::WrittenConfig {
+    let empty = ticketrail_server::RawConfig {
         bootstrap: None,
         data_dir: Some(cluster.folder().join("empty")),
         ..cluster.config(0)
@@ -205,7 +206,7 @@ async fn a_folder_of_another_cluster_or_an_empty_one_is_refused() {
         .await
         .unwrap_err();
     assert!(error.to_string().contains("give `bootstrap`"), "{error}");
-    let other_node = ticketrail_server::WrittenConfig {
+    let other_node = ticketrail_server::RawConfig {
         node_id: Some(2),
         bootstrap: None,
         ..cluster.config(0)

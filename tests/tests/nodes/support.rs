@@ -22,8 +22,8 @@ use ticketrail_proto::v1::stream_service_client::StreamServiceClient;
 use ticketrail_proto::v1::topology_service_client::TopologyServiceClient;
 use ticketrail_proto::v1::transaction_service_client::TransactionServiceClient;
 use ticketrail_server::{
-    Listeners, RunError, WrittenConfig, WrittenLimits, WrittenMetrics, WrittenStop, WrittenTls,
-    WrittenTracing, WrittenUsers, new_token, run_on,
+    Listeners, RawConfig, RawLimits, RawMetrics, RawStop, RawTls, RawTracing, RawUsers, RunError,
+    new_token, run_on,
 };
 use ticketrail_tls::Connector;
 use tokio::net::TcpListener;
@@ -49,13 +49,13 @@ pub(crate) struct Cluster {
     pub(crate) nodes: Vec<Node>,
     folder: TempDir,
     bootstrap: Option<String>,
-    limits: WrittenLimits,
-    tracing: WrittenTracing,
-    users: WrittenUsers,
+    limits: RawLimits,
+    tracing: RawTracing,
+    users: RawUsers,
     /// That of `admin`, as whom the test calls a cluster that began closed; else empty.
     token: String,
     /// For a cluster of one node; counts from its next start on.
-    pub(crate) metrics: WrittenMetrics,
+    pub(crate) metrics: RawMetrics,
     /// What the test connects with; `None` is plain.
     pub(crate) connector: Option<Connector>,
 }
@@ -65,7 +65,7 @@ pub(crate) struct Node {
     pub(crate) client_address: String,
     pub(crate) peer_address: String,
     /// Counts from its next start on.
-    pub(crate) tls: WrittenTls,
+    pub(crate) tls: RawTls,
     stop: Option<oneshot::Sender<()>>,
     running: Option<JoinHandle<Result<(), RunError>>>,
 }
@@ -73,27 +73,22 @@ pub(crate) struct Node {
 impl Cluster {
     /// Starts so many nodes and waits until all of them serve.
     pub(crate) async fn start(count: u64) -> Self {
-        Self::start_with(count, WrittenLimits::default()).await
+        Self::start_with(count, RawLimits::default()).await
     }
 
-    pub(crate) async fn start_with(count: u64, limits: WrittenLimits) -> Self {
-        Self::start_as(count, limits, WrittenTracing::default()).await
+    pub(crate) async fn start_with(count: u64, limits: RawLimits) -> Self {
+        Self::start_as(count, limits, RawTracing::default()).await
     }
 
     /// As [`Self::start`], with a collector of spans.
     pub(crate) async fn start_traced(count: u64, otlp_endpoint: String) -> Self {
         let otlp_endpoint = Some(otlp_endpoint);
-        Self::start_as(
-            count,
-            WrittenLimits::default(),
-            WrittenTracing { otlp_endpoint },
-        )
-        .await
+        Self::start_as(count, RawLimits::default(), RawTracing { otlp_endpoint }).await
     }
 
     /// Starts a node for each of these settings, and reaches them with TLS.
-    pub(crate) async fn start_with_tls(each: Vec<WrittenTls>, connector: Connector) -> Self {
-        let (limits, tracing) = (WrittenLimits::default(), WrittenTracing::default());
+    pub(crate) async fn start_with_tls(each: Vec<RawTls>, connector: Connector) -> Self {
+        let (limits, tracing) = (RawLimits::default(), RawTracing::default());
         let mut cluster = Self::start_each(each, limits, tracing, false).await;
         cluster.connector = Some(connector);
         cluster
@@ -101,28 +96,28 @@ impl Cluster {
 
     /// As [`Self::start`], but `anonymous` has no right, and the test calls as `admin`.
     pub(crate) async fn start_closed(count: u64) -> Self {
-        let plain = (0..count).map(|_| WrittenTls::default()).collect();
-        let (limits, tracing) = (WrittenLimits::default(), WrittenTracing::default());
+        let plain = (0..count).map(|_| RawTls::default()).collect();
+        let (limits, tracing) = (RawLimits::default(), RawTracing::default());
         Self::start_each(plain, limits, tracing, true).await
     }
 
     /// The same with TLS.
-    pub(crate) async fn start_closed_with_tls(each: Vec<WrittenTls>, connector: Connector) -> Self {
-        let (limits, tracing) = (WrittenLimits::default(), WrittenTracing::default());
+    pub(crate) async fn start_closed_with_tls(each: Vec<RawTls>, connector: Connector) -> Self {
+        let (limits, tracing) = (RawLimits::default(), RawTracing::default());
         let mut cluster = Self::start_each(each, limits, tracing, true).await;
         cluster.connector = Some(connector);
         cluster
     }
 
-    async fn start_as(count: u64, limits: WrittenLimits, tracing: WrittenTracing) -> Self {
-        let plain = (0..count).map(|_| WrittenTls::default());
+    async fn start_as(count: u64, limits: RawLimits, tracing: RawTracing) -> Self {
+        let plain = (0..count).map(|_| RawTls::default());
         Self::start_each(plain.collect(), limits, tracing, false).await
     }
 
     async fn start_each(
-        each: Vec<WrittenTls>,
-        limits: WrittenLimits,
-        tracing: WrittenTracing,
+        each: Vec<RawTls>,
+        limits: RawLimits,
+        tracing: RawTracing,
         is_closed: bool,
     ) -> Self {
         let (token, first_admin_token_sha256) = is_closed.then(new_token).unzip();
@@ -153,12 +148,12 @@ impl Cluster {
             bootstrap: Some(bootstrap),
             limits,
             tracing,
-            users: WrittenUsers {
+            users: RawUsers {
                 first_admin_token_sha256,
                 admin_socket: None,
             },
             token: token.unwrap_or_default(),
-            metrics: WrittenMetrics::default(),
+            metrics: RawMetrics::default(),
             connector: None,
         };
         for (place, bound) in listeners.into_iter().enumerate() {
@@ -168,9 +163,9 @@ impl Cluster {
         cluster
     }
 
-    pub(crate) fn config(&self, place: usize) -> WrittenConfig {
+    pub(crate) fn config(&self, place: usize) -> RawConfig {
         let node = &self.nodes[place];
-        WrittenConfig {
+        RawConfig {
             node_id: Some(node.id),
             listen: Some(node.client_address.clone()),
             peer_listen: Some(node.peer_address.clone()),
@@ -182,10 +177,10 @@ impl Cluster {
             tls: node.tls.clone(),
             users: self.users.clone(),
             metrics: self.metrics.clone(),
-            stop: WrittenStop {
+            stop: RawStop {
                 timeout_ms: Some(STOP.as_millis() as u64),
             },
-            ..WrittenConfig::default()
+            ..RawConfig::default()
         }
     }
 

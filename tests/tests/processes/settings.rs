@@ -11,7 +11,7 @@ use std::path::Path;
 use std::process::Command;
 
 use tempfile::TempDir;
-use ticketrail_server::{ConfigError, ServerConfig, WrittenConfig};
+use ticketrail_server::{ConfigError, RawConfig, ServerConfig};
 use ticketrail_tests::cluster::Program;
 
 use self::source::{Setting, settings};
@@ -238,7 +238,7 @@ fn validated(section: &str, line: &str) -> Result<ServerConfig, ConfigError> {
     let folder = TempDir::new().unwrap();
     let file = folder.path().join("node.toml");
     fs::write(&file, top + &sections.collect::<String>()).unwrap();
-    WrittenConfig::read(&file)?.validate()
+    RawConfig::read(&file)?.validate()
 }
 
 /// A number as the pages write it, sizes in bytes.

@@ -12,7 +12,7 @@ pub fn toml_mistake(text: &str, error: &Error) -> String {
     let (_, of_syntax) = DeTable::parse_recoverable(text);
     let start = |one: &&Error| one.span().map_or(usize::MAX, |span| span.start);
     let error = of_syntax.iter().min_by_key(start).unwrap_or(error);
-    let place = Place::of(text, error);
+    let place = Location::of(text, error);
     let what = toml_syntax_mistake(text, error)
         .or_else(|| misspelt(error))
         .or_else(|| wrong_value(&place, error));
@@ -26,7 +26,7 @@ pub fn toml_mistake(text: &str, error: &Error) -> String {
 /// What is wrong, without the line, if the text is no TOML at all.
 #[must_use]
 pub fn toml_syntax_mistake(text: &str, error: &Error) -> Option<String> {
-    let (place, message) = (Place::of(text, error), error.message());
+    let (place, message) = (Location::of(text, error), error.message());
     DeTable::parse(text).err()?;
     let line = place.line.trim_matches([' ', '\t', '\r']);
     let setting = line.split('#').next().unwrap_or_default();
@@ -74,7 +74,7 @@ pub fn toml_syntax_mistake(text: &str, error: &Error) -> Option<String> {
 
 /// The same as [`toml_mistake`] for the settings of a node, which also knows where each one belongs.
 pub(super) fn in_settings(text: &str, error: &Error) -> String {
-    let place = Place::of(text, error);
+    let place = Location::of(text, error);
     match misplaced(&place, error) {
         Some(what) => format!("line {}: {what}", place.number),
         None => toml_mistake(text, error),
@@ -82,7 +82,7 @@ pub(super) fn in_settings(text: &str, error: &Error) -> String {
 }
 
 /// Where an error is.
-struct Place<'a> {
+struct Location<'a> {
     /// Of the line, from 1.
     number: usize,
     line: &'a str,
@@ -91,7 +91,7 @@ struct Place<'a> {
     is_at_the_end: bool,
 }
 
-impl<'a> Place<'a> {
+impl<'a> Location<'a> {
     fn of(text: &'a str, error: &Error) -> Self {
         let start = error.span().map_or(0, |span| span.start);
         let (before, after) = text.split_at_checked(start).unwrap_or(("", text));
@@ -140,7 +140,7 @@ fn misspelt(error: &Error) -> Option<String> {
     Some(format!("unknown field `{name}`: did you mean `{meant}`?"))
 }
 
-fn misplaced(place: &Place<'_>, error: &Error) -> Option<String> {
+fn misplaced(place: &Location<'_>, error: &Error) -> Option<String> {
     let (name, mut known) = unknown(error)?;
     // Of `tls.require` in a section, `tls` is the name that is not known.
     let written = place.line.split_once('=')?.0.trim();
@@ -162,7 +162,7 @@ fn misplaced(place: &Place<'_>, error: &Error) -> Option<String> {
     })
 }
 
-fn wrong_value(place: &Place<'_>, error: &Error) -> Option<String> {
+fn wrong_value(place: &Location<'_>, error: &Error) -> Option<String> {
     let (found, expected) = error
         .message()
         .strip_prefix("invalid ")?
@@ -187,7 +187,7 @@ fn wrong_value(place: &Place<'_>, error: &Error) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::WrittenConfig;
+    use super::super::RawConfig;
     use super::*;
 
     #[test]
@@ -227,7 +227,7 @@ mod tests {
             ("[tls]\nkey = \"-----BEGIN\nsecret\"", "needs three quotes"),
             ("[tls]\nkey = '''secret", "copy it again"),
         ] {
-            let said = in_settings(text, &toml::from_str::<WrittenConfig>(text).unwrap_err());
+            let said = in_settings(text, &toml::from_str::<RawConfig>(text).unwrap_err());
             assert!(
                 said.starts_with("line 2: ") && said.contains(told),
                 "{text}: {said}"

@@ -1,28 +1,26 @@
-//! The configuration: as written in a file or in flags ([`WrittenConfig`]), and as validated
+//! The configuration: as written in a file or in flags ([`RawConfig`]), and as validated
 //! ([`ServerConfig`]). Only the second one can start a node.
 
-mod entrance;
+mod join_mode;
 mod mistake;
 mod names;
 mod overload;
+mod raw;
 mod snapshots;
 mod tls;
 mod tracing;
 mod users;
 mod validated;
-mod written;
 
-pub use entrance::{Bootstrap, Entrance};
-pub(crate) use entrance::{member_text, members};
+pub use join_mode::{Bootstrap, JoinMode};
+pub(crate) use join_mode::{member_text, members};
 pub use mistake::{toml_mistake, toml_syntax_mistake};
 pub use names::setting_called;
 pub use overload::OverloadLimits;
-pub use snapshots::{Snapshots, WrittenSnapshots};
-pub use tls::{TlsConfig, WrittenTls};
-pub use tracing::WrittenTracing;
-pub use users::{UsersConfig, WrittenUsers};
+pub use raw::{RawConfig, RawConsole, RawLimits, RawLog, RawMetrics, RawStop};
+pub use snapshots::{RawSnapshots, Snapshots};
+pub use tls::{RawTls, TlsConfig};
+pub use tracing::RawTracing;
+pub use users::{RawUsers, UsersConfig};
 pub use validated::{ConfigError, LogConfig, LogFormat, MetricsConfig, ServerConfig};
 pub(crate) use validated::{is_address, is_reachable};
-pub use written::{
-    WrittenConfig, WrittenConsole, WrittenLimits, WrittenLog, WrittenMetrics, WrittenStop,
-};

@@ -1,6 +1,6 @@
 //! Finds the setting for a name that was given outside the settings file.
 
-use super::WrittenConfig;
+use super::RawConfig;
 
 /// The sections of the file; settings at its top have none.
 pub(super) const SECTIONS: [&str; 11] = [
@@ -40,7 +40,7 @@ fn is_known(section: &str, key: &str) -> bool {
         "" => format!("{key} = [[]]"),
         section => format!("[{section}]\n{key} = [[]]"),
     };
-    let read = toml::from_str::<WrittenConfig>(&text);
+    let read = toml::from_str::<RawConfig>(&text);
     is_key
         && !key.is_empty()
         && read.is_err_and(|error| !error.message().starts_with("unknown field"))

@@ -2,10 +2,9 @@
 
 use ticketrail_broker::{AdmissionConfig, PublishBudget};
 
+use super::raw::RawLimits;
 use super::validated::{ConfigError, invalid};
-use super::written::WrittenLimits;
-use crate::host;
-use crate::limits;
+use crate::{host, limits};
 
 /// How much may be under way on a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,7 +42,7 @@ fn streams_hard(memory_bytes_max: u64) -> u32 {
 
 /// Checks what was written; `request_bytes_max`: the largest request.
 pub(super) fn overload_limits(
-    written: &WrittenLimits,
+    written: &RawLimits,
     request_bytes_max: usize,
 ) -> Result<OverloadLimits, ConfigError> {
     let default = AdmissionConfig::default();
@@ -177,14 +176,14 @@ mod tests {
 
     #[test]
     fn what_cannot_work_is_refused_by_name() {
-        let written = WrittenLimits::default;
-        let refused = |written: WrittenLimits| {
+        let written = RawLimits::default;
+        let refused = |written: RawLimits| {
             let refused = overload_limits(&written, REQUEST).unwrap_err();
             refused.to_string()
         };
         // Three quarters are the streams', a quarter the calls'.
         let publish_bytes_max = Some(4 * REQUEST as u32 - 1);
-        let too_small = refused(WrittenLimits {
+        let too_small = refused(RawLimits {
             publish_bytes_max,
             ..written()
         });
@@ -192,12 +191,12 @@ mod tests {
             too_small.contains("limits.publish_bytes_max"),
             "{too_small}"
         );
-        let none = refused(WrittenLimits {
+        let none = refused(RawLimits {
             consumers_max: Some(0),
             ..written()
         });
         assert!(none.contains("limits.consumers_max"), "{none}");
-        let all = refused(WrittenLimits {
+        let all = refused(RawLimits {
             disk_free_percent_min: Some(91),
             ..written()
         });
@@ -206,7 +205,7 @@ mod tests {
 
     #[test]
     fn defaults_grow_with_the_largest_request() {
-        let limits = overload_limits(&WrittenLimits::default(), 33 << 20).unwrap();
+        let limits = overload_limits(&RawLimits::default(), 33 << 20).unwrap();
         assert_eq!(limits.admission.connection_bytes_max, 132 << 20);
         assert_eq!(limits.admission.publish_bytes_max, 132 << 20);
         assert_eq!(limits.admission.reserved_bytes_max, 33 << 20);
@@ -215,10 +214,10 @@ mod tests {
     #[test]
     fn what_all_streams_may_send_unread_fits_into_the_memory() {
         let of = |memory_bytes_max: u64, consumers_max: Option<u32>| {
-            let written = WrittenLimits {
+            let written = RawLimits {
                 memory_bytes_max: Some(memory_bytes_max),
                 consumers_max,
-                ..WrittenLimits::default()
+                ..RawLimits::default()
             };
             overload_limits(&written, REQUEST)
         };

@@ -9,7 +9,7 @@ const MIB: u64 = 1 << 20;
 /// As written.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct WrittenSnapshots {
+pub struct RawSnapshots {
     /// The node writes a snapshot file when it has applied so many bytes since the last one (default 1 GiB;
     /// 1 MiB to 1 TiB).
     pub every_bytes: Option<u64>,
@@ -23,7 +23,7 @@ pub struct WrittenSnapshots {
     pub hold_bytes_max: Option<u64>,
 }
 
-impl WrittenSnapshots {
+impl RawSnapshots {
     /// This, and where it says nothing, what `other` says.
     #[must_use]
     pub fn or(self, other: Self) -> Self {
@@ -50,7 +50,7 @@ pub struct Snapshots {
 }
 
 impl Snapshots {
-    pub(super) fn validate(written: &WrittenSnapshots) -> Result<Self, ConfigError> {
+    pub(super) fn validate(written: &RawSnapshots) -> Result<Self, ConfigError> {
         let tib = MIB << 20;
         let checked = |setting, given: Option<u64>, default: u64, min: u64, max: u64| {
             let value = given.unwrap_or(default);
@@ -102,10 +102,10 @@ mod tests {
 
     #[test]
     fn what_is_out_of_bounds_is_named() {
-        assert!(Snapshots::validate(&WrittenSnapshots::default()).is_ok());
-        let written = WrittenSnapshots {
+        assert!(Snapshots::validate(&RawSnapshots::default()).is_ok());
+        let written = RawSnapshots {
             log_bytes_kept: Some(1),
-            ..WrittenSnapshots::default()
+            ..RawSnapshots::default()
         };
         let error = Snapshots::validate(&written).unwrap_err().to_string();
         assert!(error.contains("snapshots.log_bytes_kept"), "{error}");

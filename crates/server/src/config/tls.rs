@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 use ticketrail_tls::{Certificates, Error, KeyPair, NODE_NAME, Pem, Settings};
 
-use super::{ConfigError, WrittenConfig};
+use super::{ConfigError, RawConfig};
 
-/// As written.
+/// Section `[tls]`, not yet validated.
 #[derive(Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct WrittenTls {
+pub struct RawTls {
     /// The node's certificate, followed by any intermediate ones. Like the keys and the CA, it is PEM text or
     /// the path of a file, and the node notices a change within 3 seconds (default none).
     pub certificate: Option<String>,
@@ -52,12 +52,12 @@ pub struct TlsConfig {
     /// Clients on loopback may connect without TLS all the same.
     pub plain_loopback: bool,
     /// What holds for as long as the process lives.
-    fixed: WrittenTls,
+    fixed: RawTls,
     /// The settings file, for what `fixed` leaves out.
     file: Option<PathBuf>,
 }
 
-impl WrittenTls {
+impl RawTls {
     pub(super) fn or(self, other: Self) -> Self {
         // A key belongs to its certificate: a key from the file must not be paired with a certificate from a flag.
         let key = match self.certificate.is_some() {
@@ -164,16 +164,16 @@ fn pair(
     Ok(Some(KeyPair { certificate, key }))
 }
 
-impl fmt::Debug for WrittenTls {
+impl fmt::Debug for RawTls {
     /// Without the texts, which may be keys.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("WrittenTls").finish_non_exhaustive()
+        f.debug_struct("RawTls").finish_non_exhaustive()
     }
 }
 
 impl TlsConfig {
     /// Lets the running node notice changes of `[tls]` in its settings file. `flags` win over the file, as at the start.
-    pub fn follow_file(&mut self, file: &Path, flags: WrittenTls) {
+    pub fn follow_file(&mut self, file: &Path, flags: RawTls) {
         // A pipe cannot be read again.
         if file.is_file() {
             (self.fixed, self.file) = (flags, Some(file.to_owned()));
@@ -185,7 +185,7 @@ impl TlsConfig {
         let Some(file) = &self.file else {
             return self.fixed.read();
         };
-        let written = WrittenConfig::read(file).map_err(|error| Error::new(error.to_string()))?;
+        let written = RawConfig::read(file).map_err(|error| Error::new(error.to_string()))?;
         let written = self.fixed.clone().or(written.tls);
         if written.certificate.is_none() {
             return Err(Error::new(format!(
@@ -220,7 +220,7 @@ mod tests {
     }
 
     fn validated(text: &str) -> Result<Option<TlsConfig>, String> {
-        let written = WrittenConfig::parse(text)?;
+        let written = RawConfig::parse(text)?;
         written.tls.validate().map_err(|error| error.to_string())
     }
 
@@ -261,7 +261,7 @@ mod tests {
             let error = validated(&whole[..length]).unwrap_err();
             assert!(!error.contains(&secret[..8]), "{error}");
         }
-        let read = WrittenConfig::parse(&whole).unwrap();
+        let read = RawConfig::parse(&whole).unwrap();
         let shown = format!("{read:?} {:?}", validated(&whole));
         assert!(!shown.contains(&secret[..8]), "{shown}");
         let misplaced = validated(&whole.replace("key = ", "require = ")).unwrap_err();

@@ -5,16 +5,16 @@ use serde::Deserialize;
 use super::ConfigError;
 use super::validated::{invalid, is_address};
 
-/// As written.
+/// Section `[tracing]`, not yet validated.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct WrittenTracing {
+pub struct RawTracing {
     /// Collector for the spans of sampled messages, as OTLP over gRPC: `http://host:port`. The program must be
     /// built with the feature `otlp` (default off).
     pub otlp_endpoint: Option<String>,
 }
 
-impl WrittenTracing {
+impl RawTracing {
     pub(super) fn or(self, other: Self) -> Self {
         Self {
             otlp_endpoint: self.otlp_endpoint.or(other.otlp_endpoint),
@@ -46,7 +46,7 @@ mod tests {
     fn a_collector_needs_the_feature_and_an_address() {
         let validate = |text: &str| {
             let otlp_endpoint = Some(text.to_owned());
-            let checked = WrittenTracing { otlp_endpoint }.validate();
+            let checked = RawTracing { otlp_endpoint }.validate();
             checked.map_err(|error| error.to_string())
         };
         let good = "http://127.0.0.1:4317";
@@ -56,6 +56,6 @@ mod tests {
         }
         let refused = validate("127.0.0.1:4317").unwrap_err();
         assert!(refused.contains("tracing.otlp_endpoint"), "{refused}");
-        assert_eq!(WrittenTracing::default().validate().unwrap(), None);
+        assert_eq!(RawTracing::default().validate().unwrap(), None);
     }
 }

@@ -6,10 +6,10 @@ use ticketrail_broker::TokenHash;
 use super::ConfigError;
 use super::validated::invalid;
 
-/// As written.
+/// Section `[users]`, not yet validated.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct WrittenUsers {
+pub struct RawUsers {
     /// Makes a new cluster begin closed, with the user `admin`: the id and the SHA-256 of that user's token, as `ID:HEX`.
     /// `ticketrail init --secure` writes it. Give all first members the same. Only the very first start uses it (default none).
     pub first_admin_token_sha256: Option<String>,
@@ -27,7 +27,7 @@ pub struct UsersConfig {
     pub admin_socket: bool,
 }
 
-impl WrittenUsers {
+impl RawUsers {
     pub(super) fn or(self, other: Self) -> Self {
         Self {
             first_admin_token_sha256: (self.first_admin_token_sha256)
@@ -57,7 +57,7 @@ mod tests {
     #[test]
     fn a_token_in_the_place_of_its_hash_is_refused_and_not_shown() {
         let validate = |text: &str| {
-            let written = WrittenUsers {
+            let written = RawUsers {
                 first_admin_token_sha256: Some(text.to_owned()),
                 admin_socket: None,
             };

@@ -8,12 +8,12 @@ use ticketrail_core::NodeId;
 use ticketrail_raft::{ELECTION_TIMEOUT_DEFAULT, PeerAddress};
 use tonic::transport::Uri;
 
-use super::entrance::{Entrance, cluster_id};
+use super::join_mode::{JoinMode, cluster_id};
 use super::overload::{OverloadLimits, overload_limits};
+use super::raw::{RawConfig, RawLimits, RawLog, RawMetrics};
 use super::snapshots::Snapshots;
 use super::tls::TlsConfig;
 use super::users::UsersConfig;
-use super::written::{WrittenConfig, WrittenLimits, WrittenLog, WrittenMetrics};
 use crate::limits;
 
 /// What is logged unless said otherwise: what happens to the node, and not each detail of a vote.
@@ -32,7 +32,7 @@ pub struct ServerConfig {
     /// Folder of everything that this node keeps.
     pub data_dir: PathBuf,
     /// The settings file, and the flags that win over it. The node watches whether it could restart with them.
-    pub file: Option<(PathBuf, WrittenConfig)>,
+    pub file: Option<(PathBuf, RawConfig)>,
     /// Whether server reflection is on.
     pub reflection: bool,
     /// A disk that is found to be an older state catches up.
@@ -44,7 +44,7 @@ pub struct ServerConfig {
     /// Identity of the cluster, where it was written.
     pub cluster_id: Option<u128>,
     /// How a node with an empty folder comes in.
-    pub entrance: Entrance,
+    pub join_mode: JoinMode,
     /// Where others reach this node.
     pub address: PeerAddress,
     /// How long it waits for a silent leader before an election.
@@ -132,7 +132,7 @@ pub enum ConfigError {
     },
 }
 
-impl WrittenConfig {
+impl RawConfig {
     /// Where others reach this node. Told to the cluster by a node that joins, so it must be good then;
     /// of a first member `bootstrap` has told it.
     fn reached_at(
@@ -140,13 +140,13 @@ impl WrittenConfig {
         node: NodeId,
         listen: &str,
         peer_listen: &str,
-        entrance: &Entrance,
+        join_mode: &JoinMode,
     ) -> Result<PeerAddress, ConfigError> {
-        let founded = match entrance {
-            Entrance::Bootstrap(bootstrap) => bootstrap.members.get(&node),
-            Entrance::Join { .. } | Entrance::None => None,
+        let founded = match join_mode {
+            JoinMode::Bootstrap(bootstrap) => bootstrap.members.get(&node),
+            JoinMode::Join { .. } | JoinMode::None => None,
         };
-        let joins = matches!(entrance, Entrance::Join { .. });
+        let joins = matches!(join_mode, JoinMode::Join { .. });
         let one = |setting, written: &Option<String>, listen: &str, founded: Option<&String>| {
             let default = founded.map_or(listen, String::as_str);
             let text = address(setting, written.as_deref().unwrap_or(default).to_owned())?;
@@ -189,7 +189,7 @@ pub(super) fn invalid(
     }
 }
 
-impl WrittenConfig {
+impl RawConfig {
     /// Checks everything and fills the defaults in.
     pub fn validate(self) -> Result<ServerConfig, ConfigError> {
         let node = NodeId(self.node_id.ok_or(ConfigError::Missing("node_id"))?);
@@ -211,8 +211,8 @@ impl WrittenConfig {
             ));
         }
         let cluster_id = self.cluster_id.as_deref().map(cluster_id).transpose()?;
-        let entrance = Entrance::validate(&self, node, cluster_id)?;
-        let address = self.reached_at(node, &listen, &peer_listen, &entrance)?;
+        let join_mode = JoinMode::validate(&self, node, cluster_id)?;
+        let address = self.reached_at(node, &listen, &peer_listen, &join_mode)?;
         let messages = message_limits(&self.limits)?;
         let request = limits::request_bytes_max(messages.batch_bytes_max, messages.body_bytes_max);
         Ok(ServerConfig {
@@ -226,7 +226,7 @@ impl WrittenConfig {
             accept_loss: self.accept_loss.unwrap_or(false),
             reflection: self.reflection.unwrap_or(true),
             cluster_id,
-            entrance,
+            join_mode,
             address,
             election_timeout: milliseconds(
                 "election_timeout_ms",
@@ -290,7 +290,7 @@ fn dead_bytes_max(written: Option<u64>) -> Result<u64, ConfigError> {
     }
 }
 
-fn log(written: WrittenLog) -> Result<LogConfig, ConfigError> {
+fn log(written: RawLog) -> Result<LogConfig, ConfigError> {
     let format = match written.format.as_deref() {
         None | Some("text") => LogFormat::Text,
         Some("json") => LogFormat::Json,
@@ -306,7 +306,7 @@ fn console_listen(written: Option<String>) -> Result<Option<String>, ConfigError
         .transpose()
 }
 
-fn metrics(written: WrittenMetrics) -> Result<MetricsConfig, ConfigError> {
+fn metrics(written: RawMetrics) -> Result<MetricsConfig, ConfigError> {
     let listen = written.listen.map(|text| address("metrics.listen", text));
     let queues_max = written.queues_max.unwrap_or(limits::METRICS_QUEUES_DEFAULT);
     if queues_max > limits::METRICS_QUEUES_HARD {
@@ -319,7 +319,7 @@ fn metrics(written: WrittenMetrics) -> Result<MetricsConfig, ConfigError> {
     })
 }
 
-fn message_limits(written: &WrittenLimits) -> Result<MessageLimits, ConfigError> {
+fn message_limits(written: &RawLimits) -> Result<MessageLimits, ConfigError> {
     let default = MessageLimits::default();
     let within = |setting, value: Option<usize>, default, min, hard| match value {
         None => Ok(default),
@@ -389,8 +389,8 @@ mod tests {
         body_bytes_max = 2097152
     "#;
 
-    fn parse(text: &str) -> WrittenConfig {
-        WrittenConfig::parse(text).unwrap()
+    fn parse(text: &str) -> RawConfig {
+        RawConfig::parse(text).unwrap()
     }
 
     #[test]
@@ -400,8 +400,8 @@ mod tests {
         assert!(!config.reflection);
         assert_eq!(config.limits.body_bytes_max, 2 << 20);
         assert_eq!(config.limits.batch_bytes_max, 4 << 20);
-        let Entrance::Bootstrap(bootstrap) = config.entrance else {
-            panic!("{:?}", config.entrance)
+        let JoinMode::Bootstrap(bootstrap) = config.join_mode else {
+            panic!("{:?}", config.join_mode)
         };
         assert_eq!(
             bootstrap.cluster_id,
@@ -419,16 +419,16 @@ mod tests {
             "[storage]\ndead = 1",
             "[metrics]\nport = 1",
         ] {
-            let why = WrittenConfig::parse(text).unwrap_err();
+            let why = RawConfig::parse(text).unwrap_err();
             assert!(why.contains("unknown field"), "{why}");
         }
     }
 
     #[test]
     fn flags_come_before_the_file() {
-        let flags = WrittenConfig {
+        let flags = RawConfig {
             listen: Some("x:1".to_owned()),
-            ..WrittenConfig::default()
+            ..RawConfig::default()
         };
         let config = flags.or(parse(FULL)).validate().unwrap();
         assert_eq!((config.listen.as_str(), config.node), ("x:1", NodeId(2)));
@@ -436,12 +436,12 @@ mod tests {
 
     #[test]
     fn each_wrong_setting_is_named() {
-        let change = |change: fn(&mut WrittenConfig)| {
+        let change = |change: fn(&mut RawConfig)| {
             let mut written = parse(FULL);
             change(&mut written);
             written.validate().unwrap_err().to_string()
         };
-        type Change = fn(&mut WrittenConfig);
+        type Change = fn(&mut RawConfig);
         let table: &[(Change, &str)] = &[
             (|w| w.node_id = None, "`node_id` is missing"),
             (

@@ -34,18 +34,18 @@ pub(crate) fn raise_limit(wanted: u64) {
 /// Whether a connection that was just accepted leaves the node of this process its share of the open files.
 #[must_use]
 pub fn has_files_to_spare() -> bool {
-    Caller::Client.may_stay(0)
+    ListenerKind::Client.may_stay(0)
 }
 
 /// The kind of caller that a listener serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Caller {
+pub(crate) enum ListenerKind {
     Client,
     Scraper,
     Peer,
 }
 
-impl Caller {
+impl ListenerKind {
     /// Whether enough files are free to keep a newly accepted connection, given `others` connections of its kind.
     pub(crate) fn may_stay(self, others: u64) -> bool {
         let limit = limit();
@@ -62,31 +62,31 @@ impl Caller {
 
 /// The connections that are closed when the node needs their files.
 #[derive(Debug, Default)]
-pub(crate) struct Lent(Mutex<BTreeMap<RawFd, CancellationToken>>);
+pub(crate) struct ClientFiles(Mutex<BTreeMap<RawFd, CancellationToken>>);
 
 /// The entry of one such connection. It must be dropped before its descriptor is closed, since the number may then be reused.
-pub(crate) struct Loan(Arc<Lent>, RawFd);
+pub(crate) struct ClientFile(Arc<ClientFiles>, RawFd);
 
-impl Lent {
+impl ClientFiles {
     /// Notes a connection that ends when `close` is cancelled.
-    pub(crate) fn lend(self: &Arc<Self>, file: RawFd, close: CancellationToken) -> Loan {
+    pub(crate) fn register(self: &Arc<Self>, file: RawFd, close: CancellationToken) -> ClientFile {
         self.lock().insert(file, close);
-        Loan(Arc::clone(self), file)
+        ClientFile(Arc::clone(self), file)
     }
 
     /// If half of the reserve is gone, because the log grew or the limit was lowered, closes connections until it is restored.
-    pub(crate) fn take_back(&self) {
+    pub(crate) fn reclaim(&self) {
         let limit = limit();
         let share = share(limit);
         let free = free(limit, share / 2);
         if free == share / 2 {
             return;
         }
-        let lent = self.lock();
+        let client_files = self.lock();
         // Closing one beyond the limit would free nothing that can be used.
-        let last = lent.range(..limit).rev().take(share - free);
+        let last = client_files.range(..limit).rev().take(share - free);
         let last: Vec<_> = last.map(|(_, close)| close.clone()).collect();
-        drop(lent);
+        drop(client_files);
         last.iter().for_each(CancellationToken::cancel);
         match last.len() {
             0 => tracing::error!(limit, "too few open files for the node itself: {ADVICE}"),
@@ -103,7 +103,7 @@ impl Lent {
     }
 }
 
-impl Drop for Loan {
+impl Drop for ClientFile {
     fn drop(&mut self) {
         self.0.lock().remove(&self.1);
     }

@@ -14,9 +14,9 @@ use tokio::net::TcpStream;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
-use super::Door;
+use super::ListenerConfig;
 use crate::clients::{Client, OpenClient};
-use crate::host::files::Loan;
+use crate::host::files::ClientFile;
 use crate::tcp_watch::TcpWatch;
 use crate::when_woken::WhenWoken;
 use crate::{limits, metrics};
@@ -26,7 +26,7 @@ type End = Pin<Box<dyn Future<Output = ()> + Send + Sync>>;
 /// A connection that ends when `kill` is cancelled, or when the other side's machine is gone.
 pub(super) struct Guarded {
     /// Before the stream, so that it is dropped first.
-    _loan: Option<Loan>,
+    _file: Option<ClientFile>,
     stream: TcpStream,
     killed: WhenWoken<WaitForCancellationFutureOwned>,
     revoked: Option<WhenWoken<MaybeDone<End>>>,
@@ -44,7 +44,7 @@ impl Guarded {
     pub(super) fn new(
         stream: TcpStream,
         from: SocketAddr,
-        door: &Door,
+        config: &ListenerConfig,
         slot: OwnedSemaphorePermit,
         kill: CancellationToken,
     ) -> Option<Self> {
@@ -56,23 +56,24 @@ impl Guarded {
             .ok()?;
         // A dual-stack socket reports an IPv4 address in IPv6 form.
         let from = SocketAddr::new(from.ip().to_canonical(), from.port());
-        let (client, connected) = door
+        let (client, connected) = config
             .clients
             .as_ref()
             .map(|clients| clients.connected(from))
             .unzip();
-        let lent = door.lent.as_ref();
+        let client_files = config.client_files.as_ref();
         Some(Self {
-            _loan: lent.map(|lent| lent.lend(stream.as_raw_fd(), kill.clone())),
+            _file: client_files
+                .map(|client_files| client_files.register(stream.as_raw_fd(), kill.clone())),
             stream,
             killed: WhenWoken::new(kill.cancelled_owned()),
             revoked: None,
             watch,
             from,
-            publish: PublishBudget::new(door.connection_bytes_max),
+            publish: PublishBudget::new(config.connection_bytes_max),
             client,
             _slot: slot,
-            _counted: door.counts.accept(),
+            _counted: config.counts.accept(),
             _connected: connected,
         })
     }

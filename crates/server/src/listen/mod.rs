@@ -20,7 +20,7 @@ use self::guarded::Guarded;
 use self::turn_away::turn_away;
 use crate::access::Login;
 use crate::clients::{Client, Clients};
-use crate::host::files::{self, Caller, Lent};
+use crate::host::files::{self, ClientFiles, ListenerKind};
 use crate::limits;
 use crate::metrics::Connections;
 use crate::tls::{Encryption, Protection};
@@ -44,9 +44,9 @@ pub(crate) struct Connection {
 
 /// A listener's rules for accepting connections.
 #[derive(Clone, Debug)]
-pub(crate) struct Door {
+pub(crate) struct ListenerConfig {
     /// The kind of caller that the listener serves.
-    pub(crate) caller: Caller,
+    pub(crate) kind: ListenerKind,
     /// Connections at a time; more are closed.
     pub(crate) connections_max: usize,
     /// Where connections are counted.
@@ -60,73 +60,76 @@ pub(crate) struct Door {
     /// For clients: the list of open connections.
     pub(crate) clients: Option<Arc<Clients>>,
     /// For clients: the connections to close when the node needs their file descriptors.
-    pub(crate) lent: Option<Arc<Lent>>,
+    pub(crate) client_files: Option<Arc<ClientFiles>>,
     /// The node's TLS.
     pub(crate) encryption: Encryption,
 }
 
 /// What the connections of a listener share.
-struct Lobby {
-    door: Door,
+struct Acceptor {
+    config: ListenerConfig,
     slots: Arc<Semaphore>,
     turned_away: Arc<Semaphore>,
     turned_away_for_files: Arc<Semaphore>,
     kill: CancellationToken,
 }
 
-/// The connections of a listener that its door lets in.
+/// The connections of a listener that its rules admit.
 pub(crate) fn accept(
     listener: TcpListener,
     kill: CancellationToken,
-    door: Door,
+    config: ListenerConfig,
 ) -> impl Stream<Item = io::Result<Accepted>> {
-    let lobby = Lobby {
-        slots: Arc::new(Semaphore::new(door.connections_max)),
+    let acceptor = Acceptor {
+        slots: Arc::new(Semaphore::new(config.connections_max)),
         turned_away: Arc::new(Semaphore::new(limits::TURNED_AWAY_MAX)),
         turned_away_for_files: Arc::new(Semaphore::new(limits::TURNED_AWAY_FOR_FILES_MAX)),
-        door: door.clone(),
+        config: config.clone(),
         kill,
     };
-    let guarded = futures::stream::unfold((listener, lobby), move |(listener, lobby)| async move {
-        loop {
-            match listener.accept().await {
-                Ok((stream, from)) => {
-                    if let Some(guarded) = lobby.guard(stream, from) {
-                        return Some((guarded, (listener, lobby)));
+    let guarded = futures::stream::unfold(
+        (listener, acceptor),
+        move |(listener, acceptor)| async move {
+            loop {
+                match listener.accept().await {
+                    Ok((stream, from)) => {
+                        if let Some(guarded) = acceptor.guard(stream, from) {
+                            return Some((guarded, (listener, acceptor)));
+                        }
+                    }
+                    Err(error) => {
+                        // Mostly out of file descriptors: asking again at once would only burn time.
+                        tracing::warn!(%error, "a connection cannot be accepted");
+                        tokio::time::sleep(limits::ACCEPT_PAUSE).await;
                     }
                 }
-                Err(error) => {
-                    // Mostly out of file descriptors: asking again at once would only burn time.
-                    tracing::warn!(%error, "a connection cannot be accepted");
-                    tokio::time::sleep(limits::ACCEPT_PAUSE).await;
-                }
             }
-        }
-    });
-    opening::open_all(guarded.boxed(), door).map(Ok)
+        },
+    );
+    opening::open_all(guarded.boxed(), config).map(Ok)
 }
 
-impl Lobby {
+impl Acceptor {
     fn guard(&self, stream: TcpStream, from: SocketAddr) -> Option<Guarded> {
-        let door = &self.door;
-        let (open, ..) = door.counts.counts();
-        if !door.caller.may_stay(open) {
+        let config = &self.config;
+        let (open, ..) = config.counts.counts();
+        if !config.kind.may_stay(open) {
             let (limit, advice) = (files::limit(), files::ADVICE);
-            tracing::warn!(limit, of = ?door.caller, "too few open files, so a connection is refused: {advice}");
+            tracing::warn!(limit, of = ?config.kind, "too few open files, so a connection is refused: {advice}");
             let why = format!("this node has too few open files; use another node, or {advice}");
-            turn_away(stream, &why, door, &self.turned_away_for_files);
+            turn_away(stream, &why, config, &self.turned_away_for_files);
             return None;
         }
         let Ok(permit) = Arc::clone(&self.slots).try_acquire_owned() else {
-            let (max, setting) = (door.connections_max, Bound::Connections.setting());
+            let (max, setting) = (config.connections_max, Bound::Connections.setting());
             tracing::debug!(%from, max, "too many connections, one is refused");
             let why = format!(
                 "this node has {max} connections, as many as it may (`{setting}`); close some, or use another node"
             );
-            turn_away(stream, &why, door, &self.turned_away);
+            turn_away(stream, &why, config, &self.turned_away);
             return None;
         };
-        Guarded::new(stream, from, door, permit, self.kill.child_token())
+        Guarded::new(stream, from, config, permit, self.kill.child_token())
     }
 }
 
@@ -137,14 +140,14 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tonic::transport::server::Connected;
 
-    fn door(connections_max: usize) -> Door {
-        Door {
+    fn config(connections_max: usize) -> ListenerConfig {
+        ListenerConfig {
             connections_max,
             connection_bytes_max: 1 << 20,
             greeting_wait: Duration::from_millis(50),
             counts: Arc::default(),
-            caller: Caller::Client,
-            lent: None,
+            kind: ListenerKind::Client,
+            client_files: None,
             clients: None,
             encryption: Encryption::default(),
             admission: Some(Arc::new(Admission::new(AdmissionConfig::default()))),
@@ -154,7 +157,7 @@ mod tests {
     async fn pair(kill: &CancellationToken) -> (TcpStream, Accepted) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let mut accepted = Box::pin(accept(listener, kill.clone(), door(1)));
+        let mut accepted = Box::pin(accept(listener, kill.clone(), config(1)));
         let client = TcpStream::connect(address).await.unwrap();
         (client, accepted.next().await.unwrap().unwrap())
     }
@@ -170,10 +173,10 @@ mod tests {
     async fn a_connection_too_many_is_told_why() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let door = door(1);
-        let admission = door.admission.clone().unwrap();
-        let counts = Arc::clone(&door.counts);
-        let mut accepted = Box::pin(accept(listener, CancellationToken::new(), door));
+        let config = config(1);
+        let admission = config.admission.clone().unwrap();
+        let counts = Arc::clone(&config.counts);
+        let mut accepted = Box::pin(accept(listener, CancellationToken::new(), config));
         let _first = TcpStream::connect(address).await.unwrap();
         let _guarded = accepted.next().await.unwrap().unwrap();
         let mut second = TcpStream::connect(address).await.unwrap();

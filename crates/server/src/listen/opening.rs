@@ -19,9 +19,9 @@ use tokio::time::{Instant, Sleep, sleep, sleep_until, timeout_at};
 use tonic::transport::server::Connected;
 
 use super::guarded::Guarded;
-use super::{Connection, Door};
+use super::{Connection, ListenerConfig};
 use crate::access::Login;
-use crate::host::files::Caller;
+use crate::host::files::ListenerKind;
 use crate::peer::PIPELINE_FIRST_BYTE;
 use crate::tls::{Encryption, Party, Protection};
 
@@ -46,34 +46,35 @@ struct Greeting {
 /// Opens each connection in a task of its own, so that a slow one holds up nobody. The tasks end when the stream is dropped.
 pub(super) fn open_all(
     connections: BoxStream<'static, Guarded>,
-    door: Door,
+    config: ListenerConfig,
 ) -> BoxStream<'static, Accepted> {
-    if door.caller != Caller::Peer && door.encryption.certificates(Party::Client).is_none() {
+    if config.kind != ListenerKind::Peer && config.encryption.certificates(Party::Client).is_none()
+    {
         let plain = move |guarded| {
             Accepted::new(
                 Stream::plain(guarded),
                 Protection::Exempt,
                 None,
-                Instant::now() + door.greeting_wait,
+                Instant::now() + config.greeting_wait,
             )
         };
         return connections.map(plain).boxed();
     }
-    let opening = (connections, JoinSet::new(), door);
-    let next = |(mut connections, mut tasks, door): (
+    let opening = (connections, JoinSet::new(), config);
+    let next = |(mut connections, mut tasks, config): (
         BoxStream<'static, Guarded>,
         JoinSet<Option<Accepted>>,
-        Door,
+        ListenerConfig,
     )| async move {
         loop {
             tokio::select! {
                 guarded = connections.next() => {
-                    let deadline = Instant::now() + door.greeting_wait;
-                    let opened = open(guarded?, door.caller, door.encryption.clone(), deadline);
+                    let deadline = Instant::now() + config.greeting_wait;
+                    let opened = open(guarded?, config.kind, config.encryption.clone(), deadline);
                     tasks.spawn(async move { timeout_at(deadline, opened).await.ok().flatten() });
                 }
                 Some(opened) = tasks.join_next() => if let Ok(Some(accepted)) = opened {
-                    return Some((accepted, (connections, tasks, door)));
+                    return Some((accepted, (connections, tasks, config)));
                 },
             }
         }
@@ -84,24 +85,24 @@ pub(super) fn open_all(
 /// Returns `None` if the connection ended without sending anything, or is refused.
 async fn open(
     mut guarded: Guarded,
-    caller: Caller,
+    kind: ListenerKind,
     encryption: Encryption,
     deadline: Instant,
 ) -> Option<Accepted> {
     let first_byte = guarded.first_byte().await?;
     let from = guarded.from;
-    let party = match caller {
-        Caller::Peer => Party::Node,
-        Caller::Client | Caller::Scraper => Party::Client,
+    let party = match kind {
+        ListenerKind::Peer => Party::Node,
+        ListenerKind::Client | ListenerKind::Scraper => Party::Client,
     };
     if begins_with_tls(first_byte)
         && let Some(certificates) = encryption.certificates(party)
     {
-        let shaken = handshake(guarded, caller, certificates).await;
+        let shaken = handshake(guarded, kind, certificates).await;
         let failed =
             |error: &HandshakeError| encryption.handshake_failed(party, &from.to_string(), error);
         let (stream, is_pipeline) = shaken.inspect_err(failed).ok()?;
-        let shown = (caller == Caller::Client).then(|| certificates.shown_by(&stream));
+        let shown = (kind == ListenerKind::Client).then(|| certificates.shown_by(&stream));
         let (shown, outdated) = shown.flatten().unzip();
         if let Some(Err(why)) = shown.as_ref().map(|shown| &shown.names) {
             encryption.certificate_not_trusted(from.ip(), why);
@@ -115,9 +116,9 @@ async fn open(
         return Some(accepted);
     }
 
-    let protection = match caller {
-        Caller::Scraper => Protection::Exempt,
-        Caller::Client | Caller::Peer => encryption.without_tls(party, from.ip()),
+    let protection = match kind {
+        ListenerKind::Scraper => Protection::Exempt,
+        ListenerKind::Client | ListenerKind::Peer => encryption.without_tls(party, from.ip()),
     };
     if protection == Protection::Exposed {
         guarded.also_ends_with(encryption.end_of_exposed(party).cancelled_owned());
@@ -145,13 +146,13 @@ async fn needs_a_new_handshake(outdated: impl Future<Output = ()>, login: Arc<Lo
 /// The encrypted connection, and whether it is a pipeline.
 async fn handshake(
     guarded: Guarded,
-    caller: Caller,
+    kind: ListenerKind,
     certificates: &Certificates,
 ) -> Result<(Stream<Guarded>, bool), HandshakeError> {
-    let protocol = match caller {
-        Caller::Client => ClientProtocol::Grpc,
-        Caller::Scraper => ClientProtocol::Http,
-        Caller::Peer => {
+    let protocol = match kind {
+        ListenerKind::Client => ClientProtocol::Grpc,
+        ListenerKind::Scraper => ClientProtocol::Http,
+        ListenerKind::Peer => {
             let (stream, protocol) = certificates.accept_node(guarded).await?;
             return Ok((stream, protocol == NodeProtocol::Pipeline));
         }

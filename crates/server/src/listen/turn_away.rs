@@ -9,15 +9,20 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 
-use super::Door;
+use super::ListenerConfig;
 use crate::limits;
 use crate::tls::Party;
 
 /// Refuses a connection for which there is no room, with a reason that its client can show, and gives the client
 /// a moment to read it.
-pub(super) fn turn_away(stream: TcpStream, why: &str, door: &Door, at_once: &Arc<Semaphore>) {
-    door.counts.refuse();
-    let Some(admission) = &door.admission else {
+pub(super) fn turn_away(
+    stream: TcpStream,
+    why: &str,
+    config: &ListenerConfig,
+    at_once: &Arc<Semaphore>,
+) {
+    config.counts.refuse();
+    let Some(admission) = &config.admission else {
         return;
     };
     admission.count_refusal(Bound::Connections);
@@ -25,7 +30,7 @@ pub(super) fn turn_away(stream: TcpStream, why: &str, door: &Door, at_once: &Arc
         return;
     };
     let farewell = farewell(why);
-    let certificates = door.encryption.certificates(Party::Client).cloned();
+    let certificates = config.encryption.certificates(Party::Client).cloned();
     tokio::spawn(async move {
         let said = async {
             let mut stream = opened(stream, certificates).await?;

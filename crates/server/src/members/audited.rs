@@ -8,7 +8,7 @@ use ticketrail_core::{Act, NodeId, State};
 use tokio::time::Instant;
 use tonic::Status;
 
-use super::{Wanted, change};
+use super::{MemberChange, change};
 use crate::node::Node;
 
 /// A joining node repeats its request until it has caught up. This many entries of the audit log are searched, to record it once.
@@ -18,7 +18,7 @@ const REPEATS_LOOKED_FOR: usize = 16;
 pub(crate) async fn change_for(
     node: &Node,
     broker: &OnBehalf,
-    wanted: &Wanted,
+    wanted: &MemberChange,
     deadline: Instant,
 ) -> Result<MembersAnswer, Status> {
     let caller = broker.caller();
@@ -41,23 +41,25 @@ pub(crate) async fn change_for(
 }
 
 /// The node that may ask for this itself.
-fn joining(wanted: &Wanted) -> Option<NodeId> {
+fn joining(wanted: &MemberChange) -> Option<NodeId> {
     match wanted {
-        Wanted::Add { node, .. } | Wanted::Other(MembersRequest::Promote(node)) => Some(*node),
-        Wanted::Other(_) => None,
+        MemberChange::Add { node, .. } | MemberChange::Other(MembersRequest::Promote(node)) => {
+            Some(*node)
+        }
+        MemberChange::Other(_) => None,
     }
 }
 
-fn act(broker: &OnBehalf, wanted: &Wanted) -> Act {
+fn act(broker: &OnBehalf, wanted: &MemberChange) -> Act {
     let (action, node, address) = match wanted {
-        Wanted::Add { node, address }
-        | Wanted::Other(MembersRequest::Add { node, address, .. }) => {
+        MemberChange::Add { node, address }
+        | MemberChange::Other(MembersRequest::Add { node, address, .. }) => {
             ("AddNode", Some(*node), Some(address))
         }
-        Wanted::Other(MembersRequest::Promote(node)) => ("PromoteNode", Some(*node), None),
-        Wanted::Other(MembersRequest::Demote(node)) => ("DemoteNode", Some(*node), None),
-        Wanted::Other(MembersRequest::Remove(node)) => ("RemoveNode", Some(*node), None),
-        Wanted::Other(MembersRequest::Transfer(to)) => ("TransferLeadership", *to, None),
+        MemberChange::Other(MembersRequest::Promote(node)) => ("PromoteNode", Some(*node), None),
+        MemberChange::Other(MembersRequest::Demote(node)) => ("DemoteNode", Some(*node), None),
+        MemberChange::Other(MembersRequest::Remove(node)) => ("RemoveNode", Some(*node), None),
+        MemberChange::Other(MembersRequest::Transfer(to)) => ("TransferLeadership", *to, None),
     };
     let name = node.map(|node| node.to_string()).unwrap_or_default();
     let detail = address.map(|at| format!("clients at {}, nodes at {}", at.client, at.peer));
@@ -66,19 +68,21 @@ fn act(broker: &OnBehalf, wanted: &Wanted) -> Act {
 }
 
 /// Whether it would change nothing, as far as this node knows. A node that has joined asks to be added at each start.
-fn is_so(broker: &OnBehalf, wanted: &Wanted) -> bool {
+fn is_so(broker: &OnBehalf, wanted: &MemberChange) -> bool {
     let members = broker.replica().status().members;
     match wanted {
-        Wanted::Add { node, address } => members.get(node).is_some_and(|it| it.address == *address),
-        Wanted::Other(MembersRequest::Promote(node)) => {
+        MemberChange::Add { node, address } => {
+            members.get(node).is_some_and(|it| it.address == *address)
+        }
+        MemberChange::Other(MembersRequest::Promote(node)) => {
             members.get(node).is_some_and(|it| it.voter)
         }
-        Wanted::Other(_) => false,
+        MemberChange::Other(_) => false,
     }
 }
 
 /// Whether the last entry about this node is the same request of the same user.
-fn is_repeated(broker: &OnBehalf, wanted: &Wanted, act: &Act) -> bool {
+fn is_repeated(broker: &OnBehalf, wanted: &MemberChange, act: &Act) -> bool {
     let look = |state: &State| {
         let lately = state.audit(u64::MAX).take(REPEATS_LOOKED_FOR);
         let mut acts = lately.map(|row| &row.act);

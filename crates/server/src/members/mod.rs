@@ -19,7 +19,7 @@ use crate::peer::Peers;
 
 /// What a client asks for. The leader alone asks a node that is to be added for its disk.
 #[derive(Clone, Debug)]
-pub(crate) enum Wanted {
+pub(crate) enum MemberChange {
     /// A learner, or new addresses of a member.
     Add {
         /// The node.
@@ -34,7 +34,7 @@ pub(crate) enum Wanted {
 /// Makes a change through whoever leads; also when the leader hands over because of it.
 pub(crate) async fn change(
     node: &Node,
-    wanted: &Wanted,
+    wanted: &MemberChange,
     deadline: Instant,
 ) -> Result<MembersAnswer, Status> {
     let mut leadership = node.broker.leadership();
@@ -77,17 +77,17 @@ const LEADER_WAIT_MAX: Duration = Duration::from_secs(2);
 pub(crate) async fn change_here(
     broker: &Broker,
     peers: &Peers,
-    wanted: &Wanted,
+    wanted: &MemberChange,
     deadline: Instant,
 ) -> Result<MembersAnswer, Status> {
     let (node, address) = match wanted {
-        Wanted::Other(request) => {
+        MemberChange::Other(request) => {
             if let MembersRequest::Promote(node) = request {
                 addresses::check_way_back(broker, peers, *node).await?;
             }
             return Ok(broker.change_members(request.clone(), deadline).await?);
         }
-        Wanted::Add { node, address } => (*node, address),
+        MemberChange::Add { node, address } => (*node, address),
     };
     if node == peers.me().node {
         return Ok(addresses::move_leader(broker, peers, address, deadline).await?);

@@ -11,12 +11,12 @@ pub(super) struct Exchanges {
     pub(super) count: u64,
     pub(super) bindings: u64,
     /// The exchanges with messages that reached no queue, up to [`limits::LOSING_EXCHANGES_SHOWN_MAX`].
-    pub(super) losing: Vec<Losing>,
+    pub(super) losing: Vec<UnroutableCount>,
 }
 
 /// An exchange, and how many of the messages that were published to it reached no queue.
 #[derive(Debug)]
-pub(super) struct Losing {
+pub(super) struct UnroutableCount {
     pub(super) namespace: String,
     pub(super) name: String,
     pub(super) unroutable: u64,
@@ -51,7 +51,7 @@ impl Exchanges {
                 self.bindings += exchange.bindings;
                 if exchange.unroutable > 0 && self.losing.len() < limits::LOSING_EXCHANGES_SHOWN_MAX
                 {
-                    self.losing.push(Losing {
+                    self.losing.push(UnroutableCount {
                         namespace: namespace.to_owned(),
                         name: exchange.name.to_owned(),
                         unroutable: exchange.unroutable,

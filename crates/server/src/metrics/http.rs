@@ -20,17 +20,17 @@ use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 
-use super::{Connections, Watched, text, watcher};
+use super::{Connections, MetricSources, access, text};
 use crate::access::Login;
-use crate::host::files::Caller;
+use crate::host::files::ListenerKind;
 use crate::limits;
-use crate::listen::{Door, accept};
+use crate::listen::{ListenerConfig, accept};
 use crate::tls::Encryption;
 
 type Body = UnsyncBoxBody<Bytes, Infallible>;
 
 /// The source of the metrics; set once the node has started.
-pub(crate) type Started = Arc<OnceLock<Arc<Watched>>>;
+pub(crate) type Started = Arc<OnceLock<Arc<MetricSources>>>;
 
 const INDEX: &str = "Ticketrail.\n\
     /metrics  numbers, for Prometheus\n\
@@ -48,18 +48,18 @@ pub(crate) async fn serve(
     stop: CancellationToken,
 ) {
     let mut connections = JoinSet::new();
-    let door = Door {
+    let config = ListenerConfig {
         connections_max: limits::SCRAPERS_MAX,
         counts,
         greeting_wait: limits::SCRAPER_WAIT_MAX,
         connection_bytes_max: 0,
         admission: None,
         clients: None,
-        caller: Caller::Scraper,
-        lent: None,
+        kind: ListenerKind::Scraper,
+        client_files: None,
         encryption,
     };
-    let mut accepted = Box::pin(accept(listener, stop.clone(), door));
+    let mut accepted = Box::pin(accept(listener, stop.clone(), config));
     loop {
         tokio::select! {
             Some(connection) = accepted.next() => {
@@ -93,20 +93,20 @@ async fn answer(
     if !matches!(*request.method(), Method::GET | Method::HEAD) {
         return Ok(plain(StatusCode::METHOD_NOT_ALLOWED, "GET it"));
     }
-    let Some(watched) = started.get().cloned() else {
+    let Some(sources) = started.get().cloned() else {
         return Ok(starting(request.uri().path()));
     };
     let (request, _) = request.into_parts();
     if matches!(request.uri.path(), "/metrics" | "/targets")
-        && let Err(problem) = watcher::check(&watched.node.broker, &login, &request.headers).await
+        && let Err(problem) = access::check(&sources.node.broker, &login, &request.headers).await
     {
         return Ok(refused(&problem));
     }
     Ok(match request.uri.path() {
-        "/metrics" => metrics(watched).await,
-        "/targets" => targets(&watched).await,
-        "/healthz" => healthz(&watched),
-        "/readyz" => readyz(&watched),
+        "/metrics" => metrics(sources).await,
+        "/targets" => targets(&sources).await,
+        "/healthz" => healthz(&sources),
+        "/readyz" => readyz(&sources),
         "/" => plain(StatusCode::OK, INDEX),
         _ => plain(
             StatusCode::NOT_FOUND,
@@ -129,9 +129,9 @@ fn refused(problem: &Problem) -> Response<Body> {
     response
 }
 
-async fn metrics(watched: Arc<Watched>) -> Response<Body> {
+async fn metrics(sources: Arc<MetricSources>) -> Response<Body> {
     let (pieces, mut written) = mpsc::channel(limits::SCRAPE_PIECES_MAX);
-    tokio::spawn(async move { watched.scrape(pieces).await });
+    tokio::spawn(async move { sources.scrape(pieces).await });
     // The first piece comes when everything is gathered. A scraper that waits too long gets an error.
     let Ok(Some(first)) = timeout(limits::SCRAPE_WAIT_MAX, written.recv()).await else {
         return plain(
@@ -160,16 +160,16 @@ fn starting(path: &str) -> Response<Body> {
 }
 
 /// The nodes that there are now, as Prometheus asks for them.
-async fn targets(watched: &Watched) -> Response<Body> {
-    let mut response = plain(StatusCode::OK, watched.targets.json(&watched.node).await);
+async fn targets(sources: &MetricSources) -> Response<Body> {
+    let mut response = plain(StatusCode::OK, sources.targets.json(&sources.node).await);
     let kind = HeaderValue::from_static("application/json");
     response.headers_mut().insert(CONTENT_TYPE, kind);
     response
 }
 
 /// Liveness: reports whether the process works, whatever the cluster does, since a restart would not help with that.
-fn healthz(watched: &Watched) -> Response<Body> {
-    let failure = watched.node.broker.replica().failure().borrow().clone();
+fn healthz(sources: &MetricSources) -> Response<Body> {
+    let failure = sources.node.broker.replica().failure().borrow().clone();
     match failure {
         None => plain(StatusCode::OK, "ok\n"),
         Some(why) => plain(StatusCode::SERVICE_UNAVAILABLE, format!("failed: {why}\n")),
@@ -177,8 +177,8 @@ fn healthz(watched: &Watched) -> Response<Body> {
 }
 
 /// Readiness: reports whether this node serves clients.
-fn readyz(watched: &Watched) -> Response<Body> {
-    match watched.node.health().unwell {
+fn readyz(sources: &MetricSources) -> Response<Body> {
+    match sources.node.health().unwell {
         None => plain(StatusCode::OK, "ready\n"),
         Some(why) => plain(
             StatusCode::SERVICE_UNAVAILABLE,

@@ -6,6 +6,7 @@
 //!
 //! Start reading at [`http`], then [`scrape`].
 
+mod access;
 mod calls;
 mod connections;
 mod deduplication;
@@ -27,10 +28,9 @@ mod targets;
 mod text;
 mod tls;
 mod transactions;
-mod watcher;
 mod workers;
 
 pub(crate) use calls::{Call, Calls};
 pub(crate) use connections::{Connection, Connections};
 pub(crate) use http::{Started, serve};
-pub(crate) use scrape::Watched;
+pub(crate) use scrape::MetricSources;

@@ -5,13 +5,10 @@ use ticketrail_core::NodeId;
 use ticketrail_raft::Status;
 use tonic::Code;
 
-use super::losses;
-use super::names as n;
 use super::process::Process;
-use super::replica;
-use super::scrape::Watched;
+use super::scrape::MetricSources;
 use super::text::Text;
-use super::tls;
+use super::{losses, names as n, replica, tls};
 use crate::data_folder::DataFolder;
 
 const MS: f64 = 1e3;
@@ -24,18 +21,18 @@ pub(super) struct Machine {
 }
 
 /// Writes all metrics of the node.
-pub(super) fn write(watched: &Watched, machine: &Machine, text: &mut Text) {
-    let node = &watched.node;
+pub(super) fn write(sources: &MetricSources, machine: &Machine, text: &mut Text) {
+    let node = &sources.node;
     let replica = node.broker.replica();
     let status = replica.status();
     health_of(&node.health(), text);
     raft(&status, text);
-    peers(watched, &status, text);
+    peers(sources, &status, text);
     replica::write(replica, text);
     broker(&node.broker.figures(), text);
     losses::write(&node.broker.recent_losses(), text);
     bounds(node.broker.admission(), text);
-    clients(watched, text);
+    clients(sources, text);
     text.one(&n::OPEN, u8::from(node.is_open()));
     if let Some(report) = node.tls_report() {
         tls::write(&report, node.encryption.handshake_failures(), text);
@@ -47,7 +44,7 @@ pub(super) fn write(watched: &Watched, machine: &Machine, text: &mut Text) {
         node.broker.admission().disk_recoveries(),
     );
     text.one(&n::LINES_LOST, crate::standard_error::lines_lost());
-    process(watched, &machine.process, text);
+    process(sources, &machine.process, text);
 }
 
 fn health_of(health: &Health, text: &mut Text) {
@@ -85,7 +82,7 @@ fn raft(status: &Status, text: &mut Text) {
     text.sample(&n::MEMBERS, &["false"], status.members.len() - voters);
 }
 
-fn peers(watched: &Watched, status: &Status, text: &mut Text) {
+fn peers(sources: &MetricSources, status: &Status, text: &mut Text) {
     let is_leader = status.leader == Some(status.node_id);
     let last = status.last_log_index.unwrap_or_default();
     let others = || {
@@ -103,16 +100,16 @@ fn peers(watched: &Watched, status: &Status, text: &mut Text) {
     }
     text.begin(&n::PEER_OVERDUE);
     for (id, _) in others().filter(|_| is_leader) {
-        let overdue = watched.node.broker.overdue_entries(status, *id);
+        let overdue = sources.node.broker.overdue_entries(status, *id);
         text.sample(&n::PEER_OVERDUE, &[&id.0.to_string()], overdue);
     }
     text.begin(&n::PEER_ANSWER_AGE);
-    for (id, silence) in watched.node.broker.silences() {
+    for (id, silence) in sources.node.broker.silences() {
         let seconds = silence.as_secs_f64();
         text.sample(&n::PEER_ANSWER_AGE, &[&id.0.to_string()], seconds);
     }
     // Followers hear only from their leader, so one follower's view of another is meaningless.
-    let view = watched.node.broker.cluster();
+    let view = sources.node.broker.cluster();
     let hears = |id: NodeId| is_leader || status.leader == Some(id);
     let heard = view.nodes.iter().filter(|node| hears(node.node));
     text.begin(&n::PEER_SILENCE);
@@ -164,8 +161,8 @@ fn bounds(admission: &Admission, text: &mut Text) {
     }
 }
 
-fn clients(watched: &Watched, text: &mut Text) {
-    let calls = &watched.node.calls;
+fn clients(sources: &MetricSources, text: &mut Text) {
+    let calls = &sources.node.calls;
     text.begin(&n::CALLS);
     for (method, _, ended) in calls.methods() {
         for (code, count) in ended
@@ -199,9 +196,9 @@ fn clients(watched: &Watched, text: &mut Text) {
         text.sample(&n::QUOTA_REFUSALS, &[namespace], count);
     }
     let listeners = [
-        ("clients", watched.clients.counts()),
-        ("peers", watched.peers.counts()),
-        ("metrics", watched.scrapers.counts()),
+        ("clients", sources.clients.counts()),
+        ("peers", sources.peers.counts()),
+        ("metrics", sources.scrapers.counts()),
     ];
     text.begin(&n::CONNECTIONS);
     for (listener, (open, ..)) in listeners {
@@ -233,8 +230,8 @@ fn disk(data: Option<&DataFolder>, text: &mut Text) {
     text.maybe(&n::DISK_SIZE, data.map(|data| data.space.total_bytes));
 }
 
-fn process(watched: &Watched, process: &Process, text: &mut Text) {
-    let node = &watched.node;
+fn process(sources: &MetricSources, process: &Process, text: &mut Text) {
+    let node = &sources.node;
     let labels = [
         env!("CARGO_PKG_VERSION"),
         &format!("{:032x}", node.cluster_id),

@@ -139,12 +139,12 @@ fn each(counters: &mut Counters) -> [&mut u64; 17] {
 /// The counters of a sum of queues that come and go. A sum that fell would look like a restart and be
 /// counted once more as a whole; so only what is added from look to look counts.
 #[derive(Debug, Default)]
-pub(super) struct Growing {
+pub(super) struct MonotonicSum {
     last: Counters,
     total: Counters,
 }
 
-impl Growing {
+impl MonotonicSum {
     /// Puts growing counters in the place of those of the sum.
     pub(super) fn grow(&mut self, sum: &mut Numbers) {
         let now = sum.counters;
@@ -176,7 +176,7 @@ mod tests {
 
     #[test]
     fn the_counters_of_a_sum_never_fall() {
-        let mut growing = Growing::default();
+        let mut growing = MonotonicSum::default();
         let mut shown = Vec::new();
         for sum in [10, 15, 4, 6] {
             let mut numbers = published(sum);

@@ -8,18 +8,16 @@ use bytes::Bytes;
 use tokio::sync::{Mutex as AsyncMutex, mpsc};
 use tokio::time::timeout;
 
-use super::Connections;
 use super::exchanges::Exchanges;
-use super::names as n;
 use super::node::{self, Machine};
-use super::numbers::{Growing, Numbers};
+use super::numbers::{MonotonicSum, Numbers};
 use super::process::Process;
 use super::queues::{OF_EACH, Queues};
 use super::quotas::Quotas;
 use super::streams::{OF_GROUPS, OF_STREAMS};
 use super::targets::Targets;
 use super::text::Text;
-use super::workers;
+use super::{Connections, names as n, workers};
 use crate::data_folder::DataFolder;
 use crate::limits;
 use crate::node::SharedNode;
@@ -28,7 +26,7 @@ use crate::node::SharedNode;
 pub(super) const OTHERS: &str = "tr.other";
 
 /// The sources of a node's metrics.
-pub(crate) struct Watched {
+pub(crate) struct MetricSources {
     pub(crate) node: SharedNode,
     pub(crate) data_dir: PathBuf,
     /// Maximum queues that have their own series.
@@ -39,14 +37,14 @@ pub(crate) struct Watched {
     /// Held by the answer that is under way.
     pub(super) turn: AsyncMutex<()>,
     /// The summed counters of the work queues, streams and groups without their own series.
-    others: Mutex<[Growing; 3]>,
+    others: Mutex<[MonotonicSum; 3]>,
     pub(super) targets: Targets,
 }
 
 /// The scraper has disconnected or stopped reading.
 struct Gone;
 
-impl Watched {
+impl MetricSources {
     pub(crate) fn new(
         node: SharedNode,
         data_dir: PathBuf,

@@ -17,7 +17,7 @@ use tonic::Status;
 use super::PeerEndpoint;
 use super::ask::{disk_bytes, disk_from};
 use crate::limits;
-use crate::members::{self, Wanted};
+use crate::members::{self, MemberChange};
 
 impl PeerEndpoint {
     /// Reports who this node is, and accepts a welcome if it is waiting for one.
@@ -127,22 +127,22 @@ impl PeerEndpoint {
     }
 }
 
-fn wanted(change: Option<Change>) -> Result<Wanted, Problem> {
+fn wanted(change: Option<Change>) -> Result<MemberChange, Problem> {
     let change = change.ok_or_else(|| Problem::field_must("change", "be set"))?;
     Ok(match change {
-        Change::Add(add) => Wanted::Add {
+        Change::Add(add) => MemberChange::Add {
             node: NodeId(add.node_id),
             address: PeerAddress {
                 peer: add.peer_address,
                 client: add.client_address,
             },
         },
-        Change::Promote(node) => Wanted::Other(MembersRequest::Promote(NodeId(node))),
-        Change::Demote(node) => Wanted::Other(MembersRequest::Demote(NodeId(node))),
-        Change::Remove(node) => Wanted::Other(MembersRequest::Remove(NodeId(node))),
+        Change::Promote(node) => MemberChange::Other(MembersRequest::Promote(NodeId(node))),
+        Change::Demote(node) => MemberChange::Other(MembersRequest::Demote(NodeId(node))),
+        Change::Remove(node) => MemberChange::Other(MembersRequest::Remove(NodeId(node))),
         Change::Transfer(to) => {
             let to = Some(NodeId(to)).filter(|to| to.0 > 0);
-            Wanted::Other(MembersRequest::Transfer(to))
+            MemberChange::Other(MembersRequest::Transfer(to))
         }
     })
 }

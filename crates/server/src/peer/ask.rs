@@ -20,7 +20,7 @@ use tonic::{Code, Status};
 use super::Peers;
 use super::pipeline::describe;
 use crate::limits;
-use crate::members::Wanted;
+use crate::members::MemberChange;
 
 /// What another node said of itself and of this one.
 #[derive(Clone, Debug)]
@@ -147,7 +147,7 @@ impl Peers {
     pub(crate) async fn change_members(
         &self,
         leader: NodeId,
-        wanted: &Wanted,
+        wanted: &MemberChange,
         wait: Duration,
     ) -> Result<MembersAnswer, Status> {
         let no_leader = || Problem::no_leader(limits::RETRY_AFTER).into_status();
@@ -183,22 +183,26 @@ fn unknown() -> Problem {
     Problem::new(Reason::OutcomeUnknown, message).retry_after(limits::RETRY_AFTER)
 }
 
-fn to_peer(wanted: &Wanted) -> Change {
+fn to_peer(wanted: &MemberChange) -> Change {
     match wanted {
-        Wanted::Add { node, address } => Change::Add(AddMember {
+        MemberChange::Add { node, address } => Change::Add(AddMember {
             node_id: node.0,
             client_address: address.client.clone(),
             peer_address: address.peer.clone(),
         }),
-        Wanted::Other(MembersRequest::Promote(node)) => Change::Promote(node.0),
-        Wanted::Other(MembersRequest::Demote(node)) => Change::Demote(node.0),
-        Wanted::Other(MembersRequest::Remove(node)) => Change::Remove(node.0),
-        Wanted::Other(MembersRequest::Transfer(to)) => Change::Transfer(to.map_or(0, |to| to.0)),
+        MemberChange::Other(MembersRequest::Promote(node)) => Change::Promote(node.0),
+        MemberChange::Other(MembersRequest::Demote(node)) => Change::Demote(node.0),
+        MemberChange::Other(MembersRequest::Remove(node)) => Change::Remove(node.0),
+        MemberChange::Other(MembersRequest::Transfer(to)) => {
+            Change::Transfer(to.map_or(0, |to| to.0))
+        }
         // The leader asks for the disk itself.
-        Wanted::Other(MembersRequest::Add { node, address, .. }) => to_peer(&Wanted::Add {
-            node: *node,
-            address: address.clone(),
-        }),
+        MemberChange::Other(MembersRequest::Add { node, address, .. }) => {
+            to_peer(&MemberChange::Add {
+                node: *node,
+                address: address.clone(),
+            })
+        }
     }
 }
 

@@ -7,7 +7,7 @@ use ticketrail_raft::GROUP;
 
 /// Who this process is among its peers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Me {
+pub(crate) struct LocalNode {
     /// The cluster.
     pub(crate) cluster_id: u128,
     /// The node.
@@ -16,7 +16,7 @@ pub(crate) struct Me {
     pub(crate) boot: BootId,
 }
 
-impl Me {
+impl LocalNode {
     /// The header of a message to `target`.
     pub(crate) fn header_to(&self, target: NodeId) -> Header {
         Header {
@@ -80,12 +80,12 @@ mod tests {
     use super::*;
     use ticketrail_proto::error::Reason;
 
-    const A: Me = Me {
+    const A: LocalNode = LocalNode {
         cluster_id: 7,
         node: NodeId(1),
         boot: BootId(11),
     };
-    const B: Me = Me {
+    const B: LocalNode = LocalNode {
         cluster_id: 7,
         node: NodeId(2),
         boot: BootId(22),

@@ -8,10 +8,10 @@
 mod answer;
 mod ask;
 mod dial;
-mod door;
 mod endpoint;
 mod header;
 mod join_barrier;
+mod listener;
 mod pause;
 mod peers;
 mod pipeline;
@@ -22,9 +22,9 @@ mod workers;
 
 pub(crate) use ask::Greeting;
 pub(crate) use dial::channel_to_client_port;
-pub(crate) use door::without_pipelines;
 pub(crate) use endpoint::PeerEndpoint;
-pub(crate) use header::Me;
+pub(crate) use header::LocalNode;
+pub(crate) use listener::without_pipelines;
 pub(crate) use peers::Peers;
 pub(crate) use reach::Occupant;
 pub(crate) use wire::FIRST_BYTE as PIPELINE_FIRST_BYTE;

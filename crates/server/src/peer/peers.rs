@@ -21,7 +21,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Status};
 
 use super::dial::Dialer;
-use super::header::Me;
+use super::header::LocalNode;
 use super::join_barrier::JoinBarrier;
 use super::pause::Pause;
 use super::pipeline::{PeerPipeline, PipelineError, describe};
@@ -39,7 +39,7 @@ pub(crate) type WallClock = Arc<dyn Fn() -> u64 + Send + Sync>;
 pub(crate) struct Peers(Arc<Shared>);
 
 struct Shared {
-    me: Me,
+    me: LocalNode,
     disk: DiskId,
     join_barrier: JoinBarrier,
     wall_clock: WallClock,
@@ -75,7 +75,7 @@ struct Seen {
 impl Peers {
     /// Starts without any known peer. `metrics_address` is where others find this node's metrics.
     pub(crate) fn new(
-        me: Me,
+        me: LocalNode,
         disk: DiskId,
         wall_clock: WallClock,
         metrics_address: Option<String>,
@@ -149,7 +149,7 @@ impl Peers {
     }
 
     /// Who this node is.
-    pub(crate) fn me(&self) -> Me {
+    pub(crate) fn me(&self) -> LocalNode {
         self.0.me
     }
 

@@ -54,7 +54,7 @@ impl<Q: Message + 'static, A: Message + Default + 'static> PeerPipeline<Q, A> {
     pub(super) fn start(dialer: Arc<Dialer>, kind: Kind, pause: Arc<Pause>) -> Self {
         let (calls, waiting) = mpsc::channel(limits::PEER_CALLS_MAX);
         tokio::spawn(
-            Carrier {
+            PipelineTask {
                 dialer,
                 kind,
                 calls: waiting,
@@ -101,7 +101,7 @@ impl<Q: Message + 'static, A: Message + Default + 'static> PeerPipeline<Q, A> {
     }
 }
 
-struct Carrier<Q, A> {
+struct PipelineTask<Q, A> {
     dialer: Arc<Dialer>,
     kind: Kind,
     calls: mpsc::Receiver<Call<Q, A>>,
@@ -110,7 +110,7 @@ struct Carrier<Q, A> {
     unanswered_since: Option<Instant>,
 }
 
-impl<Q: Message + 'static, A: Message + Default + 'static> Carrier<Q, A> {
+impl<Q: Message + 'static, A: Message + Default + 'static> PipelineTask<Q, A> {
     async fn run(mut self) {
         while let Some(first) = self.calls.recv().await {
             if let Some(why) = self.pause.blocks(Instant::now()) {

@@ -30,7 +30,7 @@ use crate::members::reason_of;
 use crate::peer::{Greeting, Peers};
 
 /// How an empty node comes in.
-pub(super) enum Way {
+pub(super) enum JoinPlan {
     /// As one of the first members.
     Founding(BTreeMap<NodeId, PeerAddress>),
     /// By asking the members.
@@ -43,12 +43,12 @@ pub(super) enum Way {
 }
 
 /// Enters the cluster and opens the join barrier. If that is impossible, fails the replica with the reason.
-pub(super) async fn enter(replica: Replica, peers: Peers, way: Way) {
-    match way {
-        Way::Founding(_) | Way::Waiting { .. } if replica.is_initialized() => {}
-        Way::Founding(members) => found_or_follow(&replica, &peers, members).await,
-        Way::Joining(joining) => join::join(&replica, &peers, joining).await,
-        Way::Waiting { address } => wait_to_be_added(&peers, &address).await,
+pub(super) async fn enter(replica: Replica, peers: Peers, plan: JoinPlan) {
+    match plan {
+        JoinPlan::Founding(_) | JoinPlan::Waiting { .. } if replica.is_initialized() => {}
+        JoinPlan::Founding(members) => found_or_follow(&replica, &peers, members).await,
+        JoinPlan::Joining(joining) => join::join(&replica, &peers, joining).await,
+        JoinPlan::Waiting { address } => wait_to_be_added(&peers, &address).await,
     }
 }
 

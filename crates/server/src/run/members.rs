@@ -10,7 +10,7 @@ use ticketrail_storage::{Identity, OsDisk, identity};
 use tokio_util::sync::CancellationToken;
 
 use super::{RunError, join, known_members};
-use crate::config::{Entrance, ServerConfig};
+use crate::config::{JoinMode, ServerConfig};
 use crate::limits;
 use crate::peer::Peers;
 use crate::tls::Encryption;
@@ -61,9 +61,9 @@ async fn wanted(
     open_to: &mut OpenTo,
 ) -> Result<u128, RunError> {
     let given = config.cluster_id;
-    match &config.entrance {
-        Entrance::Bootstrap(bootstrap) if given.is_some() => Ok(bootstrap.cluster_id),
-        Entrance::Bootstrap(bootstrap) => {
+    match &config.join_mode {
+        JoinMode::Bootstrap(bootstrap) if given.is_some() => Ok(bootstrap.cluster_id),
+        JoinMode::Bootstrap(bootstrap) => {
             // It may have been founded by a list that was corrected since.
             let others = bootstrap.members.iter();
             let others = others.filter(|(node, _)| **node != config.node);
@@ -71,7 +71,7 @@ async fn wanted(
             let founded = join::cluster_of(others, config.node, encryption).await;
             Ok(founded.unwrap_or(bootstrap.cluster_id))
         }
-        Entrance::Join { endpoints, .. } => {
+        JoinMode::Join { endpoints, .. } => {
             let (found, told) = join::cluster_id(endpoints, config.node, encryption).await?;
             *open_to = told;
             match given.filter(|given| *given != found) {
@@ -79,7 +79,7 @@ async fn wanted(
                 None => Ok(found),
             }
         }
-        Entrance::None => {
+        JoinMode::None => {
             let folder = config.data_dir.display().to_string();
             given.or(before).ok_or(RunError::NotBootstrapped { folder })
         }

@@ -2,16 +2,16 @@
 
 mod copy;
 mod enter;
+mod folder_fingerprint;
 mod join;
 mod known_members;
 mod measure;
 mod members;
 mod own_address;
-mod past;
+mod peer_progress;
 mod removal;
 mod running;
-mod seal;
-mod wants;
+mod shortage;
 
 use std::io;
 use std::path::Path;

@@ -13,7 +13,7 @@ use tokio::fs;
 use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, sleep};
 
-use crate::config::{Entrance, ServerConfig, is_reachable};
+use crate::config::{JoinMode, ServerConfig, is_reachable};
 use crate::limits;
 use crate::log_throttle::LogThrottle;
 use crate::members::addresses::{leads_here, set_own};
@@ -38,7 +38,7 @@ impl OwnAddress {
             client: config.listen.clone(),
         };
         Self {
-            is_given: config.entrance != Entrance::None || config.address != listens,
+            is_given: config.join_mode != JoinMode::None || config.address != listens,
             address: config.address.clone(),
             listens,
             file: config.data_dir.join(FILE),

@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use super::enter::{is_gone, used};
 use crate::limits;
 use crate::log_throttle::LogThrottle;
-use crate::members::{Wanted, reason_of};
+use crate::members::{MemberChange, reason_of};
 use crate::peer::Peers;
 
 /// While no leader is heard of, asks the members whether this node is still one; fails the replica if not. `own`: where `bootstrap`
@@ -96,7 +96,7 @@ pub(super) async fn watch(
 
 /// Asks the current leader to update this node's address.
 async fn tell_address(peers: &Peers, members: &[NodeId], own: &PeerAddress) -> Result<(), String> {
-    let wanted = Wanted::Add {
+    let wanted = MemberChange::Add {
         node: peers.me().node,
         address: own.clone(),
     };

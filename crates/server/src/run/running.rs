@@ -14,37 +14,36 @@ use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 use tonic::service::interceptor::InterceptedService;
 
-use super::enter::{Way, enter};
+use super::enter::{JoinPlan, enter};
 use super::join::Joining;
 use super::measure::measure;
 use super::members::{cluster_id, follow_members, set_addresses};
 use super::own_address::OwnAddress;
-use super::past::{self, PastKeeper};
-use super::wants::watch_wants;
+use super::peer_progress::{self, ProgressKeeper};
+use super::shortage::watch_shortages;
 use super::{Listeners, Machine, RunError, copy, known_members, removal};
 use crate::access::{AdminSocket, OpennessFile};
-use crate::config::{Entrance, OverloadLimits, ServerConfig, is_reachable};
-use crate::grpc;
+use crate::config::{JoinMode, OverloadLimits, ServerConfig, is_reachable};
 use crate::health::quorum_lost_for;
-use crate::host::files::{Caller, Lent};
+use crate::host::files::{ClientFiles, ListenerKind};
 use crate::last_backup::LastBackup;
-use crate::limits;
-use crate::listen::{Door, accept};
-use crate::metrics::{Connections, Started, Watched};
+use crate::listen::{ListenerConfig, accept};
+use crate::metrics::{Connections, MetricSources, Started};
 use crate::node::{Node, SharedNode};
-use crate::peer::{Me, PeerEndpoint, Peers, without_pipelines};
+use crate::peer::{LocalNode, PeerEndpoint, Peers, without_pipelines};
 use crate::quorum_loss::QuorumLoss;
 use crate::restart_check::RestartCheck;
 use crate::spans::Spans;
 use crate::stopping::{Stopping, Streams};
 use crate::tls::{self, Encryption, PolicyFile};
+use crate::{grpc, limits};
 
 /// A node that runs.
 pub(super) struct Running {
     node: SharedNode,
     peers: Peers,
     folders: Folders,
-    past: PastKeeper,
+    past: ProgressKeeper,
     stop_timeout: Duration,
     /// Cancelled to end every connection at once.
     kill: CancellationToken,
@@ -84,8 +83,8 @@ impl Running {
         }
         let mut open_to = OpenTo::Everything;
         let cluster_id = cluster_id(&config, &encryption, &mut open_to).await?;
-        let past = past::read(&config, cluster_id);
-        let me = Me {
+        let past = peer_progress::read(&config, cluster_id);
+        let me = LocalNode {
             cluster_id,
             node: config.node,
             boot: BootId(rand::random()),
@@ -133,7 +132,7 @@ impl Running {
             metrics_address(&config),
             encryption.clone(),
         );
-        let (first_members, way) = way(&config);
+        let (first_members, plan) = join_plan(&config);
         let mut members = known_members::read(&config.data_dir);
         if let Some(known) = members.get(&me.node) {
             copy::refuse_beside_original(&peers, &known.peer, &listeners.peers).await?;
@@ -168,7 +167,7 @@ impl Running {
         let broker = broker
             .await
             .map_err(|error| RunError::Start(error.to_string()))?;
-        let past = PastKeeper::start(&config.data_dir, cluster_id, broker.replica().clone());
+        let past = ProgressKeeper::start(&config.data_dir, cluster_id, broker.replica().clone());
         let past = past.map_err(|error| RunError::Start(error.to_string()))?;
         peers.serve(&broker);
         let openness = OpennessFile::open(
@@ -214,7 +213,7 @@ impl Running {
         running.follow_tls(policy_file);
         running.follow_openness(openness);
         let own_address = OwnAddress::of(&config);
-        let watched = Watched::new(
+        let sources = MetricSources::new(
             Arc::clone(&running.node),
             config.data_dir,
             config.metrics.queues_max,
@@ -222,7 +221,7 @@ impl Running {
             Arc::default(),
             scrapers,
         );
-        let watched = Arc::new(watched);
+        let sources = Arc::new(sources);
         // A node that is already a member takes part from the first message on.
         if running.node.broker.replica().is_initialized() {
             running.peers.join_barrier().open();
@@ -233,29 +232,29 @@ impl Running {
                 admin_socket,
                 config.reflection,
                 &config.overload,
-                &watched,
+                &sources,
             )
             .await?;
         // Set once, here.
-        let _ = started.set(watched);
-        running.enter(way);
+        let _ = started.set(sources);
+        running.enter(plan);
         running.tell_address(own_address);
         Ok(running)
     }
 
     /// Enters the cluster, and watches whether this node stays a member.
-    fn enter(&mut self, way: Way) {
+    fn enter(&mut self, plan: JoinPlan) {
         let replica = self.node.broker.replica().clone();
         let (peers, stop) = (self.peers.clone(), self.stop_peers.clone());
-        let own = match &way {
-            Way::Founding(members) => members.get(&self.node.id).cloned(),
-            Way::Joining(_) | Way::Waiting { .. } => None,
+        let own = match &plan {
+            JoinPlan::Founding(members) => members.get(&self.node.id).cloned(),
+            JoinPlan::Joining(_) | JoinPlan::Waiting { .. } => None,
         };
         let watch = removal::watch(replica.clone(), peers.clone(), own, stop.clone());
         self.peer_tasks.spawn(watch);
         self.peer_tasks.spawn(async move {
             tokio::select! {
-                () = enter(replica, peers, way) => {}
+                () = enter(replica, peers, plan) => {}
                 () = stop.cancelled() => {}
             }
         });
@@ -299,35 +298,35 @@ impl Running {
         admin_socket: Option<AdminSocket>,
         reflection: bool,
         overload: &OverloadLimits,
-        watched: &Watched,
+        sources: &MetricSources,
     ) -> Result<(), RunError> {
-        let lent = Arc::<Lent>::default();
+        let client_files = Arc::<ClientFiles>::default();
         let (node, stop) = (Arc::clone(&self.node), self.stop_peers.clone());
         self.peer_tasks
-            .spawn(watch_wants(node, Arc::clone(&lent), stop));
+            .spawn(watch_shortages(node, Arc::clone(&client_files), stop));
         let admission = Arc::clone(self.node.broker.admission());
-        let door = Door {
-            caller: Caller::Client,
-            lent: Some(lent),
+        let config = ListenerConfig {
+            kind: ListenerKind::Client,
+            client_files: Some(client_files),
             connections_max: overload.connections_max,
             clients: Some(Arc::clone(&self.node.clients)),
             connection_bytes_max: overload.admission.connection_bytes_max,
             greeting_wait: limits::HANDSHAKE_WAIT_MAX,
             admission: Some(admission),
-            counts: Arc::clone(&watched.clients),
+            counts: Arc::clone(&sources.clients),
             encryption: self.node.encryption.clone(),
         };
-        let peer_door = Door {
-            caller: Caller::Peer,
-            lent: None,
+        let peer_config = ListenerConfig {
+            kind: ListenerKind::Peer,
+            client_files: None,
             connections_max: limits::PEER_CONNECTIONS_MAX,
-            counts: Arc::clone(&watched.peers),
+            counts: Arc::clone(&sources.peers),
             admission: None,
             clients: None,
-            ..door.clone()
+            ..config.clone()
         };
         let endpoint = PeerEndpoint::new(self.peers.clone(), self.node.broker.clone());
-        let connections = accept(listeners.peers, self.kill.clone(), peer_door);
+        let connections = accept(listeners.peers, self.kill.clone(), peer_config);
         let connections = without_pipelines(connections, endpoint.clone());
         let peer_service = PeerServiceServer::new(endpoint)
             .max_decoding_message_size(limits::PEER_MESSAGE_BYTES_MAX)
@@ -345,14 +344,14 @@ impl Running {
             let stopping = self.node.stopping.clone();
             let routes = grpc::routes(&self.node, health.clone(), reflection)?;
             let local = routes.serve_with_incoming_shutdown(
-                socket.accept(door.connection_bytes_max, self.kill.clone()),
+                socket.accept(config.connection_bytes_max, self.kill.clone()),
                 async move { stopping.drains().await },
             );
             self.client_tasks.spawn(ended("the admin socket", local));
         }
         let stopping = self.node.stopping.clone();
         let clients = grpc::routes(&self.node, health, reflection)?.serve_with_incoming_shutdown(
-            accept(listeners.clients, self.kill.clone(), door),
+            accept(listeners.clients, self.kill.clone(), config),
             async move { stopping.drains().await },
         );
         self.client_tasks.spawn(ended("clients", clients));
@@ -438,23 +437,23 @@ impl Running {
 }
 
 /// The members that are known before the log tells, and how this node comes to be one.
-fn way(config: &ServerConfig) -> (BTreeMap<NodeId, PeerAddress>, Way) {
+fn join_plan(config: &ServerConfig) -> (BTreeMap<NodeId, PeerAddress>, JoinPlan) {
     let address = config.address.clone();
-    match &config.entrance {
-        Entrance::Bootstrap(bootstrap) => {
+    match &config.join_mode {
+        JoinMode::Bootstrap(bootstrap) => {
             let members = bootstrap.members.clone();
-            (members.clone(), Way::Founding(members))
+            (members.clone(), JoinPlan::Founding(members))
         }
-        Entrance::Join { endpoints, votes } => {
+        JoinMode::Join { endpoints, votes } => {
             let joining = Joining {
                 endpoints: endpoints.clone(),
                 votes: *votes,
                 address,
                 folder: config.data_dir.clone(),
             };
-            (BTreeMap::new(), Way::Joining(joining))
+            (BTreeMap::new(), JoinPlan::Joining(joining))
         }
-        Entrance::None => (BTreeMap::new(), Way::Waiting { address }),
+        JoinMode::None => (BTreeMap::new(), JoinPlan::Waiting { address }),
     }
 }
 
@@ -494,7 +493,7 @@ async fn ended(
 }
 
 fn broker_config(
-    me: Me,
+    me: LocalNode,
     disk: DiskId,
     voters: usize,
     wall_clock: WallClockSource,

@@ -25,7 +25,7 @@ pub(crate) struct PolicyFile {
 
 /// What the file says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Kept {
+pub(super) struct StoredPolicy {
     pub(super) policy: TlsPolicy,
     /// The policy came from the log or a member, and not from `tls.require`.
     pub(super) is_of_cluster: bool,
@@ -47,7 +47,7 @@ impl PolicyFile {
         };
         let path = folder.join(FILE);
         if encryption.state().is_some_and(|state| state.is_inherited) {
-            let kept = Kept {
+            let kept = StoredPolicy {
                 policy: encryption.policy(),
                 is_of_cluster: true,
             };
@@ -80,7 +80,7 @@ impl PolicyFile {
     }
 
     /// `None` also for the file of another cluster.
-    pub(super) fn read(&self) -> io::Result<Option<Kept>> {
+    pub(super) fn read(&self) -> io::Result<Option<StoredPolicy>> {
         let text = match fs::read_to_string(self.folder.join(FILE)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             read => read?,
@@ -95,7 +95,7 @@ impl PolicyFile {
             TlsPolicy::RequireForClients,
             TlsPolicy::Require,
         ];
-        let kept = Kept {
+        let kept = StoredPolicy {
             policy: all
                 .into_iter()
                 .find(|one| word(*one) == policy)
@@ -106,7 +106,7 @@ impl PolicyFile {
         Ok((cluster_id == self.cluster_id).then_some(kept))
     }
 
-    pub(super) fn write(&self, kept: Kept) -> io::Result<()> {
+    pub(super) fn write(&self, kept: StoredPolicy) -> io::Result<()> {
         let by = if kept.is_of_cluster {
             BY_CLUSTER
         } else {
@@ -131,7 +131,7 @@ mod tests {
         let open = |cluster_id| PolicyFile::open(folder.path(), cluster_id, &Encryption::default());
         let file = open(7).unwrap();
         for is_of_cluster in [true, false] {
-            let kept = |policy| Kept {
+            let kept = |policy| StoredPolicy {
                 policy,
                 is_of_cluster,
             };

@@ -7,7 +7,7 @@ use ticketrail_tls::{Certificates, NODE_GRACE, Reload, Use, time_text};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 
-use super::policy_file::Kept;
+use super::policy_file::StoredPolicy;
 use super::{Encryption, PolicyFile, word};
 use crate::limits;
 use crate::log_throttle::LogThrottle;
@@ -104,10 +104,12 @@ pub(crate) async fn follow_policy(encryption: Encryption, broker: Broker, file: 
         return;
     };
     let mut written = file.read().ok().flatten();
-    let mut kept = written.filter(|kept| kept.is_of_cluster).unwrap_or(Kept {
-        policy: encryption.policy(),
-        is_of_cluster: false,
-    });
+    let mut kept = written
+        .filter(|kept| kept.is_of_cluster)
+        .unwrap_or(StoredPolicy {
+            policy: encryption.policy(),
+            is_of_cluster: false,
+        });
     tracing::info!(
         policy = word(encryption.policy()),
         "the TLS policy at the start"
@@ -130,7 +132,7 @@ pub(crate) async fn follow_policy(encryption: Encryption, broker: Broker, file: 
                 policy = word(rule.policy),
                 "the cluster has a new TLS policy"
             );
-            kept = Kept {
+            kept = StoredPolicy {
                 policy: rule.policy,
                 is_of_cluster: true,
             };

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::SystemTime;
 
 use ticketrail_proto::v1::cluster_service_client::ClusterServiceClient;
-use ticketrail_server::{Listeners, WrittenConfig, WrittenTls, run_on};
+use ticketrail_server::{Listeners, RawConfig, RawTls, run_on};
 use ticketrail_tls::{
     CLUSTER_NAME, Ca, ClientIdentity, Connector, Issued, KeyPair, NODE_NAME, Pem, Trust,
 };
@@ -19,17 +19,17 @@ fn valid() -> Range<SystemTime> {
     SystemTime::now() - day..SystemTime::now() + 365 * day
 }
 
-pub(super) fn of_a_new_ca() -> (WrittenTls, Connector, Ca) {
+pub(super) fn of_a_new_ca() -> (RawTls, Connector, Ca) {
     let (ca, own) = Ca::create(valid()).unwrap();
     let node = ca
         .issue("a node", &[CLUSTER_NAME, NODE_NAME], valid())
         .unwrap();
     let trust = Trust::read(&Pem::text("the CA", &own.certificate)).unwrap();
-    let settings = WrittenTls {
+    let settings = RawTls {
         certificate: Some(node.certificate),
         key: Some(node.key),
         ca: Some(own.certificate),
-        ..WrittenTls::default()
+        ..RawTls::default()
     };
     (settings, Connector::new(trust, None).unwrap(), ca)
 }
@@ -171,14 +171,14 @@ async fn a_node_joins_a_closed_cluster_by_its_certificate() {
         peers: TcpListener::bind("127.0.0.1:0").await.unwrap(),
     };
     let address = listeners.clients.local_addr().unwrap().to_string();
-    let config = WrittenConfig {
+    let config = RawConfig {
         node_id: Some(2),
         listen: Some(address.clone()),
         peer_listen: Some(listeners.peers.local_addr().unwrap().to_string()),
         data_dir: Some(cluster.folder().join("node-2")),
         join: Some(cluster.nodes[0].client_address.clone()),
         tls: settings,
-        ..WrittenConfig::default()
+        ..RawConfig::default()
     };
     let joins = run_on(config.validate().unwrap(), listeners, async {
         until("its vote", async || {

@@ -1,7 +1,7 @@
 //! A closed cluster, and tokens.
 
 use ticketrail_proto::v1::Right;
-use ticketrail_server::WrittenTls;
+use ticketrail_server::RawTls;
 
 use super::*;
 use crate::support::{Cluster, allow, authorized};
@@ -151,7 +151,7 @@ async fn a_user_has_no_more_connections_than_it_may() {
 async fn a_secret_in_plain_is_refused_and_told_to_be_changed() {
     // With this setting, loopback counts as any other address.
     let (settings, connector, _) = super::certificates::of_a_new_ca();
-    let settings = WrittenTls {
+    let settings = RawTls {
         plain_loopback: Some(false),
         ..settings
     };

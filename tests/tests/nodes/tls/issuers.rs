@@ -7,7 +7,7 @@ use std::process::Command;
 
 use tempfile::TempDir;
 use ticketrail_proto::v1::{CertificateInUse, CertificateUse, NodeTls};
-use ticketrail_server::WrittenTls;
+use ticketrail_server::RawTls;
 use ticketrail_tls::{Connector, HandshakeFailure, Pem, Trust};
 
 use crate::support::Cluster;
@@ -61,8 +61,8 @@ impl Files {
     }
 }
 
-async fn two_nodes(settings: WrittenTls, connector: Connector) -> Cluster {
-    let settings = WrittenTls {
+async fn two_nodes(settings: RawTls, connector: Connector) -> Cluster {
+    let settings = RawTls {
         require: Some(true),
         plain_loopback: Some(false),
         ..settings
@@ -101,11 +101,11 @@ async fn a_certificate_of_a_companys_ca_works() {
         sign node.key /O=Example/CN=queue company subjectAltName=IP:127.0.0.1,DNS:ticketrail-node > signed.pem
         openssl x509 -in signed.pem -text | sed 's/$/\r/' > node.pem";
     let files = Files::made_by(script);
-    let settings = WrittenTls {
+    let settings = RawTls {
         certificate: files.path("node.pem"),
         key: files.path("node.key"),
         ca: files.path("company.pem"),
-        ..WrittenTls::default()
+        ..RawTls::default()
     };
     let cluster = two_nodes(settings, files.connector("company.pem", None)).await;
     let tls = cluster.tls_when(0, "certificates", |_| true).await;
@@ -140,12 +140,12 @@ async fn a_secret_of_cert_manager_works_and_is_renewed() {
         issue("..first")
     );
     let files = Files::made_by(&script);
-    let settings = WrittenTls {
+    let settings = RawTls {
         certificate: files.path("secret/tls.crt"),
         key: files.path("secret/tls.key"),
         ca: files.path("secret/ca.crt"),
         node_name: Some("nodes.example.com".to_owned()),
-        ..WrittenTls::default()
+        ..RawTls::default()
     };
     let connector = files.connector("company.pem", Some("first.queue.example.com"));
     let mut cluster = two_nodes(settings, connector).await;
@@ -183,12 +183,12 @@ async fn clients_see_a_certificate_of_certbot_and_nodes_their_own() {
         issue(1)
     );
     let files = Files::made_by(&script);
-    let settings = WrittenTls {
+    let settings = RawTls {
         certificate: files.path("live/fullchain.pem"),
         key: files.path("live/privkey.pem"),
         node_certificate: files.path("node.pem"),
         ca: files.path("own.pem"),
-        ..WrittenTls::default()
+        ..RawTls::default()
     };
     let connector = files.connector("public.pem", Some("queue.example.com"));
     let mut cluster = two_nodes(settings, connector).await;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ticketrail_proto::v1::consumer_service_client::ConsumerServiceClient;
 use ticketrail_proto::v1::{self, consume_request, consume_response};
-use ticketrail_server::WrittenTls;
+use ticketrail_server::RawTls;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::time::{sleep, timeout};
@@ -66,7 +66,7 @@ async fn slow_line(listener: TcpListener, target: String) -> std::io::Result<()>
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn large_messages_reach_a_slow_reader_whole() {
     let (settings, connector) = of_a_new_ca();
-    let settings = WrittenTls {
+    let settings = RawTls {
         require: Some(true),
         ..settings
     };

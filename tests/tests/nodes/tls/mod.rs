@@ -8,7 +8,7 @@ use std::fmt::Debug;
 use std::time::{Duration, SystemTime};
 
 use ticketrail_proto::v1;
-use ticketrail_server::WrittenTls;
+use ticketrail_server::RawTls;
 use ticketrail_tls::{CLUSTER_NAME, Ca, Connector, NODE_NAME, Pem, Trust};
 use tokio::time::{Instant, sleep};
 
@@ -17,19 +17,19 @@ use crate::support::{Cluster, PATIENCE};
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The settings of a node with a certificate of a new CA, and what a client of it connects with.
-fn of_a_new_ca() -> (WrittenTls, Connector) {
+fn of_a_new_ca() -> (RawTls, Connector) {
     let valid = SystemTime::now() - DAY..SystemTime::now() + 365 * DAY;
     let (ca, own) = Ca::create(valid.clone()).unwrap();
     let node = ca
         .issue("a node", &[CLUSTER_NAME, NODE_NAME], valid)
         .unwrap();
     let trust = Trust::read(&Pem::text("the CA", &own.certificate)).unwrap();
-    let settings = WrittenTls {
+    let settings = RawTls {
         certificate: Some(node.certificate),
         key: Some(node.key),
         ca: Some(own.certificate),
         plain_loopback: Some(false),
-        ..WrittenTls::default()
+        ..RawTls::default()
     };
     (settings, Connector::new(trust, None).unwrap())
 }

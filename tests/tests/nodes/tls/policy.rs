@@ -5,7 +5,7 @@ use std::path::Path;
 use ticketrail_proto::v1::backup_response::Frame;
 use ticketrail_proto::v1::cluster_service_client::ClusterServiceClient;
 use ticketrail_proto::v1::{self, TlsPolicy};
-use ticketrail_server::WrittenTls;
+use ticketrail_server::RawTls;
 use ticketrail_server::backup::{BackupWriter, Identity, LogPosition, restore};
 use tonic::{Code, Status};
 use tonic_health::pb::HealthCheckRequest;
@@ -78,12 +78,12 @@ impl Cluster {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn tls_is_required_of_clients_alone_and_health_stays_open() {
     let (settings, connector) = of_a_new_ca();
-    let settings = WrittenTls {
+    let settings = RawTls {
         ca: None,
         between_nodes: Some(false),
         ..settings
     };
-    let on_loopback = WrittenTls {
+    let on_loopback = RawTls {
         plain_loopback: None,
         ..settings.clone()
     };
@@ -149,7 +149,7 @@ async fn a_restored_backup_does_not_keep_the_policy() {
 
     // Whoever has lost the CA with the machines needs no certificate either.
     cluster.stop(0).await.unwrap();
-    (cluster.nodes[0].tls, cluster.connector) = (WrittenTls::default(), None);
+    (cluster.nodes[0].tls, cluster.connector) = (RawTls::default(), None);
     cluster.start_again(0).await;
     cluster.serving().await;
     cluster.writes_through_each_node("mails").await;

@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use tempfile::TempDir;
-use ticketrail_server::WrittenConfig;
+use ticketrail_server::RawConfig;
 use ticketrail_tests::cluster::{Program, Turn, turn};
 
 use super::dev::Dev;
@@ -201,7 +201,7 @@ impl Session {
             .path()
             .join(format!("block-{}.toml", self.files));
         fs::write(&file, &block.text).unwrap();
-        let read = WrittenConfig::read(&file);
+        let read = RawConfig::read(&file);
         read.map(drop).map_err(|error| error.to_string())
     }
 

@@ -1,4 +1,4 @@
-//! The settings as the sources of the configuration have them: each is a field of a struct with `Written` before its
+//! The settings as the sources of the configuration have them: each is a field of a struct with `Raw` before its
 //! name, and what is said of it ends with its default and bounds in brackets, `(default 1 MiB; 1 B to 16 MiB)`,
 //! or with `(required)`.
 
@@ -7,7 +7,7 @@ use std::fs;
 
 const FOLDER: &str = "crates/server/src/config";
 /// Where the sections are named.
-const WHOLE: &str = "WrittenConfig";
+const WHOLE: &str = "RawConfig";
 
 /// A setting of a node.
 #[derive(Clone, Debug)]
@@ -56,7 +56,7 @@ struct Field {
 pub(super) fn settings() -> Vec<Setting> {
     let structs = structs();
     let whole = &structs[WHOLE];
-    let is_section = |field: &&Field| field.kind.starts_with("Written");
+    let is_section = |field: &&Field| field.kind.starts_with("Raw");
     let top = whole.iter().filter(|field| !is_section(field));
     let mut settings: Vec<Setting> = top.map(|field| setting("", "", field)).collect();
     for section in whole.iter().filter(is_section) {
@@ -101,8 +101,8 @@ fn structs() -> BTreeMap<String, Vec<Field>> {
         let mut about = String::new();
         for line in text.lines() {
             let line = line.trim();
-            if let Some(name) = line.strip_prefix("pub struct Written") {
-                let name = format!("Written{}", name.trim_end_matches(" {"));
+            if let Some(name) = line.strip_prefix("pub struct Raw") {
+                let name = format!("Raw{}", name.trim_end_matches(" {"));
                 structs.entry(name.clone()).or_default();
                 current = Some(name);
             } else if line == "}" {

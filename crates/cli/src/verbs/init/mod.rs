@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use serde_json::json;
-use ticketrail_server::WrittenConfig;
+use ticketrail_server::RawConfig;
 
 use self::cluster::{Cluster, Member};
 use self::first_admin::FirstAdmin;
@@ -317,7 +317,7 @@ listen = {metrics}
 
 /// Validates the settings as the node will read them.
 fn check(text: &str) -> Result {
-    let written = toml::from_str::<WrittenConfig>(text).map_err(|error| error.to_string());
+    let written = toml::from_str::<RawConfig>(text).map_err(|error| error.to_string());
     let checked = written.and_then(|written| written.validate().map_err(|error| error.to_string()));
     checked.map(drop).map_err(Failure::Usage)
 }

@@ -8,7 +8,7 @@ use std::process::Command;
 
 use serde_json::Value;
 use tempfile::TempDir;
-use ticketrail_server::WrittenConfig;
+use ticketrail_server::RawConfig;
 use ticketrail_tls::{Certificates, KeyPair, NODE_NAME, Pem, Reload, Settings};
 
 use crate::dev::PROGRAM;
@@ -66,8 +66,8 @@ impl Operator {
         names.map(|name| (name.clone(), self.read(&name))).collect()
     }
 
-    pub(super) fn written(&self, name: &str) -> WrittenConfig {
-        WrittenConfig::read(&self.path(name)).unwrap()
+    pub(super) fn written(&self, name: &str) -> RawConfig {
+        RawConfig::read(&self.path(name)).unwrap()
     }
 
     /// What a node reads that has these settings, or this PEM file and the CA of the folder.

@@ -18,7 +18,7 @@ use super::Cluster;
 use crate::config::is_address;
 use crate::grpc::call::Deadline;
 use crate::limits;
-use crate::members::{self, Wanted};
+use crate::members::{self, MemberChange};
 
 /// What `WatchCluster` sends.
 pub(super) type Watched =
@@ -38,7 +38,7 @@ impl Cluster {
                 client: request.client_address.clone(),
                 peer: request.peer_address.clone(),
             };
-            Wanted::Add { node, address }
+            MemberChange::Add { node, address }
         };
         self.change(&request, wanted).await
     }
@@ -51,13 +51,14 @@ impl Cluster {
         change: fn(NodeId) -> MembersRequest,
     ) -> Result<MembersAnswer, Status> {
         let node = node_id(node)?;
-        self.change(request, Wanted::Other(change(node))).await
+        self.change(request, MemberChange::Other(change(node)))
+            .await
     }
 
     pub(super) async fn change<T>(
         &self,
         request: &Request<T>,
-        wanted: Wanted,
+        wanted: MemberChange,
     ) -> Result<MembersAnswer, Status> {
         self.0.check_forward(request.metadata())?;
         let broker = self.0.on_behalf(request)?;

@@ -19,7 +19,7 @@ use self::members::Watched;
 use super::call::{Deadline, protection_of};
 use super::convert::{self, duration_to_proto};
 use super::stream::Frames;
-use crate::members::Wanted;
+use crate::members::MemberChange;
 use crate::node::SharedNode;
 use crate::tls;
 
@@ -108,7 +108,7 @@ impl ClusterService for Cluster {
     ) -> Result<Response<v1::TransferLeadershipResponse>, Status> {
         let to = NodeId(request.get_ref().node_id);
         let transfer = MembersRequest::Transfer(Some(to).filter(|to| to.0 > 0));
-        let answer = self.change(&request, Wanted::Other(transfer)).await?;
+        let answer = self.change(&request, MemberChange::Other(transfer)).await?;
         Ok(Response::new(v1::TransferLeadershipResponse {
             leader_node_id: answer.leader.map_or(0, |leader| leader.0),
             unchanged: answer.unchanged,

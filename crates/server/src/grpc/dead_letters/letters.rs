@@ -10,7 +10,7 @@ use crate::grpc::convert::{self, Checked};
 use crate::node::Node;
 
 /// Where a part of a queue begins: in which incarnation, and where there.
-type Place = (QueueId, Offset);
+type PageStart = (QueueId, Offset);
 
 pub(super) async fn summarize(
     node: &Node,
@@ -51,7 +51,7 @@ pub(super) async fn summarize(
     })
 }
 
-fn place(page_token: &str, tag: &str) -> Checked<Option<Place>> {
+fn place(page_token: &str, tag: &str) -> Checked<Option<PageStart>> {
     if page_token.is_empty() {
         return Ok(None);
     }

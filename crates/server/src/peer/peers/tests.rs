@@ -24,8 +24,8 @@ async fn peers() -> (Peers, TcpListener) {
     (peers, listener)
 }
 
-fn me(node: NodeId) -> Me {
-    Me {
+fn me(node: NodeId) -> LocalNode {
+    LocalNode {
         cluster_id: 7,
         node,
         boot: BootId(5),

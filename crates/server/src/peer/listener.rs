@@ -15,26 +15,26 @@ pub(crate) fn without_pipelines(
     connections: impl Stream<Item = io::Result<Accepted>> + Send + 'static,
     endpoint: PeerEndpoint,
 ) -> impl Stream<Item = io::Result<Accepted>> {
-    let door = Door {
+    let demultiplexer = Demultiplexer {
         connections: connections.boxed(),
         pipelines: JoinSet::new(),
         told: LogThrottle::default(),
         endpoint,
     };
-    stream::unfold(door, |mut door| async move {
-        let next = door.next().await?;
-        Some((next, door))
+    stream::unfold(demultiplexer, |mut demultiplexer| async move {
+        let next = demultiplexer.next().await?;
+        Some((next, demultiplexer))
     })
 }
 
-struct Door {
+struct Demultiplexer {
     connections: BoxStream<'static, io::Result<Accepted>>,
     pipelines: JoinSet<io::Result<()>>,
     told: LogThrottle,
     endpoint: PeerEndpoint,
 }
 
-impl Door {
+impl Demultiplexer {
     /// Returns the next connection that is not a pipeline.
     async fn next(&mut self) -> Option<io::Result<Accepted>> {
         loop {

@@ -1,4 +1,4 @@
-//! The file `past` of a data folder: the folder's fingerprint (`seal`), what the other members are known to have acknowledged, and which of
+//! The file `past` of a data folder: the folder's fingerprint (`folder_fingerprint`), what the other members are known to have acknowledged, and which of
 //! them the cluster went on without.
 //!
 //! It is written over in place and not synced. An older content is still true, and one that cannot be read only makes the node ask the others.
@@ -16,7 +16,7 @@ use ticketrail_core::digest;
 use ticketrail_proto::peer::PastRecord;
 use ticketrail_raft::{Past, Replica};
 
-use super::seal;
+use super::folder_fingerprint;
 use crate::config::ServerConfig;
 use crate::limits;
 
@@ -44,23 +44,23 @@ pub(super) fn read(config: &ServerConfig, cluster_id: u128) -> Past {
         .ok()
         .and_then(|bytes| decode(&bytes, cluster_id))
         .unwrap_or_default();
-    past.doubt = seal::doubt(folder, &path, record.fingerprint.as_ref());
+    past.doubt = folder_fingerprint::doubt(folder, &path, record.fingerprint.as_ref());
     past.acknowledged = record.acknowledged;
     past.absences = record.absences;
     if past.doubt.is_some() {
         // The keeper retries, and reports a failure.
-        let _ = seal::remove(folder);
+        let _ = folder_fingerprint::remove(folder);
     }
     past
 }
 
 /// Keeps the file up to date, a last time when it is dropped.
-pub(super) struct PastKeeper {
+pub(super) struct ProgressKeeper {
     stop: mpsc::SyncSender<()>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl PastKeeper {
+impl ProgressKeeper {
     pub(super) fn start(folder: &Path, cluster_id: u128, replica: Replica) -> io::Result<Self> {
         let mut writer = Writer {
             folder: folder.to_owned(),
@@ -90,7 +90,7 @@ impl PastKeeper {
     }
 }
 
-impl Drop for PastKeeper {
+impl Drop for ProgressKeeper {
     fn drop(&mut self) {
         // An error means that the writer has already ended.
         let _ = self.stop.send(());
@@ -120,7 +120,7 @@ impl Writer {
         let path = self.folder.join(FILE);
         let is_verified = self.replica.is_disk_verified();
         if !is_verified {
-            seal::remove(&self.folder)?;
+            folder_fingerprint::remove(&self.folder)?;
         }
         let file = match &self.file {
             Some(file) => file,
@@ -142,7 +142,7 @@ impl Writer {
         {
             _ if !is_verified => None,
             Some(fingerprint) => Some(fingerprint),
-            None => Some(seal::make(&self.folder, &path)?),
+            None => Some(folder_fingerprint::make(&self.folder, &path)?),
         };
         let record = PastRecord {
             fingerprint,

@@ -6,12 +6,12 @@ use ticketrail_core::NodeId;
 use ticketrail_raft::PeerAddress;
 use xxhash_rust::xxh3::xxh3_128;
 
+use super::raw::RawConfig;
 use super::validated::{ConfigError, address, invalid, is_address};
-use super::written::WrittenConfig;
 
 /// How a node with an empty folder comes into a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Entrance {
+pub enum JoinMode {
     /// As one of the first members of a new one.
     Bootstrap(Bootstrap),
     /// Through members of one that is there.
@@ -34,9 +34,9 @@ pub struct Bootstrap {
     pub members: BTreeMap<NodeId, PeerAddress>,
 }
 
-impl Entrance {
+impl JoinMode {
     pub(super) fn validate(
-        written: &WrittenConfig,
+        written: &RawConfig,
         node: NodeId,
         cluster_id: Option<u128>,
     ) -> Result<Self, ConfigError> {

@@ -6,19 +6,23 @@ use ticketrail_storage::LogWants;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use crate::host::files::Lent;
+use crate::host::files::ClientFiles;
 use crate::limits;
 use crate::node::SharedNode;
 
 /// Watches what the log needs until `stop` is cancelled.
-pub(super) async fn watch_wants(node: SharedNode, lent: Arc<Lent>, stop: CancellationToken) {
+pub(super) async fn watch_shortages(
+    node: SharedNode,
+    client_files: Arc<ClientFiles>,
+    stop: CancellationToken,
+) {
     let mut told = LogWants::default();
     loop {
         tokio::select! {
             () = sleep(limits::MEASURE_EVERY) => {}
             () = stop.cancelled() => return,
         }
-        lent.take_back();
+        client_files.reclaim();
         let wants = node.broker.replica().log_wants();
         tell(&told, &wants);
         told = wants;

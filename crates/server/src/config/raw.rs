@@ -2,13 +2,13 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-use super::{ConfigError, WrittenSnapshots, WrittenTls, WrittenTracing, WrittenUsers};
+use super::{ConfigError, RawSnapshots, RawTls, RawTracing, RawUsers};
 
 /// The configuration as someone wrote it: nothing is checked, everything may be missing. Flags fill
-/// one, a file another, and [`WrittenConfig::or`] lays them over each other.
+/// one, a file another, and [`RawConfig::or`] lays them over each other.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct WrittenConfig {
+pub struct RawConfig {
     /// Number of this node. A number is never used again once its disk is lost (required; at least 1).
     pub node_id: Option<u64>,
     /// Address for clients, `host:port` (required).
@@ -52,40 +52,40 @@ pub struct WrittenConfig {
     pub election_timeout_ms: Option<u64>,
     /// Encryption, and the proof that a node is one. [TLS](tls.md) explains it.
     #[serde(default)]
-    pub tls: WrittenTls,
+    pub tls: RawTls,
     /// The first user, and the way back in. [Users and rights](users.md) explains them.
     #[serde(default)]
-    pub users: WrittenUsers,
+    pub users: RawUsers,
     /// Limits on what clients may send.
     #[serde(default)]
-    pub limits: WrittenLimits,
+    pub limits: RawLimits,
     /// Compaction of the disk.
     #[serde(default)]
-    pub storage: WrittenStorage,
+    pub storage: RawStorage,
     /// Snapshots and log for nodes that lag.
     #[serde(default)]
-    pub snapshots: WrittenSnapshots,
+    pub snapshots: RawSnapshots,
     /// Stopping the node.
     #[serde(default)]
-    pub stop: WrittenStop,
+    pub stop: RawStop,
     /// Metrics and health checks, for monitoring.
     #[serde(default)]
-    pub metrics: WrittenMetrics,
+    pub metrics: RawMetrics,
     /// The console, which shows the cluster in a browser.
     #[serde(default)]
-    pub console: WrittenConsole,
+    pub console: RawConsole,
     /// The node's log.
     #[serde(default)]
-    pub log: WrittenLog,
+    pub log: RawLog,
     /// Export of spans.
     #[serde(default)]
-    pub tracing: WrittenTracing,
+    pub tracing: RawTracing,
 }
 
 /// Compaction of the disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct WrittenStorage {
+pub struct RawStorage {
     /// Bytes of deleted messages that may stay on disk because they share a file with live ones. Beyond that,
     /// compaction moves the live ones and frees the files (default 1 GiB; at least 64 MiB).
     pub dead_bytes_max: Option<u64>,
@@ -94,7 +94,7 @@ pub struct WrittenStorage {
 /// Stopping the node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct WrittenStop {
+pub struct RawStop {
     /// Time in milliseconds that calls and streams get to end (default 10,000; 1,000 to 600,000).
     pub timeout_ms: Option<u64>,
 }
@@ -102,7 +102,7 @@ pub struct WrittenStop {
 /// The node's log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct WrittenLog {
+pub struct RawLog {
     /// Form of a line: text for people, or one JSON object (default `text`; `text` or `json`).
     pub format: Option<String>,
     /// The lines to write: a level, or directives such as `info,ticketrail_raft=debug` (default
@@ -113,7 +113,7 @@ pub struct WrittenLog {
 /// Metrics and health checks, for monitoring.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct WrittenMetrics {
+pub struct RawMetrics {
     /// Address of `/metrics`, `/healthz` and `/readyz`, `host:port`. It serves plain HTTP, and with `[tls]`
     /// also HTTPS (default off).
     pub listen: Option<String>,
@@ -125,7 +125,7 @@ pub struct WrittenMetrics {
 /// The console, which shows the cluster in a browser.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct WrittenConsole {
+pub struct RawConsole {
     /// Address of the console, `host:port`. On any address except loopback, users need the token from the
     /// node's log (default off).
     pub listen: Option<String>,
@@ -134,7 +134,7 @@ pub struct WrittenConsole {
 /// Limits on what clients may send.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct WrittenLimits {
+pub struct RawLimits {
     /// Largest message body, in bytes (default 1 MiB; 1 B to 16 MiB).
     pub body_bytes_max: Option<usize>,
     /// Most messages in a batch (default 100; 100 to 1,000).
@@ -175,7 +175,7 @@ pub struct WrittenLimits {
     pub backlog_bytes_per_second: Option<u64>,
 }
 
-impl WrittenLimits {
+impl RawLimits {
     fn or(self, other: Self) -> Self {
         Self {
             body_bytes_max: self.body_bytes_max.or(other.body_bytes_max),
@@ -199,7 +199,7 @@ impl WrittenLimits {
     }
 }
 
-impl WrittenConfig {
+impl RawConfig {
     /// Reads a TOML file; a key that is not known is an error.
     pub fn read(path: &Path) -> Result<Self, ConfigError> {
         let unreadable = |why: String| ConfigError::File {
@@ -237,22 +237,22 @@ impl WrittenConfig {
             election_timeout_ms: self.election_timeout_ms.or(other.election_timeout_ms),
             tls: self.tls.or(other.tls),
             users: self.users.or(other.users),
-            storage: WrittenStorage {
+            storage: RawStorage {
                 dead_bytes_max: self.storage.dead_bytes_max.or(other.storage.dead_bytes_max),
             },
             snapshots: self.snapshots.or(other.snapshots),
             limits: self.limits.or(other.limits),
-            stop: WrittenStop {
+            stop: RawStop {
                 timeout_ms: self.stop.timeout_ms.or(other.stop.timeout_ms),
             },
-            log: WrittenLog {
+            log: RawLog {
                 format: self.log.format.or(other.log.format),
                 filter: self.log.filter.or(other.log.filter),
             },
-            console: WrittenConsole {
+            console: RawConsole {
                 listen: self.console.listen.or(other.console.listen),
             },
-            metrics: WrittenMetrics {
+            metrics: RawMetrics {
                 listen: self.metrics.listen.or(other.metrics.listen),
                 queues_max: self.metrics.queues_max.or(other.metrics.queues_max),
             },
