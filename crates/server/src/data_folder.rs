@@ -1,18 +1,23 @@
-//! The disk usage of this node's data folder, as the file system reports it.
+//! This node's data folder: its disk usage as the file system reports it, and its small files.
 
-use std::fs;
-use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
+use std::{fs, io};
 
-use ticketrail_storage::disk::is_of_the_file_system;
+use ticketrail_storage::disk::{is_of_the_file_system, write_small_file};
 use ticketrail_storage::{DiskSpace, disk_space};
 
 /// Maximum depth of nested folders that are scanned.
 const DEPTH_MAX: usize = 4;
 /// Size of a block in `Metadata::blocks`, whatever the file system's own is.
 const BLOCK_BYTES: u64 = 512;
+
+/// Writes a small file durably, on a thread that may block.
+pub(crate) async fn write(folder: &Path, name: &'static str, text: String) -> io::Result<()> {
+    let folder = folder.to_owned();
+    tokio::task::spawn_blocking(move || write_small_file(&folder, name, text.as_bytes())).await?
+}
 
 /// The data folder at one moment.
 #[derive(Debug, Clone, PartialEq, Eq)]

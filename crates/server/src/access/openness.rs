@@ -4,19 +4,18 @@
 //! serves no message meanwhile. But it tells its status and its metrics, and without the file it would tell them to anybody.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
-use std::io::{self, Write};
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use ticketrail_broker::OpenTo;
 use ticketrail_core::Right;
 use ticketrail_proto::v1;
 
-use crate::limits;
 use crate::node::{Node, SharedNode};
+use crate::{data_folder, limits};
 
 const FILE: &str = "open-to";
-const UNFINISHED: &str = "open-to-unfinished";
 const WORDS: [(OpenTo, &str); 4] = [
     (OpenTo::Nothing, "nothing"),
     (OpenTo::Something, "something"),
@@ -74,9 +73,7 @@ impl OpennessFile {
                 );
             }
             if now != self.kept {
-                let folder = self.folder.clone();
-                let written = tokio::task::spawn_blocking(move || write(&folder, now)).await;
-                if let Err(error) = written.unwrap_or_else(|error| Err(io::Error::other(error))) {
+                if let Err(error) = write(&self.folder, now).await {
                     tracing::warn!(%error, file = FILE, "a file in the data folder cannot be written, and is tried again");
                     tokio::time::sleep(limits::OPENNESS_WRITE_AGAIN).await;
                     continue;
@@ -88,13 +85,10 @@ impl OpennessFile {
     }
 }
 
-fn write(folder: &Path, open_to: OpenTo) -> io::Result<()> {
+async fn write(folder: &Path, open_to: OpenTo) -> io::Result<()> {
     let word = WORDS.iter().find(|(known, _)| *known == open_to);
-    let mut file = File::create(folder.join(UNFINISHED))?;
-    writeln!(file, "{}", word.map_or("", |(_, word)| word))?;
-    file.sync_all()?;
-    fs::rename(folder.join(UNFINISHED), folder.join(FILE))?;
-    File::open(folder)?.sync_all()
+    let line = format!("{}\n", word.map_or("", |(_, word)| word));
+    data_folder::write(folder, FILE, line).await
 }
 
 /// How open a cluster is at least, by a member's answer. Releases without users say nothing.
@@ -127,15 +121,15 @@ impl Node {
 mod tests {
     use super::*;
 
-    #[test]
-    fn the_file_comes_before_the_settings_and_a_damaged_one_means_closed() {
+    #[tokio::test]
+    async fn the_file_comes_before_the_settings_and_a_damaged_one_means_closed() {
         let folder = tempfile::tempdir().unwrap();
         let presumed = |closed, told| OpennessFile::open(folder.path(), closed, told).presumed();
         assert_eq!(presumed(false, OpenTo::Everything), OpenTo::Everything);
         assert_eq!(presumed(true, OpenTo::Everything), OpenTo::Nothing);
         assert_eq!(presumed(false, OpenTo::Something), OpenTo::Something);
         for (open_to, _) in WORDS {
-            write(folder.path(), open_to).unwrap();
+            write(folder.path(), open_to).await.unwrap();
             assert_eq!(presumed(true, OpenTo::Everything), open_to);
         }
         fs::write(folder.path().join(FILE), "every").unwrap();

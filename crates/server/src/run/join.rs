@@ -1,8 +1,7 @@
 //! `--join`: a node with a new id asks the members to take it in, and to make it a voter when it has
 //! caught up. All of it can be repeated: after a crash the next start goes on where this one was.
 
-use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use futures::future::join_all;
 use ticketrail_broker::{Link, OpenTo};
@@ -17,11 +16,11 @@ use tonic::{Request, Status};
 
 use super::RunError;
 use crate::access::{AS_NODE, open_to_as_told};
-use crate::limits;
 use crate::log_throttle::LogThrottle;
 use crate::members::reason_of;
 use crate::peer::{Peers, channel_to_client_port};
 use crate::tls::{Encryption, Party};
+use crate::{data_folder, limits};
 
 /// Says, in the data folder, that the node is still to become a voter: one that an operator demotes
 /// later is not promoted again by a restart.
@@ -136,7 +135,7 @@ pub(super) async fn join(replica: &Replica, peers: &Peers, joining: Joining) {
     let to_vote = joining.folder.join(TO_VOTE);
     if !replica.is_initialized()
         && joining.votes
-        && let Err(error) = note(&joining.folder, &to_vote).await
+        && let Err(error) = data_folder::write(&joining.folder, TO_VOTE, String::new()).await
     {
         return replica.fail(&format!(
             "the disk refuses to create `{}`: {error}",
@@ -215,12 +214,6 @@ async fn reaches_leader(replica: &Replica, peers: &Peers, is_told: &mut bool) ->
         sleep(limits::ENTER_AGAIN).await;
     }
     false
-}
-
-/// Creates an empty file that survives a power cut.
-async fn note(folder: &Path, file: &Path) -> io::Result<()> {
-    tokio::fs::File::create(file).await?.sync_all().await?;
-    tokio::fs::File::open(folder).await?.sync_all().await
 }
 
 /// Asks the members in turn until one answers OK; `false` when none ever will, which fails the replica.

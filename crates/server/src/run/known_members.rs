@@ -4,17 +4,17 @@
 //! The file is only a hint: if it is missing or old, only the members in the configuration are asked.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::{self, Write};
+use std::fs;
+use std::io;
 use std::path::Path;
 
 use ticketrail_core::NodeId;
 use ticketrail_raft::PeerAddress;
+use ticketrail_storage::disk::write_small_file;
 
 use crate::config;
 
 const FILE: &str = "members";
-const UNFINISHED: &str = "members-unfinished";
 
 /// Reads the stored members; empty if the file is missing or unreadable.
 pub(super) fn read(data_dir: &Path) -> BTreeMap<NodeId, PeerAddress> {
@@ -35,11 +35,7 @@ pub(super) fn read(data_dir: &Path) -> BTreeMap<NodeId, PeerAddress> {
 /// Stores the members in the file.
 pub(super) fn write(data_dir: &Path, members: &BTreeMap<NodeId, PeerAddress>) -> io::Result<()> {
     let text: Vec<String> = members.iter().map(config::member_text).collect();
-    let unfinished = data_dir.join(UNFINISHED);
-    let mut file = File::create(&unfinished)?;
-    writeln!(file, "{}", text.join(","))?;
-    file.sync_all()?;
-    fs::rename(unfinished, data_dir.join(FILE))
+    write_small_file(data_dir, FILE, (text.join(",") + "\n").as_bytes())
 }
 
 #[cfg(test)]

@@ -10,14 +10,13 @@ use ticketrail_broker::{Broker, has_quorum};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_raft::{PeerAddress, Status};
 use tokio::fs;
-use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, sleep};
 
 use crate::config::{JoinMode, ServerConfig, is_reachable};
-use crate::limits;
 use crate::log_throttle::LogThrottle;
 use crate::members::addresses::{leads_here, set_own};
 use crate::peer::Peers;
+use crate::{data_folder, limits};
 
 /// Two lines: where the settings said that the node is reached, and where it listened.
 const FILE: &str = "addresses";
@@ -28,7 +27,7 @@ pub(super) struct OwnAddress {
     listens: PeerAddress,
     /// The address was set explicitly. Otherwise it is just the listen address, and the cluster may know a better name for that.
     is_given: bool,
-    file: PathBuf,
+    folder: PathBuf,
 }
 
 impl OwnAddress {
@@ -41,13 +40,15 @@ impl OwnAddress {
             is_given: config.join_mode != JoinMode::None || config.address != listens,
             address: config.address.clone(),
             listens,
-            file: config.data_dir.join(FILE),
+            folder: config.data_dir.clone(),
         }
     }
 
     /// Waits for a leader. If that is this node, and it has moved, tells the cluster.
     pub(super) async fn tell(self, broker: Broker, peers: Peers) {
-        let before = fs::read_to_string(&self.file).await.unwrap_or_default();
+        let before = fs::read_to_string(self.folder.join(FILE))
+            .await
+            .unwrap_or_default();
         let mut told = LogThrottle::default();
         loop {
             let status = broker.replica().status();
@@ -66,7 +67,7 @@ impl OwnAddress {
         }
         let now = format!("{}\n{}\n", line(&self.address), line(&self.listens));
         if now != before
-            && let Err(error) = self.keep(&now).await
+            && let Err(error) = data_folder::write(&self.folder, FILE, now).await
         {
             tracing::warn!(%error, "this node's addresses cannot be written down");
         }
@@ -110,15 +111,6 @@ impl OwnAddress {
             tracing::info!(from, to, "this node has moved, as its settings say");
         }
         Ok(())
-    }
-
-    async fn keep(&self, text: &str) -> std::io::Result<()> {
-        let unfinished = self.file.with_extension("unfinished");
-        let mut file = fs::File::create(&unfinished).await?;
-        file.write_all(text.as_bytes()).await?;
-        file.flush().await?;
-        file.sync_all().await?;
-        fs::rename(unfinished, &self.file).await
     }
 }
 

@@ -3,16 +3,16 @@
 //! The log has the policy, but a node that starts knows only its checkpoint until a leader tells it more. Without this file it would
 //! accept strangers meanwhile. And a node whose settings have lost their `[tls]` would serve its data to anybody.
 
-use std::fs::{self, File};
-use std::io::{self, Write};
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use ticketrail_core::TlsPolicy;
+use ticketrail_storage::disk::write_small_file;
 
 use super::{Encryption, word};
 
 const FILE: &str = "tls-policy";
-const UNFINISHED: &str = "tls-policy-unfinished";
 const BY_CLUSTER: &str = "cluster";
 const BY_SETTINGS: &str = "settings";
 
@@ -112,12 +112,8 @@ impl PolicyFile {
         } else {
             BY_SETTINGS
         };
-        let unfinished = self.folder.join(UNFINISHED);
-        let mut file = File::create(&unfinished)?;
-        writeln!(file, "{:032x} {} {by}", self.cluster_id, word(kept.policy))?;
-        file.sync_all()?;
-        fs::rename(unfinished, self.folder.join(FILE))?;
-        File::open(&self.folder)?.sync_all()
+        let line = format!("{:032x} {} {by}\n", self.cluster_id, word(kept.policy));
+        write_small_file(&self.folder, FILE, line.as_bytes())
     }
 }
 

@@ -13,6 +13,7 @@ mod os;
 mod power_cut;
 mod shortage;
 pub mod sim;
+mod small_file;
 mod space;
 
 use std::io;
@@ -26,6 +27,7 @@ pub use os::{OsDisk, create_private_folder};
 #[cfg(feature = "power-cut")]
 pub use power_cut::PowerCutDisk;
 pub use shortage::{is_out_of_files, is_shortage};
+pub use small_file::write_small_file;
 pub use space::{DiskSpace, disk_space, is_full};
 
 /// A folder of files. Names are plain file names; nothing from a user ever becomes one.
