@@ -2,9 +2,11 @@
 //! error that is closed, full or blocked costs lines, which are counted, and nothing else.
 
 use std::collections::VecDeque;
-use std::io;
 use std::sync::{Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
-use std::thread;
+use std::{io, thread};
+
+use rustix::event::{PollFd, PollFlags, poll};
+use rustix::stdio::stderr;
 
 use crate::limits;
 
@@ -166,10 +168,7 @@ impl Output {
 
     fn write(&mut self, mut bytes: &[u8]) -> io::Result<()> {
         while !bytes.is_empty() {
-            // SAFETY: the call reads these bytes, which live through it.
-            let written =
-                unsafe { libc::write(libc::STDERR_FILENO, bytes.as_ptr().cast(), bytes.len()) };
-            match usize::try_from(written).map_err(|_| io::Error::last_os_error()) {
+            match rustix::io::write(stderr(), bytes).map_err(io::Error::from) {
                 Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
                 Ok(written) => {
                     bytes = &bytes[written..];
@@ -186,11 +185,6 @@ impl Output {
 
 /// Another process that shares the pipe may have made it non-blocking.
 fn wait_until_writable() {
-    let mut asked = libc::pollfd {
-        fd: libc::STDERR_FILENO,
-        events: libc::POLLOUT,
-        revents: 0,
-    };
-    // SAFETY: the call gets one value of ours that lives through it. Whatever it finds, the next write tells.
-    unsafe { libc::poll(&raw mut asked, 1, -1) };
+    // The next write reports any error.
+    let _ = poll(&mut [PollFd::new(&stderr(), PollFlags::OUT)], None);
 }

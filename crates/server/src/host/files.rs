@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::os::fd::RawFd;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use rustix::process::{Resource, getrlimit, setrlimit};
 use tokio_util::sync::CancellationToken;
 
 use crate::limits;
@@ -17,11 +18,11 @@ pub(crate) const ADVICE: &str =
 
 /// Raises the limit to what this process may have.
 pub(crate) fn raise_limit(wanted: u64) {
-    let mut raised = both_limits();
-    raised.rlim_cur = raised.rlim_max;
-    // SAFETY: the call reads a value of ours that lives through it. If it fails, the limit is as it was.
-    unsafe { libc::setrlimit(libc::RLIMIT_NOFILE, &raw const raised) };
-    let files = both_limits().rlim_cur;
+    let mut raised = getrlimit(Resource::Nofile);
+    raised.current = raised.maximum;
+    // A failure leaves the limit as it was, which is checked next.
+    let _ = setrlimit(Resource::Nofile, raised);
+    let files = limit() as u64;
     if files < wanted {
         tracing::warn!(
             files,
@@ -111,17 +112,8 @@ impl Drop for ClientFile {
 
 /// How many files this process may have open now.
 pub(crate) fn limit() -> RawFd {
-    RawFd::try_from(both_limits().rlim_cur).unwrap_or(RawFd::MAX)
-}
-
-fn both_limits() -> libc::rlimit {
-    let mut limit = libc::rlimit {
-        rlim_cur: libc::RLIM_INFINITY,
-        rlim_max: libc::RLIM_INFINITY,
-    };
-    // SAFETY: the call writes to a value of ours that lives through it. If it fails, no limit is known.
-    unsafe { libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit) };
-    limit
+    let limit = getrlimit(Resource::Nofile).current;
+    RawFd::try_from(limit.unwrap_or(u64::MAX)).unwrap_or(RawFd::MAX)
 }
 
 fn share(limit: RawFd) -> usize {
@@ -131,7 +123,7 @@ fn share(limit: RawFd) -> usize {
 
 /// Counts free numbers until there are `enough`. The lowest are taken first, so this begins at the top.
 fn free(limit: RawFd, enough: usize) -> usize {
-    // SAFETY: the call only asks, and may do so of any number.
+    // SAFETY: the call only asks, and may do so of any number. The safe wrappers take only open descriptors.
     let is_free = |number: &RawFd| unsafe { libc::fcntl(*number, libc::F_GETFD) } == -1;
     (0..limit).rev().filter(is_free).take(enough).count()
 }

@@ -2,6 +2,9 @@
 
 use std::fs;
 
+use rustix::param::{clock_ticks_per_second, page_size};
+use rustix::process::{Resource, getrlimit};
+
 /// The process.
 #[derive(Debug, Default)]
 pub(super) struct Process {
@@ -21,23 +24,17 @@ impl Process {
             .map(|(_, fields)| fields.split_whitespace().collect())
             .unwrap_or_default();
         let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
-        let ticks = |number| Some(field(number)? as f64 / setting(libc::_SC_CLK_TCK)? as f64);
+        let ticks = |number| Some(field(number)? as f64 / clock_ticks_per_second() as f64);
         let cpu_seconds = ticks(14).zip(ticks(15)).map(|(user, system)| user + system);
         let pages = field(24);
         Self {
             cpu_seconds,
-            resident_bytes: pages.and_then(|pages| Some(pages * setting(libc::_SC_PAGESIZE)?)),
+            resident_bytes: pages.map(|pages| pages * page_size() as u64),
             start_seconds: ticks(22).zip(booted()).map(|(since, boot)| since + boot),
             open_fds: fs::read_dir("/proc/self/fd").map(Iterator::count).ok(),
-            max_fds: max_fds(),
+            max_fds: getrlimit(Resource::Nofile).current,
         }
     }
-}
-
-fn setting(name: libc::c_int) -> Option<u64> {
-    // SAFETY: has no memory effects.
-    let value = unsafe { libc::sysconf(name) };
-    u64::try_from(value).ok().filter(|value| *value > 0)
 }
 
 /// When the machine started, seconds since 1970.
@@ -45,14 +42,6 @@ fn booted() -> Option<f64> {
     let stat = fs::read_to_string("/proc/stat").ok()?;
     let line = stat.lines().find_map(|line| line.strip_prefix("btime "))?;
     line.trim().parse().ok()
-}
-
-fn max_fds() -> Option<u64> {
-    let limits = fs::read_to_string("/proc/self/limits").ok()?;
-    let line = limits
-        .lines()
-        .find(|line| line.starts_with("Max open files"))?;
-    line.split_whitespace().nth(3)?.parse().ok()
 }
 
 #[cfg(test)]
