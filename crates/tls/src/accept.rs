@@ -43,13 +43,16 @@ pub enum ClientProtocol {
     Grpc,
     /// HTTP/1.1.
     Http,
+    /// A protocol without a name in ALPN. Its clients are asked for a certificate, as those of gRPC are.
+    Other,
 }
 
 impl ClientProtocol {
-    pub(crate) fn alpn(self) -> &'static [u8] {
+    pub(crate) fn alpn(self) -> Option<&'static [u8]> {
         match self {
-            Self::Grpc => b"h2",
-            Self::Http => b"http/1.1",
+            Self::Grpc => Some(b"h2"),
+            Self::Http => Some(b"http/1.1"),
+            Self::Other => None,
         }
     }
 }
@@ -78,6 +81,7 @@ pub(crate) struct Configs {
     pub(crate) checked: Checked,
     grpc: Arc<ServerConfig>,
     http: Arc<ServerConfig>,
+    other: Arc<ServerConfig>,
     nodes: Option<(Arc<ServerConfig>, ClientConfig)>,
 }
 
@@ -92,17 +96,18 @@ impl Configs {
                 .with_safe_default_protocol_versions()
                 .expect(HAS_THE_VERSIONS);
             // A browser that is asked for a certificate would prompt its user.
-            let asks = protocol == ClientProtocol::Grpc && checked.trust_of_clients().is_some();
+            let asks = protocol != ClientProtocol::Http && checked.trust_of_clients().is_some();
             let config = match asks {
                 true => config.with_client_cert_verifier(Arc::new(AnyClient)),
                 false => config.with_no_client_auth(),
             };
             let config = config.with_cert_resolver(by_name.clone());
-            serving(config, &[protocol.alpn()])
+            serving(config, protocol.alpn().as_slice())
         };
         Self {
             grpc: for_clients(ClientProtocol::Grpc),
             http: for_clients(ClientProtocol::Http),
+            other: for_clients(ClientProtocol::Other),
             nodes: checked.nodes.as_ref().map(for_nodes),
             checked,
         }
@@ -184,6 +189,7 @@ impl Certificates {
         let config = match protocol {
             ClientProtocol::Grpc => Arc::clone(&self.configs().grpc),
             ClientProtocol::Http => Arc::clone(&self.configs().http),
+            ClientProtocol::Other => Arc::clone(&self.configs().other),
         };
         let stream = accept(stream, config, &self.turns().of_clients).await?;
         Ok(Stream::tls(stream))

@@ -95,7 +95,7 @@ impl Connector {
             }
             None => builder(verifier).with_no_client_auth(),
         });
-        config.alpn_protocols = vec![ClientProtocol::Grpc.alpn().to_vec()];
+        config.alpn_protocols = Vec::from_iter(ClientProtocol::Grpc.alpn().map(Vec::from));
         let handshake = TlsConnector::from(Arc::new(config)).connect(name, ReadAhead::new(stream));
         let shaken = timeout(limits::HANDSHAKE_WAIT_MAX, handshake).await;
         let shaken = shaken.map_err(|_| late("it did not answer the TLS handshake in time"))?;
