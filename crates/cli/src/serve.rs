@@ -8,9 +8,10 @@ use std::path::Path;
 
 use ticketrail_client::ClientOptions;
 use ticketrail_console::{Console, Options};
+use ticketrail_gateway::listen::files::has_files_to_spare;
+use ticketrail_grpc::Grpc;
 use ticketrail_server::{
-    RawConfig, RawConsole, RawLog, RawMetrics, RawTls, ServerConfig, has_files_to_spare,
-    standard_error,
+    RawConfig, RawConsole, RawLog, RawMetrics, RawTls, ServerConfig, standard_error,
 };
 use tokio::net::lookup_host;
 
@@ -42,7 +43,10 @@ async fn serve(args: Serve) -> Result {
     let console = console(&config).await?;
     let stop = crate::signals::to_stop_node(|| standard_error::end(&[]));
     let data_dir = config.data_dir.clone();
-    let running = ticketrail_server::run(config, stop);
+    let grpc = Grpc {
+        reflection: config.reflection,
+    };
+    let running = ticketrail_server::run(config, grpc, stop);
     let pages = async {
         if let Some(console) = console
             && let Err(error) = console.serve(pending()).await

@@ -29,6 +29,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use std::{env, fs, io, thread};
 
 use anyhow::{Context as _, bail};
+use ticketrail_grpc::Grpc;
 use ticketrail_server::{Listeners, Machine, RawConfig, end_at_a_panic, run_with, standard_error};
 use ticketrail_storage::disk::PowerCutDisk;
 use ticketrail_storage::{Disk, DiskFile, disk::DiskLock};
@@ -78,7 +79,10 @@ async fn serve() -> anyhow::Result<()> {
     let faults = env::var_os("TICKETRAIL_FAULTS").context("TICKETRAIL_FAULTS names a folder")?;
     let faults = Faults::from(faults);
     tokio::spawn(faults.clone().plant_panics());
-    let listeners = Listeners::bind(&config).await?;
+    let grpc = Grpc {
+        reflection: config.reflection,
+    };
+    let listeners = Listeners::bind(&config, grpc).await?;
     let mut terminate = signal(SignalKind::terminate())?;
     let stop = async move {
         // The end of the stream of signals is an end, too.

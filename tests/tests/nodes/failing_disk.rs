@@ -13,7 +13,7 @@ use ticketrail_storage::{Disk, DiskFile, DiskLock, OsDisk};
 use tokio::net::TcpListener;
 use tokio::time::timeout;
 
-use crate::support::{PATIENCE, channel, item};
+use crate::support::{PATIENCE, channel, grpc_on, item};
 
 struct FailingDisk {
     real: OsDisk,
@@ -116,7 +116,10 @@ async fn a_node_whose_disk_refuses_to_sync_stops_and_confirms_nothing() {
         }),
         ..Machine::default()
     };
-    let listeners = Listeners { clients, peers };
+    let listeners = Listeners {
+        clients: grpc_on(clients),
+        peers,
+    };
     let config = config.validate().unwrap();
     let running = tokio::spawn(run_with(config, listeners, machine, std::future::pending()));
 

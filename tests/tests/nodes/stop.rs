@@ -11,7 +11,7 @@ use tonic::{Code, Status};
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
 
-use crate::support::{Cluster, PATIENCE, channel, item, seconds};
+use crate::support::{Cluster, GRPC, PATIENCE, channel, item, seconds};
 
 #[track_caller]
 fn shutting_down(status: &Status) {
@@ -193,7 +193,7 @@ async fn a_folder_of_another_cluster_or_an_empty_one_is_refused() {
         ..cluster.config(0)
     };
     let never = std::future::pending::<()>;
-    let error = ticketrail_server::run(other.validate().unwrap(), never())
+    let error = ticketrail_server::run(other.validate().unwrap(), GRPC, never())
         .await
         .unwrap_err();
     assert!(error.to_string().contains("`cluster_id` says"), "{error}");
@@ -202,7 +202,7 @@ async fn a_folder_of_another_cluster_or_an_empty_one_is_refused() {
         data_dir: Some(cluster.folder().join("empty")),
         ..cluster.config(0)
     };
-    let error = ticketrail_server::run(empty.validate().unwrap(), never())
+    let error = ticketrail_server::run(empty.validate().unwrap(), GRPC, never())
         .await
         .unwrap_err();
     assert!(error.to_string().contains("give `bootstrap`"), "{error}");
@@ -211,7 +211,7 @@ async fn a_folder_of_another_cluster_or_an_empty_one_is_refused() {
         bootstrap: None,
         ..cluster.config(0)
     };
-    let error = ticketrail_server::run(other_node.validate().unwrap(), never())
+    let error = ticketrail_server::run(other_node.validate().unwrap(), GRPC, never())
         .await
         .unwrap_err();
     assert!(error.to_string().contains("node"), "{error}");

@@ -11,6 +11,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use hyper_util::rt::TokioIo;
 use tempfile::TempDir;
+use ticketrail_gateway::Port;
+use ticketrail_grpc::Grpc;
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::cluster_service_client::ClusterServiceClient;
 use ticketrail_proto::v1::consumer_service_client::ConsumerServiceClient;
@@ -125,12 +127,12 @@ impl Cluster {
         let mut listeners = Vec::new();
         for (id, tls) in (1..).zip(each) {
             let bound = Listeners {
-                clients: loopback("0").await,
+                clients: grpc_on(loopback("0").await),
                 peers: loopback("0").await,
             };
             nodes.push(Node {
                 id,
-                client_address: bound.clients.local_addr().unwrap().to_string(),
+                client_address: bound.clients[0].listener.local_addr().unwrap().to_string(),
                 peer_address: bound.peers.local_addr().unwrap().to_string(),
                 tls,
                 stop: None,
@@ -247,7 +249,7 @@ impl Cluster {
     pub(crate) async fn start_again(&mut self, place: usize) {
         let node = &self.nodes[place];
         let bound = Listeners {
-            clients: listen(&node.client_address).await,
+            clients: grpc_on(listen(&node.client_address).await),
             peers: listen(&node.peer_address).await,
         };
         self.run(place, bound);
@@ -429,4 +431,12 @@ pub(crate) fn bodies(deliveries: &[v1::Delivery]) -> Vec<String> {
         String::from_utf8(delivery.message.as_ref().unwrap().body.to_vec()).unwrap()
     };
     deliveries.iter().map(body).collect()
+}
+
+/// The protocol of the nodes.
+pub(crate) const GRPC: Grpc = Grpc { reflection: true };
+
+/// The ports of a node whose clients speak only gRPC.
+pub(crate) fn grpc_on(listener: TcpListener) -> Vec<Port> {
+    vec![Port::new(GRPC, listener)]
 }

@@ -13,9 +13,11 @@ const GUARANTEES: &str = "docs/guarantees.md";
 const LIMITS_PAGE: &str = "docs/limits.md";
 const OPERATIONS: &str = "docs/operations.md";
 /// Where the limits are.
-const LIMITS: [&str; 3] = [
+const LIMITS: [&str; 5] = [
     "crates/broker/src/input/limits.rs",
     "crates/core/src/data/limits.rs",
+    "crates/gateway/src/limits.rs",
+    "crates/grpc/src/limits.rs",
     "crates/server/src/limits.rs",
 ];
 /// Where tests are.

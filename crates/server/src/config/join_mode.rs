@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use ticketrail_core::NodeId;
+use ticketrail_gateway::cluster::is_address;
 use ticketrail_raft::PeerAddress;
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::raw::RawConfig;
-use super::validated::{ConfigError, address, invalid, is_address};
+use super::validated::{ConfigError, address, invalid};
 
 /// How a node with an empty folder comes into a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -21,6 +21,6 @@ pub use raw::{RawConfig, RawConsole, RawLimits, RawLog, RawMetrics, RawStop};
 pub use snapshots::{RawSnapshots, Snapshots};
 pub use tls::{RawTls, TlsConfig};
 pub use tracing::RawTracing;
-pub use users::{RawUsers, UsersConfig};
+pub use users::{RawUsers, UsersConfig, new_token};
+pub(crate) use validated::is_reachable;
 pub use validated::{ConfigError, LogConfig, LogFormat, MetricsConfig, ServerConfig};
-pub(crate) use validated::{is_address, is_reachable};

@@ -160,7 +160,7 @@ pub struct RawLimits {
     /// The node refuses publishes when so many entries are committed but not yet applied (default 4,096; at
     /// least 1).
     pub apply_lag_entries_max: Option<u32>,
-    /// Connections of clients. The process needs an open file for each (default 16,384; at least 1).
+    /// Connections of clients, on all their ports together. The process needs an open file for each (default 16,384; at least 1).
     pub connections_max: Option<u32>,
     /// Open publish streams (default 8,192, or as many as the memory allows; at least 1, at most 512 per GiB
     /// of `memory_bytes_max`).

@@ -1,9 +1,10 @@
 //! Section `[tracing]`: where spans of messages go.
 
 use serde::Deserialize;
+use ticketrail_gateway::cluster::is_address;
 
 use super::ConfigError;
-use super::validated::{invalid, is_address};
+use super::validated::invalid;
 
 /// Section `[tracing]`, not yet validated.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]

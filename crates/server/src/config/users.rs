@@ -50,6 +50,13 @@ impl RawUsers {
     }
 }
 
+/// A new token for the first user, and the value of `users.first_admin_token_sha256` that belongs to it.
+#[must_use]
+pub fn new_token() -> (String, String) {
+    let (token, hash) = TokenHash::new_token(rand::random);
+    (token, hash.to_string())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

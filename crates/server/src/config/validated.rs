@@ -5,8 +5,8 @@ use std::time::Duration;
 use thiserror::Error;
 use ticketrail_broker::MessageLimits;
 use ticketrail_core::NodeId;
+use ticketrail_gateway::cluster::is_address;
 use ticketrail_raft::{ELECTION_TIMEOUT_DEFAULT, PeerAddress};
-use tonic::transport::Uri;
 
 use super::join_mode::{JoinMode, cluster_id};
 use super::overload::{OverloadLimits, overload_limits};
@@ -260,15 +260,6 @@ pub(super) fn address(setting: &'static str, text: String) -> Result<String, Con
         return Ok(text);
     }
     Err(invalid(setting, "`host:port`", text))
-}
-
-/// Whether a text is `host:port`.
-pub(crate) fn is_address(text: &str) -> bool {
-    let Ok(url) = format!("http://{text}").parse::<Uri>() else {
-        return false;
-    };
-    url.authority()
-        .is_some_and(|all| all.as_str() == text && !text.contains('@') && all.port_u16().is_some())
 }
 
 /// Whether others can reach a node there.

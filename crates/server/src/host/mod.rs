@@ -1,7 +1,9 @@
-//! What the machine has, and what this process takes of it.
+//! What the machine has, what this process takes of it, and how the process logs and ends.
 
 mod control_group;
-pub(crate) mod files;
+pub(crate) mod data_folder;
+pub(crate) mod panics;
+pub mod standard_error;
 
 use std::fs::{self, File};
 use std::io::{self, Seek};

@@ -1,12 +1,12 @@
 //! Who may read the metrics. They name all queues, so it takes the right to watch them all.
 
-use hyper::header::{HeaderMap, USER_AGENT};
+use hyper::header::{AUTHORIZATION, HeaderMap, USER_AGENT};
 use ticketrail_broker::{Broker, OpenTo};
 use ticketrail_core::Right;
+use ticketrail_gateway::access::{Login, Presented};
 use ticketrail_proto::error::{Problem, Reason, Wanted};
 use tokio::time::Instant;
 
-use crate::access::Login;
 use crate::limits;
 
 const ALL: Wanted<'static> = Wanted {
@@ -30,7 +30,8 @@ pub(super) async fn check(
     let program: String = program.take(limits::PROGRAM_CHARS_MAX).collect();
     login.source().introduce(&program);
     let deadline = Instant::now() + limits::SCRAPER_WAIT_MAX;
-    let caller = login.caller(broker, headers, deadline).await?;
+    let presented = Presented::Header(headers.get(AUTHORIZATION).map(|value| value.as_bytes()));
+    let caller = login.caller(broker, presented, deadline).await?;
     let required = caller.require_everywhere(ALL.right, ALL.namespace).await;
     match (required, OpenTo::of(&caller.row()) >= OpenTo::Watching) {
         (_, true) => Ok(()),

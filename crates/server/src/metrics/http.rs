@@ -12,6 +12,10 @@ use hyper::header::{CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE};
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use ticketrail_gateway::listen::files::ListenerKind;
+use ticketrail_gateway::listen::{Acceptor, ClientProtocol, Connection, ListenerConfig, Opening};
+use ticketrail_gateway::metrics::Connections;
+use ticketrail_gateway::tls::Encryption;
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
@@ -20,12 +24,8 @@ use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 
-use super::{Connections, MetricSources, access, text};
-use crate::access::Login;
-use crate::host::files::ListenerKind;
+use super::{MetricSources, access, text};
 use crate::limits;
-use crate::listen::{ListenerConfig, accept};
-use crate::tls::Encryption;
 
 type Body = UnsyncBoxBody<Bytes, Infallible>;
 
@@ -49,24 +49,25 @@ pub(crate) async fn serve(
 ) {
     let mut connections = JoinSet::new();
     let config = ListenerConfig {
+        kind: ListenerKind::Scraper,
         connections_max: limits::SCRAPERS_MAX,
         counts,
-        greeting_wait: limits::SCRAPER_WAIT_MAX,
-        connection_bytes_max: 0,
-        admission: None,
-        clients: None,
-        kind: ListenerKind::Scraper,
-        client_files: None,
         encryption,
+        clients: None,
     };
-    let mut accepted = Box::pin(accept(listener, stop.clone(), config));
+    let opening = Opening {
+        alpn: ClientProtocol::Http,
+        greeting_bytes: limits::GREETING_BYTES,
+        greeting_wait: limits::SCRAPER_WAIT_MAX,
+        ..Opening::new("metrics")
+    };
+    let mut accepted = Acceptor::new(config, stop.clone()).accept(listener, opening);
     loop {
         tokio::select! {
             Some(connection) = accepted.next() => {
-                let Ok(connection) = connection else { continue };
-                let (started, login) = (Arc::clone(&started), connection.login());
+                let (started, scraper) = (Arc::clone(&started), Arc::clone(connection.connection()));
                 let service = service_fn(move |request| {
-                    answer(Arc::clone(&started), Arc::clone(&login), request)
+                    answer(Arc::clone(&started), Arc::clone(&scraper), request)
                 });
                 let served = hyper::server::conn::http1::Builder::new()
                     .timer(TokioTimer::new())
@@ -87,7 +88,7 @@ pub(crate) async fn serve(
 
 async fn answer(
     started: Started,
-    login: Arc<Login>,
+    scraper: Arc<Connection>,
     request: Request<Incoming>,
 ) -> Result<Response<Body>, Infallible> {
     if !matches!(*request.method(), Method::GET | Method::HEAD) {
@@ -98,7 +99,8 @@ async fn answer(
     };
     let (request, _) = request.into_parts();
     if matches!(request.uri.path(), "/metrics" | "/targets")
-        && let Err(problem) = access::check(&sources.node.broker, &login, &request.headers).await
+        && let Err(problem) =
+            access::check(&sources.node.broker, &scraper.login, &request.headers).await
     {
         return Ok(refused(&problem));
     }
@@ -178,7 +180,7 @@ fn healthz(sources: &MetricSources) -> Response<Body> {
 
 /// Readiness: reports whether this node serves clients.
 fn readyz(sources: &MetricSources) -> Response<Body> {
-    match sources.node.health().unwell {
+    match sources.gateway.health().unwell {
         None => plain(StatusCode::OK, "ready\n"),
         Some(why) => plain(
             StatusCode::SERVICE_UNAVAILABLE,

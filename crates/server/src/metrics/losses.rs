@@ -2,9 +2,9 @@
 
 use ticketrail_broker::{Loss, Losses};
 use ticketrail_core::split_group;
+use ticketrail_gateway::metrics::OTHERS;
 
 use super::names as n;
-use super::scrape::OTHERS;
 use super::text::Text;
 
 pub(super) fn write(losses: &Losses, text: &mut Text) {

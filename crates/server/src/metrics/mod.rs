@@ -1,17 +1,14 @@
 //! The node's HTTP endpoints for monitoring: `/metrics` for Prometheus, `/healthz` and
 //! `/readyz` for process supervisors.
 //!
-//! Numbers are counted where things happen (`ticketrail-storage`, `-raft`, `-broker`, and [`Calls`] and
-//! [`Connections`] here) and read when someone asks. Every name, label and help text is in [`names`].
+//! Numbers are counted where things happen (`ticketrail-storage`, `-raft`, `-broker` and `-gateway`)
+//! and read when someone asks. Every name, label and help text is in [`names`].
 //!
 //! Start reading at [`http`], then [`scrape`].
 
 mod access;
-mod calls;
-mod connections;
 mod deduplication;
 mod exchanges;
-mod full_queues;
 mod http;
 mod jobs;
 mod losses;
@@ -27,10 +24,7 @@ mod streams;
 mod targets;
 mod text;
 mod tls;
-mod transactions;
 mod workers;
 
-pub(crate) use calls::{Call, Calls};
-pub(crate) use connections::{Connection, Connections};
 pub(crate) use http::{Started, serve};
 pub(crate) use scrape::MetricSources;

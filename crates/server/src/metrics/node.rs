@@ -9,7 +9,7 @@ use super::process::Process;
 use super::scrape::MetricSources;
 use super::text::Text;
 use super::{losses, names as n, replica, tls};
-use crate::data_folder::DataFolder;
+use crate::host::data_folder::DataFolder;
 
 const MS: f64 = 1e3;
 const NS: f64 = 1e9;
@@ -25,7 +25,7 @@ pub(super) fn write(sources: &MetricSources, machine: &Machine, text: &mut Text)
     let node = &sources.node;
     let replica = node.broker.replica();
     let status = replica.status();
-    health_of(&node.health(), text);
+    health_of(&sources.gateway.health(), text);
     raft(&status, text);
     peers(sources, &status, text);
     replica::write(replica, text);
@@ -43,7 +43,7 @@ pub(super) fn write(sources: &MetricSources, machine: &Machine, text: &mut Text)
         &n::DISK_RECOVERIES,
         node.broker.admission().disk_recoveries(),
     );
-    text.one(&n::LINES_LOST, crate::standard_error::lines_lost());
+    text.one(&n::LINES_LOST, crate::host::standard_error::lines_lost());
     process(sources, &machine.process, text);
 }
 
@@ -162,7 +162,7 @@ fn bounds(admission: &Admission, text: &mut Text) {
 }
 
 fn clients(sources: &MetricSources, text: &mut Text) {
-    let calls = &sources.node.calls;
+    let calls = &sources.gateway.calls;
     text.begin(&n::CALLS);
     for (method, _, ended) in calls.methods() {
         for (code, count) in ended
@@ -183,7 +183,10 @@ fn clients(sources: &MetricSources, text: &mut Text) {
     for (reason, count) in calls.refusals() {
         text.sample(&n::REFUSALS, &[reason.as_str()], count);
     }
-    calls.transactions.write(text);
+    text.begin(&n::TRANSACTIONS);
+    for (result, count) in calls.transactions.each() {
+        text.sample(&n::TRANSACTIONS, &[result], count);
+    }
     let full = calls.full_queues.each();
     text.begin(&n::FULL_QUEUE_REFUSALS);
     for ((namespace, queue), count) in &full {

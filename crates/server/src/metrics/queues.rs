@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 use ticketrail_broker::{Broker, WorkerCounts};
 use ticketrail_core::view::QueueView;
 use ticketrail_core::{QueueId, State, split_group};
+use ticketrail_gateway::metrics::OTHERS;
 
 use super::deduplication::DeduplicationIds;
 use super::jobs::Jobs;
 use super::names::{self, Metric};
 use super::numbers::{Numbers, seconds_since};
-use super::scrape::OTHERS;
 use super::streams::Lag;
 use crate::limits;
 

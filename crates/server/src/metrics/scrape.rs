@@ -5,6 +5,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
 use bytes::Bytes;
+use ticketrail_gateway::Gateway;
+use ticketrail_gateway::metrics::Connections;
 use tokio::sync::{Mutex as AsyncMutex, mpsc};
 use tokio::time::timeout;
 
@@ -17,17 +19,15 @@ use super::quotas::Quotas;
 use super::streams::{OF_GROUPS, OF_STREAMS};
 use super::targets::Targets;
 use super::text::Text;
-use super::{Connections, names as n, workers};
-use crate::data_folder::DataFolder;
+use super::{names as n, workers};
+use crate::host::data_folder::DataFolder;
 use crate::limits;
 use crate::node::SharedNode;
-
-/// Stands for all queues without series of their own; no queue can have this name.
-pub(super) const OTHERS: &str = "tr.other";
 
 /// The sources of a node's metrics.
 pub(crate) struct MetricSources {
     pub(crate) node: SharedNode,
+    pub(crate) gateway: Arc<Gateway>,
     pub(crate) data_dir: PathBuf,
     /// Maximum queues that have their own series.
     pub(crate) queues_max: usize,
@@ -47,18 +47,18 @@ struct Gone;
 impl MetricSources {
     pub(crate) fn new(
         node: SharedNode,
+        gateway: Arc<Gateway>,
         data_dir: PathBuf,
         queues_max: usize,
-        clients: Arc<Connections>,
-        peers: Arc<Connections>,
         scrapers: Arc<Connections>,
     ) -> Self {
         Self {
             node,
+            gateway,
             data_dir,
             queues_max,
-            clients,
-            peers,
+            clients: Arc::default(),
+            peers: Arc::default(),
             scrapers,
             turn: AsyncMutex::default(),
             others: Mutex::default(),

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use ticketrail_broker::{MembersRequest, Standing as Known};
 use ticketrail_core::{DiskId, NodeId};
+use ticketrail_gateway::cluster::MemberChange;
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::peer::change_members_request::Change;
 use ticketrail_proto::peer::{
@@ -17,7 +18,7 @@ use tonic::Status;
 use super::PeerEndpoint;
 use super::ask::{disk_bytes, disk_from};
 use crate::limits;
-use crate::members::{self, MemberChange};
+use crate::peer::members;
 
 impl PeerEndpoint {
     /// Reports who this node is, and accepts a welcome if it is waiting for one.

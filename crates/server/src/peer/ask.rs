@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ticketrail_broker::{MembersAnswer, MembersRequest, PeerProcess};
 use ticketrail_core::{DiskId, NodeId};
+use ticketrail_gateway::cluster::MemberChange;
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::peer::change_members_request::Change;
 use ticketrail_proto::peer::peer_service_client::PeerServiceClient;
@@ -16,11 +17,11 @@ use ticketrail_raft::{Member, PeerAddress};
 use tokio::time::timeout;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
+use tonic_types::StatusExt;
 
 use super::Peers;
 use super::pipeline::describe;
 use crate::limits;
-use crate::members::MemberChange;
 
 /// What another node said of itself and of this one.
 #[derive(Clone, Debug)]
@@ -149,8 +150,8 @@ impl Peers {
         leader: NodeId,
         wanted: &MemberChange,
         wait: Duration,
-    ) -> Result<MembersAnswer, Status> {
-        let no_leader = || Problem::no_leader(limits::RETRY_AFTER).into_status();
+    ) -> Result<MembersAnswer, Problem> {
+        let no_leader = || Problem::no_leader(limits::RETRY_AFTER);
         let mut client = self.client(leader).ok_or_else(no_leader)?;
         let timeout_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
         let request = ChangeMembersRequest {
@@ -159,14 +160,9 @@ impl Peers {
             change: Some(to_peer(wanted)),
         };
         let answer = timeout(wait, client.change_members(request)).await;
-        let answer = answer.map_err(|_| unknown().into_status())?;
-        let answer = answer.map_err(|status| match status.code() {
-            // This status is not from the leader: the connection broke, before or after the change was made.
-            Code::Unavailable | Code::Unknown | Code::Cancelled if status.details().is_empty() => {
-                unknown().into_status()
-            }
-            _ => status,
-        })?;
+        let answer = answer.map_err(|_| unknown())?;
+        // A status without a reason is not from the leader: the connection broke, before or after the change was made.
+        let answer = answer.map_err(|status| problem_in(&status).unwrap_or_else(unknown))?;
         let answer = answer.into_inner();
         let leader = NodeId(answer.leader_node_id);
         Ok(MembersAnswer {
@@ -175,6 +171,33 @@ impl Peers {
             leader: Some(leader).filter(|leader| leader.0 > 0),
         })
     }
+}
+
+/// The problem with which the leader refused a change of the members.
+fn problem_in(status: &Status) -> Option<Problem> {
+    let details = status.get_error_details();
+    let info = details.error_info()?;
+    let mut problem = Problem::new(Reason::parse(&info.reason)?, status.message());
+    for (key, value) in &info.metadata {
+        problem = problem.with(key, value);
+    }
+    if let Some(wrong) = details
+        .bad_request()
+        .and_then(|it| it.field_violations.first())
+    {
+        problem = problem.field(&wrong.field, &wrong.description);
+    }
+    if let Some(full) = details.quota_failure().and_then(|it| it.violations.first()) {
+        problem = problem.quota(&full.subject, &full.description);
+    }
+    let preconditions = details.precondition_failure().into_iter();
+    for unmet in preconditions.flat_map(|it| &it.violations) {
+        problem = problem.precondition(&unmet.subject, &unmet.description);
+    }
+    if let Some(wait) = details.retry_info().and_then(|it| it.retry_delay) {
+        problem = problem.retry_after(wait);
+    }
+    Some(problem)
 }
 
 fn unknown() -> Problem {
@@ -215,4 +238,21 @@ pub(super) fn disk_bytes(disk: DiskId) -> Bytes {
 pub(super) fn disk_from(bytes: &Bytes) -> Option<DiskId> {
     let bytes: [u8; 16] = bytes[..].try_into().ok()?;
     Some(DiskId(u128::from_be_bytes(bytes)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_refusal_of_the_leader_keeps_its_details() {
+        for problem in [
+            Problem::invalid_field("node_id", "1 or more"),
+            Problem::overloaded("calls", limits::RETRY_AFTER),
+            unknown().precondition("node 2", "lags"),
+        ] {
+            assert_eq!(problem_in(&problem.clone().into_status()), Some(problem));
+        }
+        assert_eq!(problem_in(&Status::unavailable("no connection")), None);
+    }
 }

@@ -4,22 +4,19 @@
 //! cluster can get its certificates node by node. A node without TLS just closes a connection that begins with a handshake.
 
 use std::io;
-use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll};
 
 use hyper_util::rt::TokioIo;
+use ticketrail_gateway::runtime::Cancellable;
+use ticketrail_gateway::tls::{Encryption, Party};
 use ticketrail_tls::{HandshakeError, HandshakeFailure, NodeProtocol, Stream, connect_tcp};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
+use tokio_util::sync::CancellationToken;
 use tonic::transport::{Channel, Endpoint};
 use tower::service_fn;
 
 use crate::limits;
-use crate::tls::{Encryption, Party};
-use crate::when_woken::WhenWoken;
 
 /// Opens the connections to one node's port for nodes.
 pub(super) struct Dialer {
@@ -34,12 +31,8 @@ struct Fallback {
     end: CancellationToken,
 }
 
-/// A connection to another node.
-pub(super) struct Dialled {
-    stream: Stream<TcpStream>,
-    /// Ends a plain fallback connection. This side must end it too, since the other end need not be a node.
-    end: Option<WhenWoken<WaitForCancellationFutureOwned>>,
-}
+/// A connection to another node. This side, too, ends a plain fallback connection, since the other end need not be a node.
+pub(super) type Dialled = Cancellable<Stream<TcpStream>>;
 
 impl Dialer {
     pub(super) fn new(address: &str, encryption: Encryption) -> Arc<Self> {
@@ -81,8 +74,11 @@ impl Dialer {
                 (stream, Some(self.fall_back(&error, end)))
             }
         };
-        let end = end.map(|end| WhenWoken::new(end.cancelled_owned()));
-        Ok(Dialled { stream, end })
+        Ok(Cancellable::new(
+            stream,
+            end,
+            "this plain connection gives way to TLS",
+        ))
     }
 
     /// Tries a handshake, and nothing else.
@@ -215,62 +211,4 @@ async fn connect(address: &str) -> io::Result<TcpStream> {
 async fn in_time<T>(connecting: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     let connected = timeout(limits::PEER_CONNECT_WAIT_MAX, connecting).await;
     connected.unwrap_or_else(|_| Err(io::Error::other("no connection in time")))
-}
-
-impl Dialled {
-    /// The connection itself, to set its options.
-    pub(super) fn socket(&self) -> &TcpStream {
-        self.stream.get_ref()
-    }
-
-    fn stream(&mut self, cx: &mut Context<'_>) -> io::Result<Pin<&mut Stream<TcpStream>>> {
-        match self
-            .end
-            .as_mut()
-            .is_some_and(|end| Pin::new(end).poll(cx).is_ready())
-        {
-            true => Err(io::Error::other("this plain connection gives way to TLS")),
-            false => Ok(Pin::new(&mut self.stream)),
-        }
-    }
-}
-
-impl AsyncRead for Dialled {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buf: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        self.stream(cx)?.poll_read(cx, buf)
-    }
-}
-
-impl AsyncWrite for Dialled {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        self.stream(cx)?.poll_write(cx, bytes)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        slices: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        self.stream(cx)?.poll_write_vectored(cx, slices)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.stream.is_write_vectored()
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(cx)
-    }
 }

@@ -3,6 +3,7 @@ use std::io;
 use futures::{SinkExt, StreamExt};
 use ticketrail_broker::{Broker, Forward, LinkError, PeerProcess, Urgency};
 use ticketrail_core::NodeId;
+use ticketrail_gateway::listen::Accepted;
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::peer;
 use ticketrail_proto::peer::peer_service_server::PeerService;
@@ -18,7 +19,6 @@ use tonic::{Request, Response, Status};
 use super::peers::Peers;
 use super::wire;
 use crate::limits;
-use crate::listen::Accepted;
 
 /// The answering half: `ticketrail.peer.v1.PeerService`.
 #[derive(Clone)]

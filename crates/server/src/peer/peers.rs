@@ -8,7 +8,9 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use ticketrail_broker::{Broker, Forward, Link, LinkError, PeerProcess, Urgency};
 use ticketrail_core::{BootId, DiskId, NodeId};
-use ticketrail_proto::error::Reason;
+use ticketrail_gateway::runtime::LogThrottles;
+use ticketrail_gateway::tls::Encryption;
+use ticketrail_proto::error::{Reason, reason_of};
 use ticketrail_proto::peer::peer_service_client::PeerServiceClient;
 use ticketrail_proto::peer::{
     AppendEntriesRequest, AppendEntriesResponse, ForwardRequest, ForwardResponse, Header,
@@ -27,9 +29,6 @@ use super::pause::Pause;
 use super::pipeline::{PeerPipeline, PipelineError, describe};
 use super::wire::Kind;
 use crate::limits;
-use crate::log_throttle::LogThrottles;
-use crate::members::reason_of;
-use crate::tls::Encryption;
 
 /// Reads this node's wall clock: UTC, milliseconds since 1970.
 pub(crate) type WallClock = Arc<dyn Fn() -> u64 + Send + Sync>;

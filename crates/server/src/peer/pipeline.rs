@@ -225,7 +225,7 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
-    use crate::tls::Encryption;
+    use ticketrail_gateway::tls::Encryption;
 
     type Forwards = PeerPipeline<ForwardRequest, ForwardResponse>;
 

@@ -2,6 +2,7 @@
 
 use futures::future::join_all;
 use ticketrail_core::NodeId;
+use ticketrail_gateway::tls::Party;
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::peer::{CheckTlsRequest, CheckTlsResponse};
 use tokio::time::{sleep, timeout};
@@ -9,7 +10,6 @@ use tonic::Code;
 
 use super::{PeerEndpoint, Peers};
 use crate::limits;
-use crate::tls::{self, Party};
 
 impl Peers {
     /// The members that this node has fallen back to plain connections with, and why.
@@ -72,10 +72,29 @@ impl PeerEndpoint {
         request: &CheckTlsRequest,
     ) -> Result<CheckTlsResponse, Problem> {
         let sender = self.check(request.header.as_ref(), 0)?.node;
-        let why_not = tls::why_not_ready(&self.peers, request.between_nodes).await;
+        let why_not = why_not_ready(&self.peers, request.between_nodes).await;
         Ok(CheckTlsResponse {
             header: Some(self.peers.me().header_to(sender)),
             why_not: why_not.unwrap_or_default(),
         })
     }
+}
+
+/// Why this node could not enforce TLS, as the rest of a sentence about it.
+pub(crate) async fn why_not_ready(peers: &Peers, between_nodes: bool) -> Option<String> {
+    let encryption = peers.encryption();
+    if encryption.certificates(Party::Client).is_none() {
+        return Some("has no certificate: give it `[tls]`, and restart it".to_owned());
+    }
+    if !between_nodes {
+        return None;
+    }
+    if encryption.certificates(Party::Node).is_none() {
+        return Some(
+            "has `tls.between_nodes = false`: change that, or require TLS only for clients"
+                .to_owned(),
+        );
+    }
+    let (member, why) = peers.try_tls().await.into_iter().next()?;
+    Some(format!("cannot reach node {member} with TLS ({why})"))
 }

@@ -10,6 +10,7 @@ use std::marker::PhantomData;
 use bytes::{BufMut, BytesMut};
 use prost::Message;
 use socket2::{SockRef, TcpKeepalive};
+use ticketrail_gateway::listen::PIPELINE_FIRST_BYTE;
 use ticketrail_tls::NodeProtocol;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf, split};
 use tokio::net::TcpStream;
@@ -18,10 +19,9 @@ use tokio_util::codec::{Decoder, Encoder, FramedRead, FramedWrite, LengthDelimit
 use super::dial::{Dialer, Dialled};
 use crate::limits;
 
-/// What an opening begins with; HTTP/2's preface begins with a `P`.
-pub(crate) const FIRST_BYTE: u8 = b'T';
 /// The bytes of an opening before the pipeline's kind.
 const MAGIC: [u8; 7] = *b"TRLANE1";
+const _: () = assert!(MAGIC[0] == PIPELINE_FIRST_BYTE);
 
 /// What a pipeline is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,7 +57,7 @@ impl Kind {
 /// Opens a pipeline to a peer. An error means that nobody serves it.
 pub(super) async fn open(dialer: &Dialer, kind: Kind) -> io::Result<Dialled> {
     let mut stream = dialer.dial(NodeProtocol::Pipeline).await?;
-    watch_over(stream.socket())?;
+    watch_over(stream.get_ref().get_ref())?;
     stream.write_all(&kind.opening()).await?;
     stream.flush().await?;
     let mut repeated = [0; 8];

@@ -18,15 +18,14 @@ use std::collections::BTreeMap;
 
 use futures::future::join_all;
 use ticketrail_core::NodeId;
-use ticketrail_proto::error::Reason;
+use ticketrail_gateway::runtime::LogThrottle;
+use ticketrail_proto::error::{Reason, reason_of};
 use ticketrail_proto::peer::{Stage, Standing};
 use ticketrail_raft::{BootstrapError, PeerAddress, Replica};
 use tokio::time::{Instant, sleep};
 
 use super::join::{self, Joining};
 use crate::limits;
-use crate::log_throttle::LogThrottle;
-use crate::members::reason_of;
 use crate::peer::{Greeting, Peers};
 
 /// How an empty node comes in.

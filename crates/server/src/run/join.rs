@@ -6,7 +6,10 @@ use std::path::PathBuf;
 use futures::future::join_all;
 use ticketrail_broker::{Link, OpenTo};
 use ticketrail_core::NodeId;
-use ticketrail_proto::error::Reason;
+use ticketrail_gateway::access::AS_NODE;
+use ticketrail_gateway::runtime::LogThrottle;
+use ticketrail_gateway::tls::{Encryption, Party};
+use ticketrail_proto::error::{Reason, reason_of};
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::cluster_service_client::ClusterServiceClient;
 use ticketrail_raft::{PeerAddress, Replica};
@@ -15,12 +18,10 @@ use tonic::transport::Channel;
 use tonic::{Request, Status};
 
 use super::RunError;
-use crate::access::{AS_NODE, open_to_as_told};
-use crate::log_throttle::LogThrottle;
-use crate::members::reason_of;
+use crate::host::data_folder;
+use crate::limits;
+use crate::node::open_to_as_told;
 use crate::peer::{Peers, channel_to_client_port};
-use crate::tls::{Encryption, Party};
-use crate::{data_folder, limits};
 
 /// Says, in the data folder, that the node is still to become a voter: one that an operator demotes
 /// later is not promoted again by a restart.

@@ -7,10 +7,9 @@ use ticketrail_storage::{DiskSpace, disk_space};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::data_folder::DataFolder;
-use crate::host;
-use crate::limits;
+use crate::host::data_folder::DataFolder;
 use crate::node::SharedNode;
+use crate::{host, limits};
 
 /// The result of one measurement.
 struct Measured {

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use ticketrail_broker::OpenTo;
 use ticketrail_core::NodeId;
+use ticketrail_gateway::tls::Encryption;
 use ticketrail_raft::{PeerAddress, Replica};
 use ticketrail_storage::{Identity, OsDisk, identity};
 use tokio_util::sync::CancellationToken;
@@ -13,7 +14,6 @@ use super::{RunError, join, known_members};
 use crate::config::{JoinMode, ServerConfig};
 use crate::limits;
 use crate::peer::Peers;
-use crate::tls::Encryption;
 
 /// The cluster that the folder belongs to, or that shall be made in it. What was wrong in the settings of a node that has not taken part
 /// in anything yet is forgotten: its folder becomes that of the node that they name now.

@@ -22,13 +22,14 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use futures::future::BoxFuture;
 use thiserror::Error;
 use ticketrail_broker::WallClockSource;
+use ticketrail_gateway::listen::files;
+use ticketrail_gateway::{Port, Protocol};
 use ticketrail_storage::disk::is_out_of_files;
 use ticketrail_storage::{Disk, OsDisk, StorageError};
 use tokio::net::TcpListener;
 
 use self::running::Running;
 use crate::config::ServerConfig;
-use crate::host::files;
 use crate::limits;
 
 /// Why a node did not start, or stopped by itself.
@@ -92,22 +93,21 @@ pub enum RunError {
 }
 
 /// The sockets of a node, bound before anything else, so that a port in use is reported at once.
-#[derive(Debug)]
 pub struct Listeners {
-    /// For clients.
-    pub clients: TcpListener,
+    /// For clients, each with its protocol. They share `limits.connections_max` and the budgets.
+    pub clients: Vec<Port>,
     /// For other nodes.
     pub peers: TcpListener,
 }
 
 impl Listeners {
-    /// Binds the addresses of a configuration.
+    /// Binds the addresses of a configuration. `protocol` is spoken on `listen`.
     ///
     /// # Errors
     /// [`RunError::Listen`].
-    pub async fn bind(config: &ServerConfig) -> Result<Self, RunError> {
+    pub async fn bind(config: &ServerConfig, protocol: impl Protocol) -> Result<Self, RunError> {
         Ok(Self {
-            clients: bind(&config.listen).await?,
+            clients: vec![Port::new(protocol, bind(&config.listen).await?)],
             peers: bind(&config.peer_listen).await?,
         })
     }
@@ -122,12 +122,16 @@ async fn bind(address: &str) -> Result<TcpListener, RunError> {
 }
 
 /// Runs a node until `shutdown` resolves, then stops it: leadership is handed over, streams are sent
-/// to other nodes, calls are answered; all within `stop.timeout_ms` and a moment.
+/// to other nodes, calls are answered; all within `stop.timeout_ms` and a moment. Clients speak `protocol`.
 ///
 /// # Errors
 /// When the node cannot start, or must stop by itself; see [`RunError`].
-pub async fn run(config: ServerConfig, shutdown: impl Future<Output = ()>) -> Result<(), RunError> {
-    let listeners = Listeners::bind(&config).await?;
+pub async fn run(
+    config: ServerConfig,
+    protocol: impl Protocol,
+    shutdown: impl Future<Output = ()>,
+) -> Result<(), RunError> {
+    let listeners = Listeners::bind(&config, protocol).await?;
     run_on(config, listeners, shutdown).await
 }
 

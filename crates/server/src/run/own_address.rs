@@ -7,16 +7,17 @@
 use std::path::PathBuf;
 
 use ticketrail_broker::{Broker, has_quorum};
+use ticketrail_gateway::runtime::LogThrottle;
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_raft::{PeerAddress, Status};
 use tokio::fs;
 use tokio::time::{Instant, sleep};
 
 use crate::config::{JoinMode, ServerConfig, is_reachable};
-use crate::log_throttle::LogThrottle;
-use crate::members::addresses::{leads_here, set_own};
+use crate::host::data_folder;
+use crate::limits;
 use crate::peer::Peers;
-use crate::{data_folder, limits};
+use crate::peer::members::addresses::{leads_here, set_own};
 
 /// Two lines: where the settings said that the node is reached, and where it listened.
 const FILE: &str = "addresses";

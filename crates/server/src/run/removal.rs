@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use ticketrail_core::NodeId;
+use ticketrail_gateway::cluster::MemberChange;
+use ticketrail_gateway::runtime::LogThrottle;
 use ticketrail_proto::error::Reason;
 use ticketrail_raft::{PeerAddress, Replica};
 use tokio::time::MissedTickBehavior;
@@ -12,8 +14,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::enter::{is_gone, used};
 use crate::limits;
-use crate::log_throttle::LogThrottle;
-use crate::members::{MemberChange, reason_of};
 use crate::peer::Peers;
 
 /// While no leader is heard of, asks the members whether this node is still one; fails the replica if not. `own`: where `bootstrap`
@@ -105,8 +105,8 @@ async fn tell_address(peers: &Peers, members: &[NodeId], own: &PeerAddress) -> R
         let told = peers.change_members(*member, &wanted, limits::JOIN_WAIT_MAX);
         match told.await {
             Ok(_) => return Ok(()),
-            Err(status) if reason_of(&status) == Some(Reason::NotLeader) => {}
-            Err(status) => why = status.message().to_owned(),
+            Err(problem) if problem.reason() == Reason::NotLeader => {}
+            Err(problem) => why = problem.message().to_owned(),
         }
     }
     Err(why)

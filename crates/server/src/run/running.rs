@@ -1,18 +1,21 @@
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use ticketrail_broker::{Broker, BrokerConfig, OpenTo, WallClockSource};
 use ticketrail_core::{BootId, DiskId, NodeId, STATE_VERSION};
-use ticketrail_proto::peer::peer_service_server::PeerServiceServer;
+use ticketrail_gateway::listen::files::{ClientFiles, ListenerKind};
+use ticketrail_gateway::listen::{Acceptor, AdminSocket, ClientRules, ListenerConfig};
+use ticketrail_gateway::metrics::Connections;
+use ticketrail_gateway::spans::Spans;
+use ticketrail_gateway::tls::{Encryption, TlsSettings};
+use ticketrail_gateway::{Gateway, GatewayParts, Port, Serving};
 use ticketrail_raft::{Folders, PeerAddress, Replica, ReplicaConfig};
 use ticketrail_storage::{LogConfig, write_in_place};
-use tokio::sync::Semaphore;
+use tokio::net::TcpListener;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
-use tonic::service::interceptor::InterceptedService;
 
 use super::enter::{JoinPlan, enter};
 use super::join::Joining;
@@ -22,25 +25,17 @@ use super::own_address::OwnAddress;
 use super::peer_progress::{self, ProgressKeeper};
 use super::shortage::watch_shortages;
 use super::{Listeners, Machine, RunError, copy, known_members, removal};
-use crate::access::{AdminSocket, OpennessFile};
-use crate::config::{JoinMode, OverloadLimits, ServerConfig, is_reachable};
-use crate::health::quorum_lost_for;
-use crate::host::files::{ClientFiles, ListenerKind};
-use crate::last_backup::LastBackup;
-use crate::listen::{ListenerConfig, accept};
-use crate::metrics::{Connections, MetricSources, Started};
-use crate::node::{Node, SharedNode};
-use crate::peer::{LocalNode, PeerEndpoint, Peers, without_pipelines};
-use crate::quorum_loss::QuorumLoss;
-use crate::restart_check::RestartCheck;
-use crate::spans::Spans;
-use crate::stopping::{Stopping, Streams};
-use crate::tls::{self, Encryption, PolicyFile};
-use crate::{grpc, limits};
+use crate::config::{JoinMode, ServerConfig, is_reachable};
+use crate::limits;
+use crate::metrics::{MetricSources, Started};
+use crate::node::{LastBackup, Node, OpennessFile, SharedNode};
+use crate::peer::{self, LocalNode, PeerEndpoint, Peers};
+use crate::tls::{self, PolicyFile, RestartCheck};
 
 /// A node that runs.
 pub(super) struct Running {
     node: SharedNode,
+    gateway: Arc<Gateway>,
     peers: Peers,
     folders: Folders,
     past: ProgressKeeper,
@@ -49,7 +44,7 @@ pub(super) struct Running {
     kill: CancellationToken,
     /// Cancelled to end the peer listener, after that of the clients.
     stop_peers: CancellationToken,
-    client_tasks: JoinSet<()>,
+    clients: Serving,
     peer_tasks: JoinSet<()>,
 }
 
@@ -62,10 +57,15 @@ impl Running {
     ) -> Result<Self, RunError> {
         let (stop_peers, mut peer_tasks) = (CancellationToken::new(), JoinSet::new());
         let (scrapers, started) = (Arc::<Connections>::default(), Started::default());
-        let encryption = Encryption::new(config.tls.clone());
+        let encryption = Encryption::new(config.tls.as_ref().map(|tls| TlsSettings {
+            certificates: tls.certificates.clone(),
+            require: tls.require,
+            plain_loopback: tls.plain_loopback,
+        }));
         // Reload from the very start: a node that waits to join may be waiting for a valid certificate.
-        let reload = tls::reload_certificates(encryption.clone());
-        peer_tasks.spawn(until(stop_peers.clone(), reload));
+        if let Some(tls) = config.tls.clone() {
+            peer_tasks.spawn(until(stop_peers.clone(), tls::reload_certificates(tls)));
+        }
         let restart_check = RestartCheck::new(&config, &encryption);
         peer_tasks.spawn(until(stop_peers.clone(), Arc::clone(&restart_check).run()));
         // Bound first, like the other listeners, and served at once, since the next steps may take long.
@@ -176,69 +176,66 @@ impl Running {
             open_to,
         );
         broker.presume_open_to(openness.presumed());
-        let admin_socket = admin_socket(&config);
-        let listens_on = listeners.clients.local_addr();
+        let ports = listeners.clients;
         let node = Arc::new(Node {
-            broker,
+            broker: broker.clone(),
             peers: peers.clone(),
             cluster_id,
             id: me.node,
-            calls: Arc::default(),
-            limits: config.limits,
-            quorum_loss: QuorumLoss::default(),
-            stopping: Stopping::default(),
-            streams: Streams::default(),
-            backups: Arc::new(Semaphore::new(limits::BACKUPS_MAX)),
-            spans,
             data: Mutex::default(),
             last_backup: LastBackup::of(&config.data_dir),
             clients: Arc::default(),
-            reachable_by_others: !listens_on.is_ok_and(|own| own.ip().to_canonical().is_loopback()),
-            encryption,
+            reachable_by_others: !ports.iter().all(is_on_loopback),
+            encryption: encryption.clone(),
             restart_check,
         });
+        let gateway = Gateway::new(GatewayParts {
+            broker,
+            cluster_id,
+            node_id: me.node,
+            limits: config.limits,
+            spans,
+            methods: Vec::from_iter(ports.iter().flat_map(|port| port.protocol.methods())),
+            clients: Arc::clone(&node.clients),
+            encryption,
+            control: node.clone(),
+        });
+        let sources = MetricSources::new(
+            Arc::clone(&node),
+            Arc::clone(&gateway),
+            config.data_dir.clone(),
+            config.metrics.queues_max,
+            scrapers,
+        );
+        // A node that is already a member takes part from the first message on.
+        if node.broker.replica().is_initialized() {
+            peers.join_barrier().open();
+        }
+        let (kill, files) = (CancellationToken::new(), Arc::<ClientFiles>::default());
+        let acceptor = Acceptor::new(for_clients(&config, &sources, &files), kill.clone());
+        let clients = Serving::start(
+            Arc::clone(&gateway),
+            &acceptor,
+            ports,
+            admin_socket(&config),
+        );
         let mut running = Self {
             node,
+            gateway,
             peers,
             folders,
             past,
             stop_timeout: config.stop_timeout,
-            kill: CancellationToken::new(),
+            kill,
             stop_peers,
-            client_tasks: JoinSet::new(),
+            clients,
             peer_tasks,
         };
-        running.measure(config.data_dir.clone());
-        running.follow_members(config.data_dir.clone());
-        running.follow_tls(policy_file);
-        running.follow_openness(openness);
-        let own_address = OwnAddress::of(&config);
-        let sources = MetricSources::new(
-            Arc::clone(&running.node),
-            config.data_dir,
-            config.metrics.queues_max,
-            Arc::default(),
-            Arc::default(),
-            scrapers,
-        );
-        let sources = Arc::new(sources);
-        // A node that is already a member takes part from the first message on.
-        if running.node.broker.replica().is_initialized() {
-            running.peers.join_barrier().open();
-        }
-        running
-            .listen(
-                listeners,
-                admin_socket,
-                config.reflection,
-                &config.overload,
-                &sources,
-            )
-            .await?;
+        running.serve_peers(listeners.peers, Arc::clone(&sources.peers));
+        running.watch(&config, files, policy_file, openness);
         // Set once, here.
-        let _ = started.set(sources);
+        let _ = started.set(Arc::new(sources));
         running.enter(plan);
-        running.tell_address(own_address);
         Ok(running)
     }
 
@@ -260,102 +257,41 @@ impl Running {
         });
     }
 
-    fn tell_address(&mut self, own: OwnAddress) {
-        let tell = own.tell(self.node.broker.clone(), self.peers.clone());
-        self.peer_tasks.spawn(until(self.stop_peers.clone(), tell));
-    }
-
-    fn follow_tls(&mut self, file: PolicyFile) {
-        let (encryption, broker) = (self.node.encryption.clone(), self.node.broker.clone());
-        let follow = tls::follow_policy(encryption, broker, file);
-        self.peer_tasks
-            .spawn(until(self.stop_peers.clone(), follow));
-        let retry = self.peers.clone().retry_tls();
-        self.peer_tasks.spawn(until(self.stop_peers.clone(), retry));
-    }
-
-    fn follow_openness(&mut self, file: OpennessFile) {
-        let follow = file.follow(Arc::clone(&self.node));
-        self.peer_tasks
-            .spawn(until(self.stop_peers.clone(), follow));
-    }
-
-    fn follow_members(&mut self, data_dir: PathBuf) {
-        let replica = self.node.broker.replica().clone();
-        let (peers, stop) = (self.peers.clone(), self.stop_peers.clone());
-        let follow = follow_members(replica, peers, data_dir, stop);
-        self.peer_tasks.spawn(follow);
-    }
-
-    fn measure(&mut self, data_dir: PathBuf) {
-        let (node, stop) = (Arc::clone(&self.node), self.stop_peers.clone());
-        self.peer_tasks.spawn(measure(node, data_dir, stop));
-    }
-
-    async fn listen(
+    /// Starts the tasks that measure the machine, and that keep the small files of the data folder current.
+    fn watch(
         &mut self,
-        listeners: Listeners,
-        admin_socket: Option<AdminSocket>,
-        reflection: bool,
-        overload: &OverloadLimits,
-        sources: &MetricSources,
-    ) -> Result<(), RunError> {
-        let client_files = Arc::<ClientFiles>::default();
-        let (node, stop) = (Arc::clone(&self.node), self.stop_peers.clone());
-        self.peer_tasks
-            .spawn(watch_shortages(node, Arc::clone(&client_files), stop));
-        let admission = Arc::clone(self.node.broker.admission());
-        let config = ListenerConfig {
-            kind: ListenerKind::Client,
-            client_files: Some(client_files),
-            connections_max: overload.connections_max,
-            clients: Some(Arc::clone(&self.node.clients)),
-            connection_bytes_max: overload.admission.connection_bytes_max,
-            greeting_wait: limits::HANDSHAKE_WAIT_MAX,
-            admission: Some(admission),
-            counts: Arc::clone(&sources.clients),
-            encryption: self.node.encryption.clone(),
-        };
-        let peer_config = ListenerConfig {
-            kind: ListenerKind::Peer,
-            client_files: None,
-            connections_max: limits::PEER_CONNECTIONS_MAX,
-            counts: Arc::clone(&sources.peers),
-            admission: None,
-            clients: None,
-            ..config.clone()
-        };
-        let endpoint = PeerEndpoint::new(self.peers.clone(), self.node.broker.clone());
-        let connections = accept(listeners.peers, self.kill.clone(), peer_config);
-        let connections = without_pipelines(connections, endpoint.clone());
-        let peer_service = PeerServiceServer::new(endpoint)
-            .max_decoding_message_size(limits::PEER_MESSAGE_BYTES_MAX)
-            .max_encoding_message_size(limits::PEER_MESSAGE_BYTES_MAX);
-        let only_nodes = grpc::only_nodes(self.node.encryption.clone());
-        let peers = grpc::peer_server()
-            .add_service(InterceptedService::new(peer_service, only_nodes))
-            .serve_with_incoming_shutdown(connections, self.stop_peers.clone().cancelled_owned());
-        self.peer_tasks.spawn(ended("peers", peers));
+        config: &ServerConfig,
+        files: Arc<ClientFiles>,
+        policy: PolicyFile,
+        openness: OpennessFile,
+    ) {
+        let (node, tasks) = (&self.node, &mut self.peer_tasks);
+        let (stop, folder) = (|| self.stop_peers.clone(), || config.data_dir.clone());
+        let (broker, peers) = (&node.broker, &node.peers);
+        tasks.spawn(measure(Arc::clone(node), folder(), stop()));
+        tasks.spawn(watch_shortages(Arc::clone(node), files, stop()));
+        let replica = broker.replica().clone();
+        tasks.spawn(follow_members(replica, peers.clone(), folder(), stop()));
+        let policy = tls::follow_policy(node.encryption.clone(), broker.clone(), policy);
+        tasks.spawn(until(stop(), policy));
+        tasks.spawn(until(stop(), peers.clone().retry_tls()));
+        tasks.spawn(until(stop(), openness.follow(Arc::clone(node))));
+        let address = OwnAddress::of(config).tell(broker.clone(), peers.clone());
+        tasks.spawn(until(stop(), address));
+    }
 
-        let (reporter, health) = grpc::health(&self.node).await;
-        let watch = grpc::watch_health(reporter, Arc::clone(&self.node));
-        self.client_tasks.spawn(watch);
-        if let Some(socket) = admin_socket {
-            let stopping = self.node.stopping.clone();
-            let routes = grpc::routes(&self.node, health.clone(), reflection)?;
-            let local = routes.serve_with_incoming_shutdown(
-                socket.accept(config.connection_bytes_max, self.kill.clone()),
-                async move { stopping.drains().await },
-            );
-            self.client_tasks.spawn(ended("the admin socket", local));
-        }
-        let stopping = self.node.stopping.clone();
-        let clients = grpc::routes(&self.node, health, reflection)?.serve_with_incoming_shutdown(
-            accept(listeners.clients, self.kill.clone(), config),
-            async move { stopping.drains().await },
-        );
-        self.client_tasks.spawn(ended("clients", clients));
-        Ok(())
+    fn serve_peers(&mut self, listener: TcpListener, counts: Arc<Connections>) {
+        let config = ListenerConfig {
+            kind: ListenerKind::Peer,
+            connections_max: limits::PEER_CONNECTIONS_MAX,
+            counts,
+            encryption: self.node.encryption.clone(),
+            clients: None,
+        };
+        let connections = Acceptor::new(config, self.kill.clone()).accept(listener, peer::OPENING);
+        let endpoint = PeerEndpoint::new(self.peers.clone(), self.node.broker.clone());
+        self.peer_tasks
+            .spawn(peer::serve(connections, endpoint, self.stop_peers.clone()));
     }
 
     /// Resolves with the reason when the node must stop.
@@ -367,7 +303,7 @@ impl Running {
     pub(super) async fn stop(mut self) -> Result<(), RunError> {
         tracing::info!("stopping");
         let deadline = Instant::now() + self.stop_timeout;
-        self.node.stopping.refuse();
+        self.clients.refuse();
         self.node.broker.begin_farewell();
         let until = Instant::now() + limits::HAND_OVER_MAX;
         match self.node.broker.hand_over(until).await {
@@ -375,17 +311,16 @@ impl Running {
             Ok(None) => {}
             Err(problem) => tracing::info!(%problem, "leadership was not handed over"),
         }
-        self.node.stopping.drain();
-        self.end_clients(deadline).await;
+        self.clients.drain(deadline).await;
         let farewell = Instant::now() + limits::FAREWELL_END_MAX;
         if !self.node.broker.end_farewell(farewell).await {
             tracing::info!("the others find out by themselves which connections ended here");
         }
         self.node.broker.shutdown().await;
-        self.node.spans.stop().await;
+        self.gateway.spans.stop().await;
         self.stop_peers.cancel();
         self.kill.cancel();
-        self.client_tasks.shutdown().await;
+        self.clients.abort().await;
         while self.peer_tasks.join_next().await.is_some() {}
         self.peers.close();
         drop(self.past);
@@ -396,32 +331,10 @@ impl Running {
         Ok(())
     }
 
-    /// Waits for streams and calls. Streams have half of the time to settle what their clients hold,
-    /// and a moment only when there is no majority to settle it.
-    async fn end_clients(&mut self, deadline: Instant) {
-        let half = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;
-        tokio::select! {
-            () = self.node.streams.ended() => {}
-            () = sleep_until(half) => tracing::info!("streams that have not ended are cut off"),
-            () = quorum_lost_for(self.node.broker.replica(), limits::STOP_WITHOUT_QUORUM_MAX) => {
-                tracing::info!("no majority is to be heard: streams are cut off");
-            }
-        }
-        self.node.stopping.end();
-        let clients = async {
-            while self.client_tasks.join_next().await.is_some() {}
-            self.node.streams.ended().await;
-        };
-        if timeout_at(deadline, clients).await.is_err() {
-            tracing::warn!("some calls did not end in time and are cut off");
-        }
-    }
-
     /// Ends everything at once, so that nothing more is answered.
     pub(super) async fn abort(mut self, reason: String) -> Result<(), RunError> {
         self.kill.cancel();
-        self.node.stopping.end();
-        self.client_tasks.shutdown().await;
+        self.clients.abort().await;
         self.peer_tasks.shutdown().await;
         if timeout(limits::ABORT_WAIT_MAX, self.node.broker.shutdown())
             .await
@@ -430,7 +343,7 @@ impl Running {
             tracing::warn!("raft did not end in time");
         }
         // Spans that are not exported by then are dropped.
-        let _ = timeout(limits::ABORT_WAIT_MAX, self.node.spans.stop()).await;
+        let _ = timeout(limits::ABORT_WAIT_MAX, self.gateway.spans.stop()).await;
         self.peers.close();
         Err(RunError::Failed(reason))
     }
@@ -468,6 +381,32 @@ fn metrics_address(config: &ServerConfig) -> Option<String> {
     Some(format!("{host}:{port}"))
 }
 
+/// The rules that all ports for clients share.
+fn for_clients(
+    config: &ServerConfig,
+    sources: &MetricSources,
+    files: &Arc<ClientFiles>,
+) -> ListenerConfig {
+    let node = &sources.node;
+    ListenerConfig {
+        kind: ListenerKind::Client,
+        connections_max: config.overload.connections_max,
+        counts: Arc::clone(&sources.clients),
+        encryption: node.encryption.clone(),
+        clients: Some(ClientRules {
+            connection_bytes_max: config.overload.admission.connection_bytes_max,
+            admission: Arc::clone(node.broker.admission()),
+            list: Arc::clone(&node.clients),
+            files: Arc::clone(files),
+        }),
+    }
+}
+
+fn is_on_loopback(port: &Port) -> bool {
+    let own = port.listener.local_addr();
+    own.is_ok_and(|own| own.ip().to_canonical().is_loopback())
+}
+
 /// Opens the admin socket. A node also serves without it, since some file systems have no sockets.
 fn admin_socket(config: &ServerConfig) -> Option<AdminSocket> {
     AdminSocket::remove_stale(&config.data_dir);
@@ -480,16 +419,6 @@ fn admin_socket(config: &ServerConfig) -> Option<AdminSocket> {
 
 async fn until(stop: CancellationToken, task: impl Future<Output = ()>) {
     stop.run_until_cancelled(task).await;
-}
-
-/// Runs a server until it ends. A failure is only logged.
-async fn ended(
-    what: &'static str,
-    serve: impl Future<Output = Result<(), tonic::transport::Error>>,
-) {
-    if let Err(error) = serve.await {
-        tracing::error!(what, %error, "a listener ended");
-    }
 }
 
 fn broker_config(

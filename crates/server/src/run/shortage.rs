@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use ticketrail_gateway::listen::files::ClientFiles;
 use ticketrail_storage::LogWants;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use crate::host::files::ClientFiles;
 use crate::limits;
 use crate::node::SharedNode;
 

@@ -3,14 +3,14 @@
 //! The log has the policy, but a node that starts knows only its checkpoint until a leader tells it more. Without this file it would
 //! accept strangers meanwhile. And a node whose settings have lost their `[tls]` would serve its data to anybody.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use ticketrail_core::TlsPolicy;
+use ticketrail_gateway::tls::Encryption;
 use ticketrail_storage::disk::write_small_file;
 
-use super::{Encryption, word};
+use super::word;
 
 const FILE: &str = "tls-policy";
 const BY_CLUSTER: &str = "cluster";
@@ -46,7 +46,7 @@ impl PolicyFile {
             cluster_id,
         };
         let path = folder.join(FILE);
-        if encryption.state().is_some_and(|state| state.is_inherited) {
+        if encryption.is_inherited() {
             let kept = StoredPolicy {
                 policy: encryption.policy(),
                 is_of_cluster: true,

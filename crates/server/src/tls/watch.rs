@@ -3,20 +3,19 @@
 use std::time::SystemTime;
 
 use ticketrail_broker::Broker;
+use ticketrail_gateway::runtime::LogThrottle;
+use ticketrail_gateway::tls::Encryption;
 use ticketrail_tls::{Certificates, NODE_GRACE, Reload, Use, time_text};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 
 use super::policy_file::StoredPolicy;
-use super::{Encryption, PolicyFile, word};
+use super::{PolicyFile, word};
+use crate::config::TlsConfig;
 use crate::limits;
-use crate::log_throttle::LogThrottle;
 
 /// Reloads certificates when their files change, and warns of expiry. It compares contents, since Kubernetes and certbot swap links.
-pub(crate) async fn reload_certificates(encryption: Encryption) {
-    let Some(config) = encryption.config() else {
-        return;
-    };
+pub(crate) async fn reload_certificates(config: TlsConfig) {
     let certificates = &config.certificates;
     tell_in_use(certificates, "TLS is on");
     let mut warned = LogThrottle::default();

@@ -12,7 +12,7 @@ use tokio::net::TcpListener;
 use tonic::Request;
 
 use super::*;
-use crate::support::{Cluster, endpoint, over_tls};
+use crate::support::{Cluster, endpoint, grpc_on, over_tls};
 
 fn valid() -> Range<SystemTime> {
     let day = Duration::from_secs(86_400);
@@ -167,10 +167,14 @@ async fn a_node_joins_a_closed_cluster_by_its_certificate() {
     let (settings, connector, _) = of_a_new_ca();
     let cluster = Cluster::start_closed_with_tls(vec![settings.clone()], connector.clone()).await;
     let listeners = Listeners {
-        clients: TcpListener::bind("127.0.0.1:0").await.unwrap(),
+        clients: grpc_on(TcpListener::bind("127.0.0.1:0").await.unwrap()),
         peers: TcpListener::bind("127.0.0.1:0").await.unwrap(),
     };
-    let address = listeners.clients.local_addr().unwrap().to_string();
+    let address = listeners.clients[0]
+        .listener
+        .local_addr()
+        .unwrap()
+        .to_string();
     let config = RawConfig {
         node_id: Some(2),
         listen: Some(address.clone()),

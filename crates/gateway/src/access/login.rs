@@ -1,0 +1,137 @@
+//! The login of one connection. It is made once: later calls only compare their credentials with those of the last one.
+
+use std::fmt;
+use std::sync::Arc;
+
+use arc_swap::ArcSwapOption;
+use ticketrail_broker::{Broker, Caller, Credentials, Source, is_same_secret};
+use ticketrail_core::NodeId;
+use ticketrail_proto::error::Problem;
+use tokio::time::Instant;
+
+use super::authorization::Authorization;
+
+/// The metadata in which a node says its id when it calls a member's port for clients. It counts only with the certificate of a node.
+pub const AS_NODE: &str = "ticketrail-node";
+
+/// How a call proves who makes it. A protocol that logs in once presents the same credentials with each later call.
+#[derive(Clone, Copy)]
+pub enum Presented<'a> {
+    /// Credentials that the protocol has read.
+    Credentials(Credentials<'a>),
+    /// The value of the header `authorization`, if there is one. It is only decoded when it changes.
+    Header(Option<&'a [u8]>),
+    /// A node acts for itself. Without a node's certificate, this counts as no credentials.
+    Node(NodeId),
+}
+
+impl<'a> Presented<'a> {
+    /// The kind of credentials and their bytes, for a comparison.
+    fn key(self) -> (u8, [&'a [u8]; 2]) {
+        use Credentials::{Password, Token, Unreadable};
+        match self {
+            Self::Credentials(Credentials::None) | Self::Header(None) | Self::Node(_) => {
+                (0, [b"", b""])
+            }
+            Self::Credentials(Unreadable) => (1, [b"", b""]),
+            Self::Credentials(Token(token)) => (2, [b"", token.as_bytes()]),
+            Self::Credentials(Password { user, password }) => {
+                (3, [user.as_bytes(), password.as_bytes()])
+            }
+            Self::Header(Some(header)) => (4, [b"", header]),
+        }
+    }
+}
+
+/// The cached login of one connection.
+pub struct Login {
+    source: Arc<Source>,
+    /// The client presented a node certificate.
+    is_node: bool,
+    last: ArcSwapOption<Last>,
+}
+
+struct Last {
+    /// A copy of the credentials: a header would keep a whole buffer of the connection alive.
+    parts: [Box<[u8]>; 2],
+    kind: u8,
+    caller: Caller,
+}
+
+impl Login {
+    pub(crate) fn new(source: Source, is_node: bool) -> Self {
+        Self {
+            source: Arc::new(source),
+            is_node,
+            last: ArcSwapOption::empty(),
+        }
+    }
+
+    /// Whether the client presented a node certificate.
+    #[inline]
+    pub fn is_node(&self) -> bool {
+        self.is_node
+    }
+
+    /// Where the connection comes from.
+    pub fn source(&self) -> &Source {
+        &self.source
+    }
+
+    /// Returns the caller of the last call, if this call has the same credentials and they are still valid.
+    pub(crate) fn remembered(&self, presented: Presented<'_>) -> Option<Caller> {
+        let last = self.last.load();
+        let last = last.as_deref()?;
+        let (kind, [user, secret]) = presented.key();
+        let is_same =
+            last.kind == kind && *last.parts[0] == *user && is_same_secret(&last.parts[1], secret);
+        (is_same && last.caller.is_up_to_date()).then(|| last.caller.clone())
+    }
+
+    /// Returns the id of the calling node, if the caller is a node acting for itself.
+    pub(crate) fn node(&self, presented: Presented<'_>) -> Option<NodeId> {
+        match presented {
+            Presented::Node(node) if self.is_node => Some(node),
+            _ => None,
+        }
+    }
+
+    /// Logs in by what this node knows now: see [`Broker::log_in_for_status`].
+    pub async fn caller(
+        &self,
+        broker: &Broker,
+        presented: Presented<'_>,
+        deadline: Instant,
+    ) -> Result<Caller, Problem> {
+        if let Some(node) = self.node(presented) {
+            return Ok(broker.node_caller(node, &self.source));
+        }
+        if let Some(caller) = self.remembered(presented) {
+            return Ok(caller);
+        }
+        let authorization;
+        let credentials = match presented {
+            Presented::Credentials(credentials) => credentials,
+            Presented::Header(Some(header)) => {
+                authorization = Authorization::read(header);
+                authorization.credentials()
+            }
+            Presented::Header(None) | Presented::Node(_) => Credentials::None,
+        };
+        let caller = broker.log_in_for_status(credentials, &self.source, deadline);
+        let caller = caller.await?;
+        let (kind, parts) = presented.key();
+        self.last.store(Some(Arc::new(Last {
+            parts: parts.map(Box::from),
+            kind,
+            caller: caller.clone(),
+        })));
+        Ok(caller)
+    }
+}
+
+impl fmt::Debug for Login {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Login({:?})", self.source)
+    }
+}

@@ -1,0 +1,236 @@
+//! Who is connected to this node: for an operator who wants to know before a stop, or because of a client that misbehaves.
+
+mod destinations;
+mod plain;
+mod removal;
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+
+use ticketrail_broker::namespace_or_default;
+use ticketrail_proto::v1::PublishItem;
+use tokio::time::Instant;
+
+pub(crate) use destinations::Destination;
+use destinations::Destinations;
+use plain::PlainClients;
+pub(crate) use plain::{PlainCall, PlainClient};
+pub use removal::Removal;
+
+use crate::limits::PROGRAM_CHARS_MAX;
+use crate::tls::Protection;
+
+/// The connections that are open, by the order in which they came.
+#[derive(Debug, Default)]
+pub struct Clients {
+    open: Mutex<BTreeMap<u64, Arc<Client>>>,
+    came: AtomicU64,
+    /// The plain clients that a TLS policy refuses, or would refuse.
+    pub(crate) plain: PlainClients,
+}
+
+/// A connection of a client.
+#[derive(Debug)]
+pub struct Client {
+    /// The name of the protocol that it speaks.
+    pub protocol: &'static str,
+    /// Its other end, as this machine sees it.
+    pub(crate) address: SocketAddr,
+    /// When the client connected.
+    pub(crate) since: Instant,
+    calls: AtomicU64,
+    publishes: AtomicBool,
+    program: OnceLock<String>,
+    user: Mutex<String>,
+    destinations: Mutex<Destinations>,
+    protection: OnceLock<Protection>,
+    as_plain: Mutex<AsPlain>,
+}
+
+#[derive(Debug, Default)]
+enum AsPlain {
+    #[default]
+    Unlisted,
+    Listed(plain::Program),
+    Ended,
+}
+
+/// Keeps a connection among those that are open until it is dropped.
+#[derive(Debug)]
+pub(crate) struct OpenClient {
+    clients: Arc<Clients>,
+    place: u64,
+}
+
+impl Clients {
+    /// A client connected.
+    pub(crate) fn connected(
+        self: &Arc<Self>,
+        protocol: &'static str,
+        address: SocketAddr,
+    ) -> (Arc<Client>, OpenClient) {
+        let client = Arc::new(Client {
+            protocol,
+            address,
+            since: Instant::now(),
+            calls: AtomicU64::new(0),
+            publishes: AtomicBool::new(false),
+            program: OnceLock::new(),
+            user: Mutex::default(),
+            destinations: Mutex::default(),
+            protection: OnceLock::new(),
+            as_plain: Mutex::default(),
+        });
+        let place = self.came.fetch_add(1, Ordering::Relaxed);
+        self.lock().insert(place, Arc::clone(&client));
+        let clients = Arc::clone(self);
+        (client, OpenClient { clients, place })
+    }
+
+    /// An exposed client makes a call that is no health check.
+    pub(crate) fn calls_plain(&self, client: &Client, call: PlainCall<'_>) {
+        let mut as_plain = client.as_plain();
+        match &*as_plain {
+            AsPlain::Unlisted => {
+                let program = (client.address.ip(), client.program().to_owned());
+                self.plain.calls(program.clone(), call, true);
+                if call.is_refused {
+                    tracing::info!(from = %client.address.ip(), program = client.program(), "a client without TLS is refused");
+                }
+                *as_plain = AsPlain::Listed(program);
+            }
+            AsPlain::Listed(program) => self.plain.calls(program.clone(), call, false),
+            AsPlain::Ended => {}
+        }
+    }
+
+    /// How many exposed connections are open that have made a call.
+    pub fn plain_count(&self) -> u32 {
+        self.plain.connection_count()
+    }
+
+    /// Returns the open connections, oldest first.
+    pub(crate) fn open(&self) -> Vec<Arc<Client>> {
+        self.lock().values().cloned().collect()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, Arc<Client>>> {
+        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for OpenClient {
+    fn drop(&mut self) {
+        let client = self.clients.lock().remove(&self.place);
+        let as_plain =
+            client.map(|client| std::mem::replace(&mut *client.as_plain(), AsPlain::Ended));
+        if let Some(AsPlain::Listed(program)) = as_plain {
+            self.clients.plain.left(&program);
+        }
+    }
+}
+
+impl Client {
+    /// Records that the first bytes have arrived and the TLS handshake, if any, is done.
+    pub(crate) fn opened(&self, protection: Protection) {
+        // A connection is opened once.
+        let _ = self.protection.set(protection);
+    }
+
+    /// Its calls are this user's from now on.
+    pub(crate) fn logged_in(&self, user: &str) {
+        user.clone_into(&mut self.user.lock().unwrap_or_else(PoisonError::into_inner));
+    }
+
+    /// The user of its last call; empty if it has made only health checks.
+    pub(crate) fn user(&self) -> String {
+        let user = self.user.lock().unwrap_or_else(PoisonError::into_inner);
+        user.clone()
+    }
+
+    /// Whether it has TLS.
+    pub(crate) fn is_encrypted(&self) -> bool {
+        self.protection.get() == Some(&Protection::Tls)
+    }
+
+    fn as_plain(&self) -> MutexGuard<'_, AsPlain> {
+        self.as_plain.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Records a call.
+    #[inline]
+    pub fn calls(&self, publishes: bool) {
+        self.calls.fetch_add(1, Ordering::Relaxed);
+        if publishes && !self.publishes.load(Ordering::Relaxed) {
+            self.publishes.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Records the name of the client's program, such as its user agent. Only the first name counts.
+    pub fn introduce<'a>(&self, program: impl FnOnce() -> &'a [u8]) {
+        self.program.get_or_init(|| {
+            let name = String::from_utf8_lossy(program());
+            name.chars().take(PROGRAM_CHARS_MAX).collect()
+        });
+    }
+
+    /// Records a batch of messages sent to a namespace whose name is already validated.
+    pub fn sends(&self, namespace: &str, items: &[PublishItem]) {
+        // A transaction publishes, too.
+        self.publishes.store(true, Ordering::Relaxed);
+        let namespace = namespace_or_default(namespace);
+        self.lock().note(namespace, items, Instant::now());
+    }
+
+    /// Where it published to last, the latest first.
+    pub(crate) fn destinations(&self) -> Vec<Destination> {
+        self.lock().0.clone()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Destinations> {
+        let locked = self.destinations.lock();
+        locked.unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// How many calls and streams it began.
+    pub(crate) fn call_count(&self) -> u64 {
+        self.calls.load(Ordering::Relaxed)
+    }
+
+    /// Whether it has published, or wanted to.
+    pub(crate) fn publishes(&self) -> bool {
+        self.publishes.load(Ordering::Relaxed)
+    }
+
+    /// The client's user agent; empty before its first call.
+    pub fn program(&self) -> &str {
+        self.program.get().map_or("", String::as_str)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_client_is_known_while_it_is_connected() {
+        let clients = Arc::new(Clients::default());
+        let address = |port: u16| SocketAddr::from(([127, 0, 0, 1], port));
+        let (first, connected) = clients.connected("grpc", address(1));
+        let (second, _still) = clients.connected("grpc", address(2));
+        first.introduce(|| b"grpc-go/1.60");
+        first.calls(false);
+        assert!(!first.publishes());
+        first.calls(true);
+        assert_eq!(
+            (first.call_count(), first.publishes(), first.program()),
+            (2, true, "grpc-go/1.60")
+        );
+        let open = || clients.open().into_iter().map(|client| client.address);
+        assert_eq!(open().collect::<Vec<_>>(), [address(1), address(2)]);
+        drop(connected);
+        assert_eq!(open().collect::<Vec<_>>(), [second.address]);
+    }
+}

@@ -1,0 +1,97 @@
+//! What clients may ask about the cluster that only the server can do, since it has the connections to the other nodes.
+
+use std::collections::BTreeMap;
+
+use futures::future::BoxFuture;
+use http::Uri;
+use ticketrail_broker::{
+    Health, MembersAnswer, MembersRequest, OnBehalf, WorkerQuery, WorkerReport,
+};
+use ticketrail_core::{NodeId, TlsPolicy};
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
+use ticketrail_raft::PeerAddress;
+use tokio::time::Instant;
+
+use crate::limits;
+use crate::tls::Protection;
+
+/// The server's side of the gateway. Protocols cannot reach it: the gateway calls it after it has checked the caller's rights.
+pub trait ClusterControl: Send + Sync {
+    /// The cluster as this node sees it. `health` is this node's own.
+    fn status(&self, health: Health) -> v1::GetClusterResponse;
+
+    /// Changes the members through the leader, and records that in the audit log.
+    fn change_members<'a>(
+        &'a self,
+        broker: &'a OnBehalf,
+        change: &'a MemberChange,
+        deadline: Instant,
+    ) -> BoxFuture<'a, Result<MembersAnswer, Problem>>;
+
+    /// Refuses a TLS policy that would lock out a member, or the caller whose connection has this protection.
+    fn check_tls_policy(
+        &self,
+        policy: TlsPolicy,
+        caller: Protection,
+    ) -> BoxFuture<'_, Result<(), Problem>>;
+
+    /// The workers of all other members; `None` for a member that does not answer by `until`.
+    fn worker_reports<'a>(
+        &'a self,
+        query: &'a WorkerQuery,
+        until: Instant,
+    ) -> BoxFuture<'a, BTreeMap<NodeId, Option<WorkerReport>>>;
+
+    /// Records that a backup has been sent completely.
+    fn backup_sent(&self);
+}
+
+/// A change of the members. The leader alone asks a node that is to be added for its disk.
+#[derive(Clone, Debug)]
+pub enum MemberChange {
+    /// A learner, or new addresses of a member.
+    Add {
+        /// The node.
+        node: NodeId,
+        /// Where it is reached.
+        address: PeerAddress,
+    },
+    /// Anything else.
+    Other(MembersRequest),
+}
+
+impl MemberChange {
+    /// Adds a node or changes its addresses, if both are `host:port`.
+    pub fn add(node: NodeId, client: String, peer: String) -> Result<Self, Problem> {
+        check_address("client_address", &client)?;
+        check_address("peer_address", &peer)?;
+        let address = PeerAddress { peer, client };
+        Ok(Self::Add { node, address })
+    }
+
+    /// The node that may ask for this change itself.
+    pub fn joining(&self) -> Option<NodeId> {
+        match self {
+            Self::Add { node, .. } | Self::Other(MembersRequest::Promote(node)) => Some(*node),
+            Self::Other(_) => None,
+        }
+    }
+}
+
+/// Whether a text is `host:port`.
+pub fn is_address(text: &str) -> bool {
+    let Ok(url) = format!("http://{text}").parse::<Uri>() else {
+        return false;
+    };
+    url.authority()
+        .is_some_and(|all| all.as_str() == text && !text.contains('@') && all.port_u16().is_some())
+}
+
+fn check_address(field: &str, address: &str) -> Result<(), Problem> {
+    if is_address(address) && address.len() <= limits::ADDRESS_BYTES_MAX {
+        return Ok(());
+    }
+    let must = "`host:port`, as others reach it, at most 255 bytes";
+    Err(Problem::invalid_field(field, must))
+}

@@ -1,0 +1,87 @@
+//! The calls about the cluster, each with the check of its permission.
+
+use ticketrail_broker::{Caller, MembersAnswer, OnBehalf, QueueWorkers, WorkerQuery, WorkerReport};
+use ticketrail_core::{NodeId, TlsPolicy, WallTime};
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
+use tokio::time::Instant;
+
+use super::Gateway;
+use crate::cluster::MemberChange;
+use crate::limits;
+use crate::listen::Connection;
+
+/// What the nodes have reported about their workers.
+pub struct WorkerReports {
+    /// The nodes that did not answer.
+    pub unanswered: Vec<NodeId>,
+    /// Since when all other nodes know their workers.
+    pub known_since: Option<WallTime>,
+    query: WorkerQuery,
+    reports: Vec<WorkerReport>,
+}
+
+impl WorkerReports {
+    /// Passes each queue that the caller may watch to `take`, until that returns `false`. Returns whether the list is complete.
+    pub async fn merge(self, broker: &OnBehalf, take: impl FnMut(QueueWorkers) -> bool) -> bool {
+        broker.merge_workers(&self.query, self.reports, take).await
+    }
+}
+
+impl Gateway {
+    /// The cluster as this node sees it, for any caller who is let in.
+    pub fn cluster_status(&self, caller: &Caller) -> Result<v1::GetClusterResponse, Problem> {
+        caller.check_login()?;
+        Ok(self.control.status(self.health()))
+    }
+
+    /// Changes the members for an administrator, or for a node that adds or promotes itself.
+    pub async fn change_members(
+        &self,
+        broker: &OnBehalf,
+        change: &MemberChange,
+        deadline: Instant,
+    ) -> Result<MembersAnswer, Problem> {
+        match change.joining() {
+            Some(joining) => broker.caller().require_admin_or_node(joining).await?,
+            None => broker.caller().require_admin().await?,
+        }
+        self.control.change_members(broker, change, deadline).await
+    }
+
+    /// Commits a TLS policy for an administrator. Returns whether the cluster had another one, or none.
+    pub async fn set_tls_policy(
+        &self,
+        broker: &OnBehalf,
+        connection: &Connection,
+        policy: TlsPolicy,
+        deadline: Instant,
+    ) -> Result<bool, Problem> {
+        broker.caller().require_admin().await?;
+        self.control
+            .check_tls_policy(policy, connection.protection)
+            .await?;
+        broker.set_tls_policy(policy, deadline).await
+    }
+
+    /// Asks every node for its workers.
+    pub async fn worker_reports(&self, query: WorkerQuery, deadline: Instant) -> WorkerReports {
+        // A silent node leaves half of a short deadline for the answer.
+        let now = Instant::now();
+        let wait = limits::WORKER_REPORT_WAIT_MAX.min(deadline.saturating_duration_since(now) / 2);
+        let (own, others) = tokio::join!(
+            self.broker.report_workers(&query),
+            self.control.worker_reports(&query, now + wait),
+        );
+        let unanswered = others.iter().filter(|(_, report)| report.is_none());
+        let unanswered = unanswered.map(|(id, _)| *id).collect();
+        let reports: Vec<_> = others.into_values().flatten().chain([own]).collect();
+        let known_since = reports.iter().map(|report| report.known_since).max();
+        WorkerReports {
+            unanswered,
+            known_since,
+            query,
+            reports,
+        }
+    }
+}

@@ -1,0 +1,211 @@
+//! The gate that every call of every protocol passes.
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use ticketrail_broker::{Bound, CallKind, Caller, Credentials, On, OnBehalf, Share};
+use ticketrail_core::Right;
+use ticketrail_proto::error::Problem;
+use tokio::time::{Instant, timeout};
+
+use super::Gateway;
+use crate::access::{Need, Presented};
+use crate::clients::PlainCall;
+use crate::limits;
+use crate::listen::Connection;
+use crate::tls::{Party, Protection};
+
+/// A call, as its protocol describes it to [`Gateway::admit`].
+#[derive(Clone, Copy)]
+pub struct Call<'a> {
+    /// The name of its method.
+    pub method: &'a str,
+    /// What it does.
+    pub kind: CallKind,
+    /// Whether the list of clients shows its client as a publisher.
+    pub publishes: bool,
+    /// Its credentials.
+    pub presented: Presented<'a>,
+    /// Who may make it.
+    pub need: Need,
+    /// Which nodes it needs.
+    pub route: Route,
+    /// The limit that it counts against, if it stays open: that of publish streams, consumers or long polls.
+    pub slot: Option<Bound>,
+    /// Until when its login may wait.
+    pub deadline: Instant,
+}
+
+/// The nodes that a call needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Route {
+    /// Only this node.
+    Local,
+    /// A quorum. This node forwards to the leader.
+    Quorum,
+    /// A quorum that this node leads.
+    Leader,
+}
+
+/// A call that has passed the gate.
+pub struct Admitted {
+    /// The broker, for the user of the call.
+    pub broker: OnBehalf,
+    /// The slot that the call asked for. Keep it while the call is open.
+    pub slot: Option<Share>,
+}
+
+impl<'a> Call<'a> {
+    /// An ordinary call of this kind: it needs a quorum, the broker checks its rights, and it has the default deadline.
+    pub fn new(method: &'a str, kind: CallKind, credentials: Credentials<'a>) -> Self {
+        Self {
+            method,
+            kind,
+            publishes: matches!(kind, CallKind::Publish | CallKind::PublishStream),
+            presented: Presented::Credentials(credentials),
+            need: Need::Rights,
+            route: Route::Quorum,
+            slot: match kind {
+                CallKind::PublishStream => Some(Bound::PublishStreams),
+                CallKind::Consume => Some(Bound::Consumers),
+                CallKind::Receive => Some(Bound::LongPolls),
+                _ => None,
+            },
+            deadline: Instant::now() + limits::DEADLINE_DEFAULT,
+        }
+    }
+}
+
+impl Gateway {
+    /// Records a call in the list of clients, logs it in, and decides whether it may begin.
+    ///
+    /// # Errors
+    /// In this order: TLS is required; this node cannot learn the users; the login fails or lacks what the call needs; publishes are
+    /// blocked; those of [`Self::admit_work`].
+    pub async fn admit(
+        &self,
+        connection: &Connection,
+        call: &Call<'_>,
+    ) -> Result<Admitted, Problem> {
+        self.record_and_check_tls(connection, call)?;
+        let caller = match self.known_caller(connection, call) {
+            Some(caller) => caller,
+            None => self.log_in_boxed(connection, call).await?,
+        };
+        self.broker.admission().check_call(call.kind)?;
+        Ok(Admitted {
+            slot: self.admit_work(call.route, call.slot)?,
+            broker: self.broker.on_behalf_of(&caller),
+        })
+    }
+
+    /// The last step of [`Self::admit`]. A protocol that admits a call before it reads the request calls this once it knows more.
+    ///
+    /// # Errors
+    /// In this order: the quorum is lost; this node must lead and does not; it stops, and gives no slots; all slots are taken.
+    pub fn admit_work(&self, route: Route, slot: Option<Bound>) -> Result<Option<Share>, Problem> {
+        if route != Route::Local {
+            self.check_quorum()?;
+        }
+        if route == Route::Leader && !self.broker.leadership().borrow().is_leader {
+            return Err(Problem::not_leader(self.leader_elsewhere().as_deref()));
+        }
+        let Some(bound) = slot else { return Ok(None) };
+        self.check_serving()?;
+        self.broker.admission().place(bound).map(Some)
+    }
+
+    fn record_and_check_tls(
+        &self,
+        connection: &Connection,
+        call: &Call<'_>,
+    ) -> Result<(), Problem> {
+        let is_exposed = connection.protection == Protection::Exposed;
+        let is_refused = is_exposed && self.encryption.refuses_plain(Party::Client);
+        if let Some(client) = &connection.client {
+            client.calls(call.publishes);
+            if is_exposed {
+                let method = call.method;
+                self.clients
+                    .calls_plain(client, PlainCall { method, is_refused });
+            }
+        }
+        match is_refused {
+            true => Err(Party::Client.tls_required()),
+            false => Ok(()),
+        }
+    }
+
+    /// The caller of a connection that has logged in and has what the call needs: nearly every call.
+    fn known_caller(&self, connection: &Connection, call: &Call<'_>) -> Option<Caller> {
+        let caller = connection.login.remembered(call.presented)?;
+        let passes = match call.need {
+            Need::NoRight => true,
+            Need::Status | Need::Rights => caller.is_let_in(),
+            // These are rare, and their use by `anonymous` is noted.
+            Need::AdminOrNode | Need::Here(_) | Need::Cluster(_) => false,
+        };
+        (passes && self.broker.knows_users()).then_some(caller)
+    }
+
+    /// The box keeps the future of every call small, and keeps each protocol from compiling the login again.
+    #[inline(never)]
+    fn log_in_boxed<'a>(
+        &'a self,
+        connection: &'a Connection,
+        call: &'a Call<'a>,
+    ) -> BoxFuture<'a, Result<Caller, Problem>> {
+        self.log_in(connection, call).boxed()
+    }
+
+    /// The slow path, which may wait for a password hash or for the leader.
+    async fn log_in(&self, connection: &Connection, call: &Call<'_>) -> Result<Caller, Problem> {
+        let (need, deadline) = (call.need, call.deadline);
+        let login = &connection.login;
+        let is_no_user = login.source().is_admin_socket() || login.node(call.presented).is_some();
+        if !need.is_about_this_node() && !is_no_user {
+            self.learn_users(deadline).await?;
+        }
+        if let Some(client) = &connection.client {
+            login.source().introduce(client.program());
+        }
+        let caller = login.caller(&self.broker, call.presented, deadline).await?;
+        if let Some(client) = &connection.client {
+            client.logged_in(caller.name());
+        }
+        match need {
+            Need::NoRight => {}
+            Need::AdminOrNode if caller.node().is_some() => {}
+            Need::Rights if caller.node().is_some() => caller.check(Right::Watch, On::default())?,
+            Need::Status | Need::Rights => match timeout(
+                deadline.duration_since(Instant::now()) / 2,
+                caller.require_login(),
+            )
+            .await
+            {
+                Ok(verdict) => verdict?,
+                // The leader is silent, and the client must still learn that it needs a login.
+                Err(_) if self.broker.knows_users() => caller.check_login()?,
+                Err(_) => return Err(Problem::no_leader(limits::RETRY_AFTER)),
+            },
+            Need::AdminOrNode => caller.require_admin().await?,
+            Need::Here(right) | Need::Cluster(right) => caller.require(right, On::CLUSTER).await?,
+        }
+        Ok(caller)
+    }
+
+    /// Waits until this node has caught up since its start, unless that is in vain.
+    async fn learn_users(&self, deadline: Instant) -> Result<(), Problem> {
+        if self.broker.knows_users() {
+            return Ok(());
+        }
+        self.check_quorum()?;
+        tokio::select! {
+            biased;
+            learned = self.broker.learn_users(deadline) => learned,
+            () = self.quorum_loss.begins_anew() => {
+                Err(self.towards(Problem::no_leader(limits::RETRY_AFTER)))
+            }
+            () = self.stopping.refuses() => Err(self.shutting_down()),
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! [`Gateway`]: what the protocols of a node share. Start at `gate`.
+
+mod backup;
+mod client_list;
+mod cluster;
+mod gate;
+mod health;
+mod quorum_loss;
+mod stopping;
+
+use std::sync::Arc;
+
+use ticketrail_broker::{Broker, MessageLimits};
+use ticketrail_core::NodeId;
+use tokio::sync::{Semaphore, watch};
+
+use crate::clients::Clients;
+use crate::cluster::ClusterControl;
+use crate::limits;
+use crate::metrics::Calls;
+use crate::spans::Spans;
+use crate::tls::Encryption;
+
+pub use cluster::WorkerReports;
+pub use gate::{Admitted, Call, Route};
+pub use health::Readiness;
+pub(crate) use health::quorum_lost_for;
+pub use quorum_loss::QuorumLoss;
+pub use stopping::{Stopping, Streams};
+
+/// The parts of a node from which the server builds its [`Gateway`].
+pub struct GatewayParts {
+    /// The broker that executes the calls.
+    pub broker: Broker,
+    /// The cluster.
+    pub cluster_id: u128,
+    /// This node.
+    pub node_id: NodeId,
+    /// Bounds of what clients may send.
+    pub limits: MessageLimits,
+    /// Exports spans of messages to a trace collector.
+    pub spans: Spans,
+    /// The methods of all protocols, for the metrics.
+    pub methods: Vec<String>,
+    /// Who is connected.
+    pub clients: Arc<Clients>,
+    /// The node's TLS.
+    pub encryption: Encryption,
+    /// The work that needs the other nodes.
+    pub control: Arc<dyn ClusterControl>,
+}
+
+/// A node, as its protocols see it.
+pub struct Gateway {
+    /// The broker that executes the calls.
+    pub broker: Broker,
+    /// The cluster.
+    pub cluster_id: u128,
+    /// This node.
+    pub node_id: NodeId,
+    /// Bounds of what clients may send.
+    pub limits: MessageLimits,
+    /// Exports spans of messages to a trace collector.
+    pub spans: Spans,
+    /// The counters of client calls.
+    pub calls: Arc<Calls>,
+    /// Whether this node has lost its quorum.
+    pub quorum_loss: QuorumLoss,
+    /// The progress of a stop.
+    pub stopping: Stopping,
+    /// The tasks behind the streams of clients, for which a stop waits.
+    pub streams: Streams,
+    clients: Arc<Clients>,
+    encryption: Encryption,
+    control: Arc<dyn ClusterControl>,
+    readiness: watch::Sender<Readiness>,
+    /// Backups that may be made at a time.
+    backups: Arc<Semaphore>,
+}
+
+impl Gateway {
+    /// A gateway that serves no port yet.
+    pub fn new(parts: GatewayParts) -> Arc<Self> {
+        Arc::new(Self {
+            broker: parts.broker,
+            cluster_id: parts.cluster_id,
+            node_id: parts.node_id,
+            limits: parts.limits,
+            spans: parts.spans,
+            calls: Arc::new(Calls::new(parts.methods)),
+            quorum_loss: QuorumLoss::default(),
+            stopping: Stopping::default(),
+            streams: Streams::default(),
+            clients: parts.clients,
+            encryption: parts.encryption,
+            control: parts.control,
+            readiness: watch::Sender::default(),
+            backups: Arc::new(Semaphore::new(limits::BACKUPS_MAX)),
+        })
+    }
+
+    /// Where clients reach the leader, where it is another node and known.
+    pub fn leader_elsewhere(&self) -> Option<String> {
+        let leader = self.broker.leadership().borrow().leader?;
+        if leader == self.node_id {
+            return None;
+        }
+        let mut members = self.broker.replica().status().members;
+        Some(members.remove(&leader)?.address.client)
+    }
+}

@@ -1,0 +1,49 @@
+//! All that is below any protocol: listening, TLS and the policy for plain connections, logins, admission, the list of clients, the
+//! metrics of calls, and the stop.
+//!
+//! `server` builds the [`Gateway`] and serves its ports; each protocol is a crate that calls it. It never speaks a protocol, reads no
+//! settings and writes no data.
+//!
+//! A protocol implements [`Protocol`], and gets its connections with TLS already handled. For each request it:
+//!
+//! 1. counts the call with [`metrics::Calls::begin`];
+//! 2. describes it as a [`Call`] to [`Gateway::admit`], which returns the broker for the call's user;
+//! 3. takes the share of its bytes from [`ticketrail_broker::CallBudgets`] before it buffers them;
+//! 4. calls the broker. Work that lasts runs in [`Streams`], and watches [`Stopping`] and [`QuorumLoss`].
+//!
+//! A folder uses only folders that stand before it in this table.
+//!
+//! | folder | subject |
+//! | --- | --- |
+//! | `limits` | the bounds of this crate, and those that protocols and server share |
+//! | `runtime` | small tools for tasks and streams |
+//! | `tls` | who may connect without TLS |
+//! | `metrics` | counters of calls and connections |
+//! | `spans` | spans of messages for a collector of traces |
+//! | `access` | the login of a connection, and who may make a call |
+//! | `clients` | who is connected, and the log line for a client that removes something |
+//! | `listen` | accepting connections, and their limits |
+//! | `cluster` | what the gateway needs of the server |
+//! | `gateway` | [`Gateway`]: the gate, health, the phases of a stop, calls about the cluster |
+//! | `protocol` | [`Protocol`], and serving its ports |
+//!
+//! Start reading at `protocol.rs`, then `gateway/gate.rs`.
+#![cfg_attr(test, allow(clippy::unwrap_used))]
+
+pub mod access;
+pub mod clients;
+pub mod cluster;
+mod gateway;
+pub mod limits;
+pub mod listen;
+pub mod metrics;
+mod protocol;
+pub mod runtime;
+pub mod spans;
+pub mod tls;
+
+pub use gateway::{
+    Admitted, Call, Gateway, GatewayParts, QuorumLoss, Readiness, Route, Stopping, Streams,
+    WorkerReports,
+};
+pub use protocol::{Port, Protocol, Serving};

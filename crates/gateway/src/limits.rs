@@ -1,0 +1,116 @@
+//! The bounds of this crate, and those that the protocols and the server share, with what must hold between them.
+
+use std::time::Duration;
+
+use ticketrail_broker::limits as broker;
+
+/// Consumers of one queue that `ListConsumers` lists at most, and by default for a queue that it names.
+pub const CONSUMERS_LISTED_MAX: u32 = 1_000;
+/// How long another node is given to report its consumers.
+pub(crate) const WORKER_REPORT_WAIT_MAX: Duration = Duration::from_millis(500);
+
+/// Maximum connections to the admin socket. Further ones wait.
+pub(crate) const ADMIN_CONNECTIONS_MAX: usize = 32;
+/// Maximum characters kept of a client's user agent.
+pub const PROGRAM_CHARS_MAX: usize = 100;
+
+/// How long a client may leave data unread before it is cut off. A consumer gets the length of its lease, if that is longer.
+pub const SLOW_READER_MAX: Duration = Duration::from_secs(60);
+
+/// Deadline of a call whose client did not set one.
+pub const DEADLINE_DEFAULT: Duration = Duration::from_secs(30);
+/// The time after which an unanswered call is cut off, whatever it waits for: the backstop for a
+/// request that never arrives completely.
+pub const CALL_TIME_MAX: Duration = Duration::from_secs(60);
+/// Timeout for a connection's TLS handshake and greeting.
+pub(crate) const HANDSHAKE_WAIT_MAX: Duration = Duration::from_secs(10);
+/// How often idle connections are pinged.
+pub const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
+/// How long the remote machine may be silent at the TCP level before its connection is closed.
+pub(crate) const MACHINE_SILENCE_MAX: Duration = Duration::from_secs(30);
+/// How often a node that does not belong to this cluster is logged.
+pub const STRANGER_TELL: Duration = Duration::from_secs(60);
+/// Maximum number of such foreign nodes that are logged.
+pub(crate) const STRANGERS_TOLD_MAX: usize = 16;
+/// Backups that one node makes at a time: each keeps what it refers to on the disk.
+pub(crate) const BACKUPS_MAX: usize = 1;
+/// Bytes of a backup that are sent in one frame; a body that is larger has one of its own.
+pub const BACKUP_PIECE_BYTES: usize = 1 << 20;
+/// Maximum length of a node's address.
+pub(crate) const ADDRESS_BYTES_MAX: usize = 255;
+/// How often the reported health is checked.
+pub(crate) const HEALTH_LOOK: Duration = Duration::from_millis(250);
+/// How long a node goes without a quorum before it sends its clients elsewhere. An election ends sooner, unless its timeout is
+/// above two seconds.
+pub(crate) const QUORUM_LOST_AFTER: Duration = Duration::from_secs(3);
+/// How long a stopping node keeps serving clients while it has no quorum.
+pub(crate) const STOP_WITHOUT_QUORUM_MAX: Duration = Duration::from_secs(1);
+/// How long the last frames of a stream may take to be written.
+pub const LAST_FRAMES_MAX: Duration = Duration::from_secs(10);
+/// How long a client waits before it retries after this node stopped.
+pub const RETRY_AFTER: Duration = Duration::from_millis(100);
+
+/// Maximum full queues that have their own counter of refused messages.
+pub(crate) const FULL_QUEUES_MAX: usize = 1_000;
+/// Maximum clients reported in one answer.
+pub(crate) const CLIENTS_TOLD_MAX: usize = 2_000;
+/// Maximum consumers reported per client.
+pub(crate) const CONSUMERS_TOLD_MAX: usize = 10;
+/// Maximum destinations (queues and exchanges) remembered per connection.
+pub(crate) const DESTINATIONS_KEPT_MAX: usize = 10;
+/// Maximum destinations reported in one answer, over all connections.
+pub(crate) const DESTINATIONS_TOLD_MAX: usize = 4_000;
+
+/// The flow-control window of a client's stream: what it may send before anything of it is read. Only publish and
+/// consume streams are ever left unread, so their number bounds what is.
+pub const STREAM_WINDOW_BYTES: u32 = 256 << 10;
+/// Default interval between two log lines with the same message.
+pub(crate) const LOG_AGAIN_AFTER: Duration = Duration::from_secs(10);
+/// Maximum excess connections that are sent a refusal at a time; others are just closed.
+pub(crate) const TURNED_AWAY_MAX: usize = 64;
+/// How long such a connection may take to read why.
+pub(crate) const TURN_AWAY_WAIT_MAX: Duration = Duration::from_millis(500);
+/// Timeout for an export of spans.
+#[cfg(feature = "otlp")]
+pub(crate) const SPANS_EXPORT_MAX: Duration = Duration::from_secs(5);
+/// Timeout for the last export of spans when the node stops.
+#[cfg(feature = "otlp")]
+pub(crate) const SPANS_LAST_EXPORT_MAX: Duration = Duration::from_secs(1);
+/// Maximum deliveries per stream whose settlement is yet to be traced. Beyond that, the oldest one's is not traced.
+#[cfg(feature = "otlp")]
+pub(crate) const SPANS_UNSETTLED_MAX: usize = 10_000;
+/// The open-file limit divided by this number is the reserve that clients cannot use.
+pub(crate) const FILES_KEPT_PART: usize = 8;
+/// The minimum reserve of open files.
+pub(crate) const FILES_KEPT_MIN: usize = 16;
+/// The maximum reserve of open files. Half of it is enough to reopen a checkpoint.
+pub(crate) const FILES_KEPT_MAX: usize = 256;
+/// How many peer connections are accepted as long as any file descriptor is free.
+pub(crate) const PEERS_ALWAYS: u64 = 32;
+/// How many metrics connections are accepted as long as any file descriptor is free.
+pub(crate) const SCRAPERS_ALWAYS: u64 = 3;
+/// Maximum connections at a time that are sent a refusal for lack of open files.
+pub(crate) const TURNED_AWAY_FOR_FILES_MAX: usize = 2;
+/// Pause after a connection that could not be accepted.
+pub(crate) const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+/// Maximum total size of the names and values in a request's metadata.
+pub const METADATA_BYTES_MAX: u32 = 16 << 10;
+/// Space in a request beside its messages' bytes: field tags, lengths, names.
+pub(crate) const REQUEST_OVERHEAD_BYTES: usize = 1 << 20;
+
+/// Minimum interval between log lines about failed handshakes.
+pub(crate) const HANDSHAKE_FAILURE_TELL: Duration = Duration::from_secs(10);
+/// Maximum programs calling without TLS that are reported in one answer.
+pub(crate) const PLAIN_CLIENTS_TOLD_MAX: usize = 1_000;
+
+/// The largest request that is decoded for batches of up to `batch_bytes`: above our own limits, so
+/// that a request that breaks one of those is told which.
+#[must_use]
+pub const fn request_bytes_max(batch_bytes: usize, body_bytes: usize) -> usize {
+    batch_bytes + body_bytes + REQUEST_OVERHEAD_BYTES
+}
+
+const _: () = {
+    assert!(broker::HEADERS_BYTES_MAX <= REQUEST_OVERHEAD_BYTES);
+    assert!(DEADLINE_DEFAULT.as_secs() < CALL_TIME_MAX.as_secs());
+};

@@ -1,0 +1,131 @@
+//! The open files of this process. A share of them is kept free for the log, the checkpoint and peers: clients get the rest.
+//!
+//! The limit bounds the *numbers* of descriptors, and may be changed from outside at any time. So it is read each time, and what
+//! counts is how many numbers below it are free. Finding that out opens nothing.
+
+use std::collections::BTreeMap;
+use std::os::fd::RawFd;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use rustix::process::{Resource, getrlimit, setrlimit};
+use tokio_util::sync::CancellationToken;
+
+use crate::limits;
+
+/// Advice for the operator when too few open files are allowed.
+pub const ADVICE: &str = "raise the limit of open files (`ulimit -n`, `LimitNOFILE`, `prlimit`)";
+
+/// Raises the limit to what this process may have.
+pub fn raise_limit(wanted: u64) {
+    let mut raised = getrlimit(Resource::Nofile);
+    raised.current = raised.maximum;
+    // A failure leaves the limit as it was, which is checked next.
+    let _ = setrlimit(Resource::Nofile, raised);
+    let files = limit() as u64;
+    if files < wanted {
+        tracing::warn!(
+            files,
+            wanted,
+            "this process may open fewer files than `limits.connections_max` may need; raise `ulimit -n`"
+        );
+    }
+}
+
+/// Whether a connection that was just accepted leaves the node of this process its share of the open files.
+#[must_use]
+pub fn has_files_to_spare() -> bool {
+    ListenerKind::Client.may_stay(0)
+}
+
+/// The kind of caller that a listener serves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ListenerKind {
+    /// A client of any protocol.
+    Client,
+    /// A reader of the metrics.
+    Scraper,
+    /// Another node.
+    Peer,
+}
+
+impl ListenerKind {
+    /// Whether enough files are free to keep a newly accepted connection, given `others` connections of its kind.
+    pub(crate) fn may_stay(self, others: u64) -> bool {
+        let limit = limit();
+        let left_free = match self {
+            Self::Scraper if others < limits::SCRAPERS_ALWAYS => 0,
+            Self::Peer if others < limits::PEERS_ALWAYS => 0,
+            // This is below the threshold at which clients are disconnected.
+            Self::Peer => share(limit) / 4,
+            Self::Client | Self::Scraper => share(limit),
+        };
+        free(limit, left_free) == left_free
+    }
+}
+
+/// The connections that are closed when the node needs their files.
+#[derive(Debug, Default)]
+pub struct ClientFiles(Mutex<BTreeMap<RawFd, CancellationToken>>);
+
+/// The entry of one such connection. It must be dropped before its descriptor is closed, since the number may then be reused.
+pub(crate) struct ClientFile(Arc<ClientFiles>, RawFd);
+
+impl ClientFiles {
+    /// Notes a connection that ends when `close` is cancelled.
+    pub(crate) fn register(self: &Arc<Self>, file: RawFd, close: CancellationToken) -> ClientFile {
+        self.lock().insert(file, close);
+        ClientFile(Arc::clone(self), file)
+    }
+
+    /// If half of the reserve is gone, because the log grew or the limit was lowered, closes connections until it is restored.
+    pub fn reclaim(&self) {
+        let limit = limit();
+        let share = share(limit);
+        let free = free(limit, share / 2);
+        if free == share / 2 {
+            return;
+        }
+        let client_files = self.lock();
+        // Closing one beyond the limit would free nothing that can be used.
+        let last = client_files.range(..limit).rev().take(share - free);
+        let last: Vec<_> = last.map(|(_, close)| close.clone()).collect();
+        drop(client_files);
+        last.iter().for_each(CancellationToken::cancel);
+        match last.len() {
+            0 => tracing::error!(limit, "too few open files for the node itself: {ADVICE}"),
+            closed => tracing::warn!(
+                limit,
+                closed,
+                "too few open files, so clients are cut off: {ADVICE}"
+            ),
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<RawFd, CancellationToken>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for ClientFile {
+    fn drop(&mut self) {
+        self.0.lock().remove(&self.1);
+    }
+}
+
+/// How many files this process may have open now.
+pub fn limit() -> RawFd {
+    let limit = getrlimit(Resource::Nofile).current;
+    RawFd::try_from(limit.unwrap_or(u64::MAX)).unwrap_or(RawFd::MAX)
+}
+
+fn share(limit: RawFd) -> usize {
+    let part = limit as usize / limits::FILES_KEPT_PART;
+    part.clamp(limits::FILES_KEPT_MIN, limits::FILES_KEPT_MAX)
+}
+
+/// Counts free numbers until there are `enough`. The lowest are taken first, so this begins at the top.
+fn free(limit: RawFd, enough: usize) -> usize {
+    // SAFETY: the call only asks, and may do so of any number. The safe wrappers take only open descriptors.
+    let is_free = |number: &RawFd| unsafe { libc::fcntl(*number, libc::F_GETFD) } == -1;
+    (0..limit).rev().filter(is_free).take(enough).count()
+}

@@ -1,0 +1,302 @@
+//! Accepting connections, of whatever protocol, and the bounds that keep a silent or hostile peer from
+//! holding anything for long.
+
+mod admin_socket;
+pub mod files;
+mod guarded;
+mod opening;
+mod tcp_watch;
+mod turn_away;
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use futures::stream::{self, BoxStream, StreamExt};
+use ticketrail_broker::{Admission, Bound, PublishBudget};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Semaphore;
+use tokio_util::sync::CancellationToken;
+
+use self::files::{ClientFiles, ListenerKind};
+use self::guarded::Guarded;
+use self::turn_away::turn_away;
+use crate::access::Login;
+use crate::clients::{Client, Clients};
+use crate::limits;
+use crate::metrics::Connections;
+use crate::tls::{Encryption, Protection};
+
+pub use admin_socket::AdminSocket;
+pub use opening::{Accepted, Opening, PIPELINE_FIRST_BYTE};
+pub use ticketrail_tls::ClientProtocol;
+
+/// The connections of a port, each ready for its protocol. Dropping this closes the port.
+pub type Incoming = BoxStream<'static, Accepted>;
+
+/// Where a connection comes from, and what it may have under way.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Connection {
+    /// Its other end, as this machine sees it; `None` on the admin socket.
+    pub from: Option<SocketAddr>,
+    /// The connection's byte budget for publishes.
+    pub publish: PublishBudget,
+    /// Its entry in the list of clients, if it came through a port for clients.
+    pub client: Option<Arc<Client>>,
+    /// Whether it has TLS.
+    pub protection: Protection,
+    /// The connection's login.
+    pub login: Login,
+}
+
+/// The rules for accepting connections.
+#[derive(Debug)]
+pub struct ListenerConfig {
+    /// The kind of caller that is served.
+    pub kind: ListenerKind,
+    /// Connections at a time; more are closed.
+    pub connections_max: usize,
+    /// Where connections are counted.
+    pub counts: Arc<Connections>,
+    /// The node's TLS.
+    pub encryption: Encryption,
+    /// The further rules of ports for clients.
+    pub clients: Option<ClientRules>,
+}
+
+/// The part of a [`ListenerConfig`] that only clients have.
+#[derive(Debug)]
+pub struct ClientRules {
+    /// Bytes of publishes under way on one connection.
+    pub connection_bytes_max: u32,
+    /// Where excess connections are counted. They are sent a refusal.
+    pub admission: Arc<Admission>,
+    /// The list of open connections.
+    pub list: Arc<Clients>,
+    /// The connections to close when the node needs their file descriptors.
+    pub files: Arc<ClientFiles>,
+}
+
+/// Accepts the connections of any number of ports, within one limit for all of them.
+///
+/// A node has one for clients, one for peers and one for metrics, so that no kind of caller can lock another out.
+pub struct Acceptor {
+    config: ListenerConfig,
+    slots: Arc<Semaphore>,
+    turned_away: Arc<Semaphore>,
+    turned_away_for_files: Arc<Semaphore>,
+    kill: CancellationToken,
+}
+
+impl Acceptor {
+    /// An acceptor whose connections all end when `kill` is cancelled.
+    pub fn new(config: ListenerConfig, kill: CancellationToken) -> Arc<Self> {
+        Arc::new(Self {
+            slots: Arc::new(Semaphore::new(config.connections_max)),
+            turned_away: Arc::new(Semaphore::new(limits::TURNED_AWAY_MAX)),
+            turned_away_for_files: Arc::new(Semaphore::new(limits::TURNED_AWAY_FOR_FILES_MAX)),
+            config,
+            kill,
+        })
+    }
+
+    /// The admitted connections of one port.
+    pub fn accept(self: &Arc<Self>, listener: TcpListener, opening: Opening) -> Incoming {
+        let port = (Arc::clone(self), listener);
+        let guarded = stream::unfold(port, move |(acceptor, listener)| async move {
+            let guarded = acceptor.next_of(&listener, opening).await;
+            Some((guarded, (acceptor, listener)))
+        });
+        opening::open_all(guarded.boxed(), &self.config, opening)
+    }
+
+    async fn next_of(&self, listener: &TcpListener, opening: Opening) -> Guarded {
+        loop {
+            match listener.accept().await {
+                Ok((stream, from)) => {
+                    if let Some(guarded) = self.guard(stream, from, opening) {
+                        return guarded;
+                    }
+                }
+                Err(error) => {
+                    // Mostly out of file descriptors: asking again at once would only burn time.
+                    tracing::warn!(%error, "a connection cannot be accepted");
+                    tokio::time::sleep(limits::ACCEPT_PAUSE).await;
+                }
+            }
+        }
+    }
+
+    fn guard(&self, stream: TcpStream, from: SocketAddr, opening: Opening) -> Option<Guarded> {
+        let config = &self.config;
+        let (open, ..) = config.counts.counts();
+        if !config.kind.may_stay(open) {
+            let (limit, advice) = (files::limit(), files::ADVICE);
+            tracing::warn!(limit, of = ?config.kind, "too few open files, so a connection is refused: {advice}");
+            let why = format!("this node has too few open files; use another node, or {advice}");
+            turn_away(stream, &why, opening, config, &self.turned_away_for_files);
+            return None;
+        }
+        let Ok(permit) = Arc::clone(&self.slots).try_acquire_owned() else {
+            let (max, setting) = (config.connections_max, Bound::Connections.setting());
+            tracing::debug!(%from, max, "too many connections, one is refused");
+            let why = format!(
+                "this node has {max} connections, as many as it may (`{setting}`); close some, or use another node"
+            );
+            turn_away(stream, &why, opening, config, &self.turned_away);
+            return None;
+        };
+        Guarded::new(
+            stream,
+            from,
+            opening.protocol,
+            config,
+            permit,
+            self.kill.child_token(),
+        )
+    }
+}
+
+impl ListenerConfig {
+    fn publish_budget(&self) -> PublishBudget {
+        let rules = self.clients.as_ref();
+        PublishBudget::new(rules.map_or(0, |rules| rules.connection_bytes_max))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::io;
+    use std::time::Duration;
+    use ticketrail_broker::AdmissionConfig;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+    const OPENING: Opening = Opening {
+        greeting_bytes: 33,
+        greeting_wait: Duration::from_millis(50),
+        goodbye: |why| why.into(),
+        ..Opening::new("test")
+    };
+
+    fn with_one_slot(kill: &CancellationToken) -> Arc<Acceptor> {
+        let rules = ClientRules {
+            connection_bytes_max: 1 << 20,
+            admission: Arc::new(Admission::new(AdmissionConfig::default())),
+            list: Arc::default(),
+            files: Arc::default(),
+        };
+        let config = ListenerConfig {
+            kind: ListenerKind::Client,
+            connections_max: 1,
+            counts: Arc::default(),
+            encryption: Encryption::default(),
+            clients: Some(rules),
+        };
+        Acceptor::new(config, kill.clone())
+    }
+
+    /// Opens a port, and connects to it.
+    async fn connect(acceptor: &Arc<Acceptor>, opening: Opening) -> (TcpStream, Incoming) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let client = TcpStream::connect(listener.local_addr().unwrap()).await;
+        (client.unwrap(), acceptor.accept(listener, opening))
+    }
+
+    async fn pair(kill: &CancellationToken) -> (TcpStream, Accepted) {
+        let (client, mut port) = connect(&with_one_slot(kill), OPENING).await;
+        (client, port.next().await.unwrap())
+    }
+
+    async fn goodbye(mut client: TcpStream, port: &mut Incoming) -> String {
+        client.write_all(&[0; 64]).await.unwrap();
+        let mut said = String::new();
+        tokio::select! {
+            read = client.read_to_string(&mut said) => drop(read.unwrap()),
+            _ = port.next() => panic!("there is one slot"),
+        }
+        said
+    }
+
+    #[tokio::test]
+    async fn all_ports_share_one_limit_and_the_admin_socket_has_its_own() {
+        let acceptor = with_one_slot(&CancellationToken::new());
+        let (_first, mut port) = connect(&acceptor, OPENING).await;
+        let holds_the_slot = port.next().await.unwrap();
+        let other = Opening {
+            goodbye: |_| b"full".into(),
+            ..Opening::new("other")
+        };
+        let (second, mut other_port) = connect(&acceptor, other).await;
+        let address = second.peer_addr().unwrap();
+        assert_eq!(goodbye(second, &mut other_port).await, "full");
+
+        let folder = tempfile::tempdir().unwrap();
+        let mut admin = AdminSocket::bind(folder.path()).unwrap().accept(&acceptor);
+        let owner = tokio::net::UnixStream::connect(folder.path().join("admin.sock"));
+        let _owner = owner.await.unwrap();
+        assert_eq!(admin.next().await.unwrap().connection().from, None);
+
+        drop(holds_the_slot);
+        let _third = TcpStream::connect(address).await.unwrap();
+        let accepted = other_port.next().await.unwrap();
+        assert_eq!(
+            accepted.connection().client.as_ref().unwrap().protocol,
+            "other"
+        );
+    }
+
+    #[tokio::test]
+    async fn a_client_of_a_protocol_without_a_greeting_may_stay_silent() {
+        let opening = Opening {
+            greeting_bytes: 0,
+            ..OPENING
+        };
+        let (_client, mut port) = connect(&with_one_slot(&CancellationToken::new()), opening).await;
+        let mut accepted = port.next().await.unwrap();
+        tokio::time::pause();
+        let read = tokio::time::timeout(Duration::from_secs(60), accepted.read_u8());
+        assert!(read.await.is_err());
+    }
+
+    #[tokio::test]
+    async fn silence_before_the_greeting_ends_a_connection() {
+        let (_client, mut guarded) = pair(&CancellationToken::new()).await;
+        let error = guarded.read_u8().await.unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::TimedOut);
+    }
+
+    #[tokio::test]
+    async fn a_connection_too_many_is_told_why() {
+        let acceptor = with_one_slot(&CancellationToken::new());
+        let admission = &acceptor.config.clients.as_ref().unwrap().admission;
+        let counts = &acceptor.config.counts;
+        let (first, mut port) = connect(&acceptor, OPENING).await;
+        let _guarded = port.next().await.unwrap();
+        let second = TcpStream::connect(first.peer_addr().unwrap()).await;
+        let said = goodbye(second.unwrap(), &mut port).await;
+        assert!(said.contains("limits.connections_max"), "{said}");
+        assert_eq!(admission.refusals().of(Bound::Connections), 1);
+        assert_eq!(counts.counts(), (1, 1, 1));
+    }
+
+    #[tokio::test]
+    async fn a_connection_tells_where_it_comes_from() {
+        let (client, guarded) = pair(&CancellationToken::new()).await;
+        assert_eq!(
+            guarded.connection().from.unwrap(),
+            client.local_addr().unwrap()
+        );
+    }
+
+    #[tokio::test]
+    async fn a_killed_connection_reads_no_more() {
+        let kill = CancellationToken::new();
+        let (mut client, mut guarded) = pair(&kill).await;
+        client.write_all(&[7]).await.unwrap();
+        assert_eq!(guarded.read_u8().await.unwrap(), 7);
+        kill.cancel();
+        let error = guarded.read_u8().await.unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::ConnectionAborted);
+    }
+}

@@ -1,0 +1,328 @@
+//! The first bytes of a connection: they say whether it is TLS, which each port takes beside plain connections.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use futures::stream::{self, BoxStream, StreamExt};
+use ticketrail_broker::Source;
+use ticketrail_tls::{
+    Certificates, ClientProtocol, HandshakeError, NodeProtocol, ShownCertificate, Stream,
+    begins_with_tls,
+};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::{TcpStream, UnixStream};
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, Sleep, sleep, timeout_at};
+use tokio_util::either::Either;
+
+use super::files::ListenerKind;
+use super::guarded::Guarded;
+use super::{Connection, Incoming, ListenerConfig};
+use crate::access::Login;
+use crate::limits;
+use crate::runtime::Cancellable;
+use crate::tls::{Encryption, Party, Protection};
+
+/// The byte with which a node begins a plain pipeline, and no other connection to a port for peers.
+pub const PIPELINE_FIRST_BYTE: u8 = b'T';
+/// The time in which a refusal is sent, before its connection ends.
+const REFUSAL_TIME: Duration = Duration::from_secs(1);
+
+/// How the connections of a protocol begin. The client must speak first, since its first byte says whether it uses TLS.
+#[derive(Clone, Copy, Debug)]
+pub struct Opening {
+    /// The protocol's name.
+    pub protocol: &'static str,
+    /// What a TLS handshake negotiates.
+    pub alpn: ClientProtocol,
+    /// The bytes that a client must send within `greeting_wait`. With 0, it may stay silent.
+    pub greeting_bytes: usize,
+    /// Time for the TLS handshake and the greeting.
+    pub greeting_wait: Duration,
+    /// Encodes the reason for a client that is turned away.
+    pub goodbye: fn(&str) -> Vec<u8>,
+}
+
+impl Opening {
+    /// A protocol without ALPN, greeting or goodbye.
+    pub const fn new(protocol: &'static str) -> Self {
+        Self {
+            protocol,
+            alpn: ClientProtocol::Other,
+            greeting_bytes: 0,
+            greeting_wait: limits::HANDSHAKE_WAIT_MAX,
+            goodbye: |_| Vec::new(),
+        }
+    }
+
+    fn greeting(self) -> Option<Greeting> {
+        (self.greeting_bytes > 0).then(|| Greeting {
+            bytes_left: self.greeting_bytes,
+            deadline: Box::pin(sleep(self.greeting_wait)),
+        })
+    }
+}
+
+/// A connection that is ready for its protocol. It ends if the other side does not greet in time. Writes must be flushed.
+pub struct Accepted {
+    stream: Either<Stream<Guarded>, Cancellable<UnixStream>>,
+    greeting: Option<Greeting>,
+    connection: Arc<Connection>,
+    is_pipeline: bool,
+    _admin_slot: Option<OwnedSemaphorePermit>,
+}
+
+struct Greeting {
+    bytes_left: usize,
+    deadline: Pin<Box<Sleep>>,
+}
+
+/// Opens each connection in a task of its own, so that a slow one holds up nobody. The tasks end when the stream is dropped.
+pub(super) fn open_all(
+    connections: BoxStream<'static, Guarded>,
+    config: &ListenerConfig,
+    opening: Opening,
+) -> Incoming {
+    let (kind, encryption) = (config.kind, config.encryption.clone());
+    if kind != ListenerKind::Peer && encryption.certificates(Party::Client).is_none() {
+        let plain = move |guarded| {
+            Accepted::new(
+                Stream::plain(guarded),
+                Protection::Exempt,
+                None,
+                opening.greeting(),
+            )
+        };
+        return connections.map(plain).boxed();
+    }
+    let state = (connections, JoinSet::new(), encryption);
+    let opened = stream::unfold(state, move |mut state| async move {
+        let (connections, tasks, encryption) = &mut state;
+        loop {
+            tokio::select! {
+                guarded = connections.next() => {
+                    tasks.spawn(open(guarded?, kind, encryption.clone(), opening));
+                }
+                Some(opened) = tasks.join_next() => if let Ok(Some(accepted)) = opened {
+                    return Some((accepted, state));
+                },
+            }
+        }
+    });
+    opened.boxed()
+}
+
+/// Returns `None` if the connection ended without sending anything, is too slow, or is refused.
+async fn open(
+    mut guarded: Guarded,
+    kind: ListenerKind,
+    encryption: Encryption,
+    opening: Opening,
+) -> Option<Accepted> {
+    let greeting = opening.greeting();
+    let (first_byte, deadline) = match greeting.as_ref().map(|it| it.deadline.deadline()) {
+        Some(due) => (timeout_at(due, guarded.first_byte()).await.ok()??, due),
+        None => (
+            guarded.first_byte().await?,
+            Instant::now() + opening.greeting_wait,
+        ),
+    };
+    let from = guarded.from;
+    let party = match kind {
+        ListenerKind::Peer => Party::Node,
+        ListenerKind::Client | ListenerKind::Scraper => Party::Client,
+    };
+    if begins_with_tls(first_byte)
+        && let Some(certificates) = encryption.certificates(party)
+    {
+        let shaken = handshake(guarded, kind, opening.alpn, certificates);
+        let shaken = timeout_at(deadline, shaken).await.ok()?;
+        let failed =
+            |error: &HandshakeError| encryption.handshake_failed(party, &from.to_string(), error);
+        let (stream, is_pipeline) = shaken.inspect_err(failed).ok()?;
+        let shown = (kind == ListenerKind::Client).then(|| certificates.shown_by(&stream));
+        let (shown, outdated) = shown.flatten().unzip();
+        if let Some(Err(why)) = shown.as_ref().map(|shown| &shown.names) {
+            encryption.certificate_not_trusted(from.ip(), why);
+        }
+        let mut accepted = Accepted::new(stream, Protection::Tls, shown, greeting);
+        accepted.is_pipeline = is_pipeline;
+        if let (Some(outdated), Either::Left(stream)) = (outdated, &mut accepted.stream) {
+            let end = needs_a_new_handshake(outdated, Arc::clone(&accepted.connection));
+            stream.get_mut().also_ends_with(end);
+        }
+        return Some(accepted);
+    }
+
+    let protection = match kind {
+        ListenerKind::Scraper => Protection::Exempt,
+        ListenerKind::Client | ListenerKind::Peer => encryption.without_tls(party, from.ip()),
+    };
+    if protection == Protection::Exposed {
+        guarded.also_ends_with(encryption.end_of_exposed(party).cancelled_owned());
+    }
+    let mut accepted = Accepted::new(Stream::plain(guarded), protection, None, greeting);
+    accepted.is_pipeline = party == Party::Node && first_byte == PIPELINE_FIRST_BYTE;
+    if party == Party::Node && encryption.refuses_plain(party) {
+        if accepted.is_pipeline {
+            return None;
+        }
+        // Its calls are refused with a reason. But it never counts as having greeted, so it cannot keep a slot meant for a node.
+        accepted.greeting.as_mut()?.bytes_left = usize::MAX;
+    }
+    Some(accepted)
+}
+
+/// A client can show a renewed certificate only on a new connection.
+async fn needs_a_new_handshake(outdated: impl Future<Output = ()>, connection: Arc<Connection>) {
+    tokio::select! {
+        () = outdated => {}
+        () = connection.login.source().refused_for_its_certificate() => sleep(REFUSAL_TIME).await,
+    }
+}
+
+/// The encrypted connection, and whether it is a pipeline.
+async fn handshake(
+    guarded: Guarded,
+    kind: ListenerKind,
+    protocol: ClientProtocol,
+    certificates: &Certificates,
+) -> Result<(Stream<Guarded>, bool), HandshakeError> {
+    if kind == ListenerKind::Peer {
+        let (stream, protocol) = certificates.accept_node(guarded).await?;
+        return Ok((stream, protocol == NodeProtocol::Pipeline));
+    }
+    Ok((certificates.accept_client(guarded, protocol).await?, false))
+}
+
+fn login(guarded: &Guarded, protection: Protection, shown: Option<ShownCertificate>) -> Login {
+    let host = guarded.from.ip();
+    // Loopback is exposed where the settings say that a proxy forwards to it.
+    let is_private = match protection {
+        Protection::Tls => true,
+        Protection::Exempt => host.is_loopback(),
+        Protection::Exposed => false,
+    };
+    let own = guarded.socket().local_addr();
+    let is_here = host.is_loopback() || own.is_ok_and(|own| own.ip().to_canonical() == host);
+    let source = Source::network(guarded.from, is_private).on_this_machine(is_here);
+    match shown {
+        Some(shown) => Login::new(source.with_certificate(shown.names), shown.is_node),
+        None => Login::new(source, false),
+    }
+}
+
+impl Accepted {
+    fn new(
+        stream: Stream<Guarded>,
+        protection: Protection,
+        shown: Option<ShownCertificate>,
+        greeting: Option<Greeting>,
+    ) -> Self {
+        let guarded = stream.get_ref();
+        let connection = Connection {
+            from: Some(guarded.from),
+            publish: guarded.publish.clone(),
+            client: guarded.client.clone(),
+            protection,
+            login: login(guarded, protection, shown),
+        };
+        if let Some(client) = &connection.client {
+            client.opened(protection);
+        }
+        Self {
+            stream: Either::Left(stream),
+            greeting,
+            connection: Arc::new(connection),
+            is_pipeline: false,
+            _admin_slot: None,
+        }
+    }
+
+    /// A connection to the admin socket.
+    pub(super) fn local(
+        stream: Cancellable<UnixStream>,
+        connection: Connection,
+        slot: OwnedSemaphorePermit,
+    ) -> Self {
+        Self {
+            stream: Either::Right(stream),
+            greeting: None,
+            connection: Arc::new(connection),
+            is_pipeline: false,
+            _admin_slot: Some(slot),
+        }
+    }
+
+    /// What the gate needs to know about this connection.
+    pub fn connection(&self) -> &Arc<Connection> {
+        &self.connection
+    }
+
+    /// The socket, if this is a pipeline of another node.
+    pub fn pipeline(&self) -> Option<&TcpStream> {
+        match &self.stream {
+            Either::Left(stream) if self.is_pipeline => Some(stream.get_ref().socket()),
+            _ => None,
+        }
+    }
+}
+
+impl AsyncRead for Accepted {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        if let Some(greeting) = &mut self.greeting
+            && greeting.deadline.as_mut().poll(cx).is_ready()
+        {
+            return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
+        }
+        let before = buf.filled().len();
+        let read = Pin::new(&mut self.stream).poll_read(cx, buf);
+        if let Some(greeting) = &mut self.greeting {
+            greeting.bytes_left = greeting
+                .bytes_left
+                .saturating_sub(buf.filled().len() - before);
+            if greeting.bytes_left == 0 {
+                self.greeting = None;
+            }
+        }
+        read
+    }
+}
+
+impl AsyncWrite for Accepted {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write(cx, bytes)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        slices: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write_vectored(cx, slices)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.stream.is_write_vectored()
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(cx)
+    }
+}

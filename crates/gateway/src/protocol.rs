@@ -1,0 +1,112 @@
+//! What a protocol implements, and how the ports of all protocols are served and stopped.
+
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use futures::stream::{self, StreamExt};
+use tokio::net::TcpListener;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until, timeout_at};
+
+use crate::gateway::{Gateway, quorum_lost_for};
+use crate::limits;
+use crate::listen::{Acceptor, AdminSocket, Incoming, Opening};
+
+/// A protocol that clients speak.
+pub trait Protocol: Send + Sync + 'static {
+    /// Its name, and how its connections begin.
+    fn opening(&self) -> Opening;
+
+    /// The names of its methods, as the metrics show them. They must differ from those of other protocols.
+    fn methods(&self) -> Vec<String>;
+
+    /// Whether it is spoken on the admin socket, too.
+    fn serves_admin_socket(&self) -> bool {
+        false
+    }
+
+    /// Serves connections. `incoming` ends when the node begins to drain.
+    ///
+    /// A stop waits for this future and for the tasks of [`Gateway::streams`], and then cuts the connections off.
+    fn serve(&self, gateway: Arc<Gateway>, incoming: Incoming) -> BoxFuture<'static, ()>;
+}
+
+/// A port for clients.
+pub struct Port {
+    /// What is spoken there.
+    pub protocol: Box<dyn Protocol>,
+    /// The bound socket.
+    pub listener: TcpListener,
+}
+
+impl Port {
+    /// A port on which `protocol` is spoken.
+    pub fn new(protocol: impl Protocol, listener: TcpListener) -> Self {
+        Self {
+            protocol: Box::new(protocol),
+            listener,
+        }
+    }
+}
+
+/// The ports for clients while they are served. Its owner decides when they stop.
+pub struct Serving {
+    gateway: Arc<Gateway>,
+    tasks: JoinSet<()>,
+}
+
+impl Serving {
+    /// Serves all ports through one acceptor, so that they share its limit on connections.
+    pub fn start(
+        gateway: Arc<Gateway>,
+        acceptor: &Arc<Acceptor>,
+        ports: Vec<Port>,
+        mut admin_socket: Option<AdminSocket>,
+    ) -> Self {
+        let (mut tasks, watched) = (JoinSet::new(), Arc::clone(&gateway));
+        tasks.spawn(async move { watched.watch_health().await });
+        for Port { protocol, listener } in ports {
+            let mut incoming = acceptor.accept(listener, protocol.opening());
+            if let Some(socket) = admin_socket.take_if(|_| protocol.serves_admin_socket()) {
+                incoming = stream::select(incoming, socket.accept(acceptor)).boxed();
+            }
+            let stopping = gateway.stopping.clone();
+            let incoming = incoming.take_until(async move { stopping.drains().await });
+            tasks.spawn(protocol.serve(Arc::clone(&gateway), incoming.boxed()));
+        }
+        Self { gateway, tasks }
+    }
+
+    /// Begins a stop: new streams and long polls are refused, and the node is no longer ready.
+    pub fn refuse(&self) {
+        self.gateway.stopping.refuse();
+    }
+
+    /// Closes the ports, and waits for streams and calls. Streams have half of the time to settle what their clients hold,
+    /// and a moment only when there is no majority to settle it.
+    pub async fn drain(&mut self, deadline: Instant) {
+        self.gateway.stopping.drain();
+        let half = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;
+        tokio::select! {
+            () = self.gateway.streams.ended() => {}
+            () = sleep_until(half) => tracing::info!("streams that have not ended are cut off"),
+            () = quorum_lost_for(self.gateway.broker.replica(), limits::STOP_WITHOUT_QUORUM_MAX) => {
+                tracing::info!("no majority is to be heard: streams are cut off");
+            }
+        }
+        self.gateway.stopping.end();
+        let clients = async {
+            while self.tasks.join_next().await.is_some() {}
+            self.gateway.streams.ended().await;
+        };
+        if timeout_at(deadline, clients).await.is_err() {
+            tracing::warn!("some calls did not end in time and are cut off");
+        }
+    }
+
+    /// Ends all streams and ports at once.
+    pub async fn abort(&mut self) {
+        self.gateway.stopping.end();
+        self.tasks.shutdown().await;
+    }
+}

@@ -1,0 +1,290 @@
+//! The node's TLS: who may connect without it. Handshakes: `ticketrail-tls`.
+//!
+//! A connection that the policy could refuse is *exposed*. It gets a token when it begins, which is cancelled when the policy becomes stricter.
+//! `listen::opening` accepts connections, and the server's `peer::dial` opens them.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use ticketrail_core::TlsPolicy;
+use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::v1;
+use ticketrail_tls::{Certificates, HandshakeError, HandshakeFailure};
+use tokio_util::sync::CancellationToken;
+
+use crate::limits;
+use crate::runtime::LogThrottle;
+
+/// The settings of a node that has certificates.
+#[derive(Debug)]
+pub struct TlsSettings {
+    /// The certificates, which may be replaced while the node runs.
+    pub certificates: Certificates,
+    /// Plain connections are refused, until the cluster is given a policy.
+    pub require: bool,
+    /// Clients on loopback may connect without TLS under any policy.
+    pub plain_loopback: bool,
+}
+
+/// The TLS of this node; by default it has none. Cheap to clone.
+#[derive(Clone, Debug, Default)]
+pub struct Encryption(Option<Arc<Shared>>);
+
+/// Who is at the other end of a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Party {
+    /// A client, or a scraper of metrics.
+    Client,
+    /// Another node.
+    Node,
+}
+
+/// What protects a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Protection {
+    /// It is encrypted.
+    Tls,
+    /// It is plain, and no policy refuses it: it is on loopback, or this node has no certificate.
+    Exempt,
+    /// It is plain, and only the policy allows that.
+    Exposed,
+}
+
+#[derive(Debug)]
+struct Shared {
+    config: TlsSettings,
+    between_nodes: bool,
+    state: Mutex<State>,
+    /// Failed handshakes, indexed by [`Party`].
+    handshake_failures: [AtomicU64; 2],
+}
+
+#[derive(Debug)]
+struct State {
+    policy: TlsPolicy,
+    /// The policy came from the member through which this node joined.
+    is_inherited: bool,
+    /// The tokens that end exposed connections. Indexed by [`Party`], like the next field.
+    exposed: [CancellationToken; 2],
+    told: [LogThrottle; 2],
+    /// The recently logged reasons for not trusting client certificates.
+    causes_told: BTreeSet<String>,
+    causes_forgotten: LogThrottle,
+}
+
+impl Party {
+    fn is_refused_plain_by(self, policy: TlsPolicy) -> bool {
+        match self {
+            Self::Client => policy >= TlsPolicy::RequireForClients,
+            Self::Node => policy == TlsPolicy::Require,
+        }
+    }
+
+    /// The error for this party's plain calls.
+    pub fn tls_required(self) -> Problem {
+        let message = match self {
+            Self::Client => {
+                "this cluster requires TLS, and this connection is plain: connect with `https://`, and give the client the \
+                 certificate of the cluster's CA, which its operator has"
+            }
+            Self::Node => {
+                "this cluster requires TLS between nodes, and this connection is plain: a node needs a certificate of the \
+                 cluster's CA in `[tls]`; clients connect to the node's other port"
+            }
+        };
+        Problem::new(Reason::TlsRequired, message)
+    }
+}
+
+impl Encryption {
+    /// Starts with the policy from the settings.
+    pub fn new(config: Option<TlsSettings>) -> Self {
+        let encryption = Self(config.map(|config| {
+            Arc::new(Shared {
+                between_nodes: config.certificates.is_between_nodes(),
+                config,
+                state: Mutex::new(State {
+                    policy: TlsPolicy::AllowPlain,
+                    is_inherited: false,
+                    exposed: Default::default(),
+                    told: Default::default(),
+                    causes_told: BTreeSet::new(),
+                    causes_forgotten: LogThrottle::default(),
+                }),
+                handshake_failures: Default::default(),
+            })
+        }));
+        if encryption.config().is_some_and(|config| config.require) {
+            encryption.enforce(TlsPolicy::Require);
+        }
+        encryption
+    }
+
+    /// `None` if this node has no certificate.
+    pub fn config(&self) -> Option<&TlsSettings> {
+        Some(&self.0.as_ref()?.config)
+    }
+
+    /// The certificates, if this node uses TLS with that party.
+    pub fn certificates(&self, party: Party) -> Option<&Certificates> {
+        let shared = self.0.as_ref()?;
+        (party == Party::Client || shared.between_nodes).then_some(&shared.config.certificates)
+    }
+
+    /// The strictest policy that this node's certificates allow.
+    pub fn strictest(&self) -> TlsPolicy {
+        match &self.0 {
+            None => TlsPolicy::AllowPlain,
+            Some(shared) if shared.between_nodes => TlsPolicy::Require,
+            Some(_) => TlsPolicy::RequireForClients,
+        }
+    }
+
+    /// Whether this node is still accepted after a restart with these certificates, or with none.
+    pub fn may_restart_with(&self, next: Option<&Certificates>) -> Result<(), String> {
+        let lacks = match (next, self.config()) {
+            (None, _) if self.refuses_plain(Party::Client) => {
+                "its settings have no `tls.certificate`"
+            }
+            (Some(next), _) if self.refuses_plain(Party::Node) && !next.is_between_nodes() => {
+                "`tls.between_nodes` is false"
+            }
+            (Some(next), Some(now)) => {
+                return next
+                    .may_restart_after(&now.certificates)
+                    .map_err(|why| why.to_string());
+            }
+            _ => return Ok(()),
+        };
+        Err(format!(
+            "the cluster requires TLS, but {lacks}: first run `ticketrail cluster tls allow-plain`"
+        ))
+    }
+
+    /// The policy in force on this node.
+    pub fn policy(&self) -> TlsPolicy {
+        self.state()
+            .map_or(TlsPolicy::AllowPlain, |state| state.policy)
+    }
+
+    /// Whether exposed connections of that party are refused.
+    pub fn refuses_plain(&self, party: Party) -> bool {
+        party.is_refused_plain_by(self.policy())
+    }
+
+    /// What protects a plain connection from there.
+    pub(crate) fn without_tls(&self, party: Party, from: IpAddr) -> Protection {
+        let on_loopback = party == Party::Client
+            && from.is_loopback()
+            && self.config().is_some_and(|config| config.plain_loopback);
+        match on_loopback || self.certificates(party).is_none() {
+            true => Protection::Exempt,
+            false => Protection::Exposed,
+        }
+    }
+
+    /// The token that ends an exposed connection. Take it before the look at the policy, so that no change falls between the two.
+    pub fn end_of_exposed(&self, party: Party) -> CancellationToken {
+        let token = self
+            .state()
+            .map(|state| state.exposed[party as usize].child_token());
+        token.unwrap_or_default()
+    }
+
+    /// Takes the policy of a member, if it is stricter. A new node would be open until it has caught up with the log, and for ever in
+    /// a cluster that requires TLS only by its settings. Returns whether this node's certificates allow that policy.
+    pub fn inherit(&self, member: Option<&v1::NodeTls>) -> bool {
+        let policy = match member.map(v1::NodeTls::policy) {
+            Some(v1::TlsPolicy::Require) => TlsPolicy::Require,
+            Some(v1::TlsPolicy::RequireForClients) => TlsPolicy::RequireForClients,
+            _ => TlsPolicy::AllowPlain,
+        };
+        if policy > self.strictest() {
+            return false;
+        }
+        if policy > self.policy() {
+            self.enforce(policy);
+            if let Some(mut state) = self.state() {
+                state.is_inherited = true;
+            }
+        }
+        true
+    }
+
+    /// Whether [`Self::inherit`] has taken the policy of a member.
+    pub fn is_inherited(&self) -> bool {
+        self.state().is_some_and(|state| state.is_inherited)
+    }
+
+    /// Enforces a policy as far as this node's certificates allow, and ends the connections that it newly refuses.
+    pub fn enforce(&self, policy: TlsPolicy) {
+        let Some(mut state) = self.state() else {
+            return;
+        };
+        let policy = policy.min(self.strictest());
+        let before = std::mem::replace(&mut state.policy, policy);
+        for party in [Party::Client, Party::Node] {
+            if party.is_refused_plain_by(policy) && !party.is_refused_plain_by(before) {
+                std::mem::take(&mut state.exposed[party as usize]).cancel();
+            }
+        }
+    }
+
+    /// Counts a handshake that failed, in either direction, and warns now and then. A connection that merely ended is no failure.
+    pub fn handshake_failed(&self, party: Party, with: &str, error: &HandshakeError) {
+        let Some(shared) = self
+            .0
+            .as_ref()
+            .filter(|_| error.failure() != HandshakeFailure::Connection)
+        else {
+            return;
+        };
+        shared.handshake_failures[party as usize].fetch_add(1, Ordering::Relaxed);
+        let is_due = self.state().is_some_and(|mut state| {
+            state.told[party as usize].again_after(limits::HANDSHAKE_FAILURE_TELL, || {})
+        });
+        match party {
+            _ if !is_due => {}
+            Party::Client => {
+                tracing::info!(with, why = %error, "a TLS handshake with a client failed")
+            }
+            Party::Node => {
+                tracing::warn!(with, why = %error, "a TLS handshake between nodes failed")
+            }
+        }
+    }
+
+    /// Logs why the certificate of a client is not trusted. One client that keeps trying hides no other.
+    pub(crate) fn certificate_not_trusted(&self, from: IpAddr, why: &str) {
+        let is_new = self.state().is_some_and(|mut state| {
+            let State {
+                causes_told,
+                causes_forgotten,
+                ..
+            } = &mut *state;
+            causes_forgotten.again_after(limits::HANDSHAKE_FAILURE_TELL, || causes_told.clear());
+            causes_told.len() < limits::STRANGERS_TOLD_MAX && causes_told.insert(why.to_owned())
+        });
+        if is_new {
+            tracing::info!(%from, why, "the certificate of a client is not trusted");
+        }
+    }
+
+    /// How many handshakes have failed with clients, and with nodes.
+    pub fn handshake_failures(&self) -> (u64, u64) {
+        let count = |party: Party| {
+            let shared = self.0.as_ref();
+            shared.map_or(0, |shared| {
+                shared.handshake_failures[party as usize].load(Ordering::Relaxed)
+            })
+        };
+        (count(Party::Client), count(Party::Node))
+    }
+
+    fn state(&self) -> Option<MutexGuard<'_, State>> {
+        let state = self.0.as_ref()?.state.lock();
+        Some(state.unwrap_or_else(PoisonError::into_inner))
+    }
+}

@@ -1,0 +1,441 @@
+//! What every call of a client passes through, whatever it does.
+
+mod counted;
+mod kind;
+mod metrics;
+mod need;
+pub(crate) mod stream;
+mod unary;
+mod unread;
+
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use ticketrail_broker::{Bound, CallKind, OnBehalf, Share};
+use ticketrail_core::NodeId;
+use ticketrail_gateway::access::{AS_NODE, Presented};
+use ticketrail_gateway::clients::Client;
+use ticketrail_gateway::listen::Connection;
+use ticketrail_gateway::{Call, Gateway, Route};
+use ticketrail_proto::error::{Problem, Reason};
+use tokio::time::Instant;
+use tonic::body::Body;
+use tonic::codegen::http::header::{AUTHORIZATION, USER_AGENT};
+use tonic::codegen::http::request::Parts;
+use tonic::codegen::http::{HeaderMap, HeaderName, HeaderValue, Request, Response};
+use tonic::{Code, Status};
+use tower::{Layer, Service};
+
+use self::kind::{is_standard, kind_of};
+use self::need::need_of;
+use self::unread::in_pieces;
+use crate::limits;
+
+pub(crate) use counted::MessageShares;
+pub(crate) use metrics::methods;
+pub(crate) use unary::UnaryServer;
+
+const OURS: &str = "/ticketrail.v1.";
+const PUBLISHER: &str = "/ticketrail.v1.PublisherService/";
+const STATUS: &str = "grpc-status";
+const DETAILS: &str = "grpc-status-details-bin";
+const MESSAGE: &str = "grpc-message";
+const TIMEOUT: &str = "grpc-timeout";
+const ENCODING: &str = "grpc-encoding";
+const ACCEPT_ENCODING: HeaderName = HeaderName::from_static("grpc-accept-encoding");
+const NO_ENCODING: HeaderValue = HeaderValue::from_static("identity");
+/// Set to `1` in a request's metadata to be refused by a node that does not lead, not forwarded.
+const NO_FORWARD: &str = "ticketrail-no-forward";
+
+/// What the layer has found out about a call. One request extension, since each costs an allocation.
+#[derive(Clone)]
+struct Admitted {
+    deadline: Instant,
+    broker: OnBehalf,
+}
+
+/// A request that needs the cluster, its deadline, and the broker for its user.
+pub(crate) fn admitted<T>(
+    gateway: &Gateway,
+    request: tonic::Request<T>,
+) -> Result<(T, Instant, OnBehalf), Problem> {
+    let route = match request.metadata().get(NO_FORWARD) {
+        Some(value) if value.as_bytes() == b"1" => Route::Leader,
+        _ => Route::Quorum,
+    };
+    gateway.admit_work(route, None)?;
+    admitted_locally(request)
+}
+
+/// Like [`admitted`], for a request that this node answers without a quorum.
+pub(crate) fn admitted_locally<T>(
+    mut request: tonic::Request<T>,
+) -> Result<(T, Instant, OnBehalf), Problem> {
+    let Admitted { deadline, broker } = request.extensions_mut().remove().ok_or_else(no_caller)?;
+    Ok((request.into_inner(), deadline, broker))
+}
+
+/// The slot of an admitted stream or long poll.
+pub(crate) fn slot(gateway: &Gateway, bound: Bound) -> Result<Option<Share>, Problem> {
+    gateway.admit_work(Route::Local, Some(bound))
+}
+
+/// The connection of a call.
+pub(crate) fn connection_of<T>(request: &tonic::Request<T>) -> Result<&Arc<Connection>, Problem> {
+    request.extensions().get().ok_or_else(no_caller)
+}
+
+/// What is known of the client of a call; `None` on the admin socket.
+pub(crate) fn client_of<T>(request: &tonic::Request<T>) -> Option<Arc<Client>> {
+    connection_of(request).ok()?.client.clone()
+}
+
+/// The server gives every request a connection, and the layer gives it a user.
+fn no_caller() -> Problem {
+    Problem::new(Reason::Internal, "the call has no user; please report this")
+}
+
+/// The memory share of an answer's messages. A response extension, held until the client has read the answer.
+#[derive(Clone, Debug)]
+pub(crate) struct AnswerShare(Arc<Share>);
+
+impl AnswerShare {
+    /// An answer that holds its share; none where it has no messages.
+    pub(crate) fn with<T>(answer: T, share: Option<Share>) -> tonic::Response<T> {
+        let mut response = tonic::Response::new(answer);
+        if let Some(share) = share {
+            response.extensions_mut().insert(Self(Arc::new(share)));
+        }
+        response
+    }
+}
+
+/// What every call passes: its user is logged in, its bytes are counted, its deadline is read, a call that hangs is cut off, and a status that is
+/// not one of ours (tonic's about a request that is too large, not protobuf, or of an unknown method)
+/// gets the details that every status of ours has. And every call is counted.
+#[derive(Clone)]
+pub(crate) struct CallLayer {
+    pub(crate) gateway: Arc<Gateway>,
+    /// The largest request that is decoded.
+    pub(crate) request_bytes_max: usize,
+}
+
+impl<S> Layer<S> for CallLayer {
+    type Service = CallService<S>;
+
+    fn layer(&self, inner: S) -> Self::Service {
+        CallService {
+            inner,
+            layer: self.clone(),
+        }
+    }
+}
+
+/// See [`CallLayer`].
+#[derive(Clone)]
+pub(crate) struct CallService<S> {
+    inner: S,
+    layer: CallLayer,
+}
+
+/// The times of a call, which count from its arrival.
+#[derive(Clone, Copy)]
+struct Times {
+    deadline: Instant,
+    cut_off: Instant,
+}
+
+impl Times {
+    fn of(headers: &HeaderMap) -> Self {
+        let (now, asked) = (Instant::now(), timeout(headers));
+        let longest = limits::CALL_TIME_MAX;
+        Self {
+            deadline: now + asked.unwrap_or(limits::DEADLINE_DEFAULT),
+            cut_off: now + asked.map_or(longest, |asked| asked.min(longest)),
+        }
+    }
+}
+
+impl<S> Service<Request<Body>> for CallService<S>
+where
+    S: Service<Request<Body>, Response = Response<Body>> + Clone + Send + 'static,
+    S::Future: Send + 'static,
+{
+    type Response = Response<Body>;
+    type Error = S::Error;
+    type Future = BoxFuture<'static, Result<Response<Body>, S::Error>>;
+
+    fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Self::Error>> {
+        self.inner.poll_ready(cx)
+    }
+
+    fn call(&mut self, request: Request<Body>) -> Self::Future {
+        let call = metrics::begin(&self.layer.gateway.calls, request.uri().path());
+        let times = Times::of(request.headers());
+        // This instance was polled ready, so it must serve the call.
+        let spare = self.clone();
+        let Self { mut inner, layer } = std::mem::replace(self, spare);
+        Box::pin(async move {
+            let answer = layer.answer(&mut inner, request, times).await?;
+            let (mut parts, body) = answer.into_parts();
+            let body = match parts.extensions.remove::<AnswerShare>() {
+                Some(AnswerShare(share)) if share.amount() > limits::ANSWER_PIECE_BYTES => {
+                    in_pieces(body, share)
+                }
+                // A small answer is passed to HTTP/2 in one piece.
+                _ => body,
+            };
+            let body = metrics::watch(call, &parts.headers, body);
+            Ok(Response::from_parts(parts, body))
+        })
+    }
+}
+
+impl CallLayer {
+    /// Refuses a call, or hands it to its service.
+    async fn answer<S>(
+        &self,
+        service: &mut S,
+        request: Request<Body>,
+        times: Times,
+    ) -> Result<Response<Body>, S::Error>
+    where
+        S: Service<Request<Body>, Response = Response<Body>>,
+    {
+        let (mut parts, body) = request.into_parts();
+        let (kind, is_standard) = (kind_of(parts.uri.path()), is_standard(parts.uri.path()));
+        if !is_standard && let Some(encoding) = encoding(&parts.headers) {
+            let mut answer = not_encoded(&encoding).into_http::<Body>();
+            answer.headers_mut().insert(ACCEPT_ENCODING, NO_ENCODING);
+            return Ok(answer);
+        }
+        if let Err(problem) = self.admit(&mut parts, kind, times).await {
+            return Ok(refused(problem));
+        }
+        let connection = parts.extensions.get::<Arc<Connection>>();
+        let budget = connection.map(|connection| &connection.publish);
+        let admission = self.gateway.broker.admission();
+        // A call's shares are released when it is answered; streams keep their own.
+        let (body, shares) = counted::count(kind, body, admission, budget, self.request_bytes_max);
+        parts.extensions.insert(shares.clone());
+        let answer = service.call(Request::from_parts(parts, body));
+        tokio::select! {
+            biased;
+            answer = tokio::time::timeout_at(times.cut_off, answer) => match answer {
+                Ok(answer) if is_standard => answer,
+                Ok(answer) => answer.map(with_details),
+                Err(_) => Ok(refused(deadline_passed())),
+            },
+            // Waiting calls fail when the quorum is lost, so that their clients try another node.
+            () = self.gateway.quorum_loss.begins_anew(), if !is_standard => {
+                Ok(refused(Problem::outcome_unknown(limits::RETRY_AFTER)))
+            }
+        }
+    }
+
+    /// Takes a call through the gate before its request is read, and gives it its [`Admitted`].
+    async fn admit(
+        &self,
+        parts: &mut Parts,
+        kind: Option<CallKind>,
+        Times { deadline, cut_off }: Times,
+    ) -> Result<(), Problem> {
+        let (path, headers) = (parts.uri.path(), &parts.headers);
+        let connection: &Arc<Connection> = parts.extensions.get().ok_or_else(no_caller)?;
+        if let Some(client) = &connection.client {
+            client.introduce(|| headers.get(USER_AGENT).map_or(&[], HeaderValue::as_bytes));
+        }
+        let Some(need) = need_of(path) else {
+            // A health check gets no broker, and passes no gate: Kubernetes makes it only in plain.
+            if let Some(client) = &connection.client {
+                client.calls(false);
+            }
+            return Ok(());
+        };
+        let call = Call {
+            method: path,
+            kind: kind.unwrap_or(CallKind::Read),
+            publishes: path.starts_with(PUBLISHER),
+            presented: presented(connection, headers),
+            need,
+            // The handler asks for these two, since a request that cannot be read is refused first.
+            route: Route::Local,
+            slot: None,
+            deadline: deadline.min(cut_off),
+        };
+        let broker = self.gateway.admit(connection, &call).await?.broker;
+        parts.extensions.insert(Admitted { deadline, broker });
+        Ok(())
+    }
+}
+
+fn presented<'a>(connection: &Connection, headers: &'a HeaderMap) -> Presented<'a> {
+    let node = || headers.get(AS_NODE)?.to_str().ok()?.parse().ok();
+    match connection.login.is_node().then(node).flatten() {
+        Some(node) => Presented::Node(NodeId(node)),
+        None => Presented::Header(headers.get(AUTHORIZATION).map(HeaderValue::as_bytes)),
+    }
+}
+
+fn refused(problem: Problem) -> Response<Body> {
+    problem.into_status().into_http()
+}
+
+/// The error for a call that was not answered in time.
+pub(crate) fn deadline_passed() -> Problem {
+    Problem::new(
+        Reason::DeadlinePassed,
+        "the deadline passed; it may or may not have been done: repeat it with the same request id, \
+         producer sequence or attempt id, and more time",
+    )
+}
+
+/// How a client compressed its request, if it did.
+fn encoding(headers: &HeaderMap) -> Option<String> {
+    let encoding = headers.get(ENCODING)?.to_str().unwrap_or("unknown");
+    (encoding != "identity").then(|| encoding.to_owned())
+}
+
+/// Compressed requests are refused: budgets count bytes as they arrive, before decoding.
+fn not_encoded(encoding: &str) -> Status {
+    let message = format!(
+        "requests that are compressed with `{encoding}` are not supported; turn the compression of the channel or call off, and compress \
+         bodies yourself where they are large"
+    );
+    let problem = Problem::new(Reason::NotYet, message);
+    problem.with("field", ENCODING).into_status()
+}
+
+/// The client's deadline, a little earlier, so that our answer is there before it gives up.
+fn timeout(headers: &HeaderMap) -> Option<Duration> {
+    let text = headers.get(TIMEOUT)?.to_str().ok()?;
+    let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
+    if digits.len() > 8 || !digits.bytes().all(|digit| digit.is_ascii_digit()) {
+        return None;
+    }
+    let count: u64 = digits.parse().ok()?;
+    let timeout = match unit {
+        "H" => Duration::from_secs(count * 3_600),
+        "M" => Duration::from_secs(count * 60),
+        "S" => Duration::from_secs(count),
+        "m" => Duration::from_millis(count),
+        "u" => Duration::from_micros(count),
+        "n" => Duration::from_nanos(count),
+        _ => return None,
+    };
+    Some(timeout - limits::DEADLINE_MARGIN.min(timeout / 10))
+}
+
+fn with_details(response: Response<Body>) -> Response<Body> {
+    let headers = response.headers();
+    if headers.contains_key(DETAILS) {
+        return response;
+    }
+    let code = match headers.get(STATUS) {
+        None => return response,
+        Some(code) => Code::from_bytes(code.as_bytes()),
+    };
+    if code == Code::Ok {
+        return response;
+    }
+    let text = headers
+        .get(MESSAGE)
+        .and_then(|text| text.to_str().ok())
+        .unwrap_or_default();
+    problem_of(code, text).into_status().into_http()
+}
+
+/// Converts a status created by tonic into a problem.
+fn problem_of(code: Code, text: &str) -> Problem {
+    match code {
+        Code::OutOfRange => too_large(),
+        Code::Internal | Code::InvalidArgument => Problem::invalid_field(
+            "request",
+            "a gRPC message of the method's type; make the client from the published protos",
+        ),
+        Code::Unimplemented => Problem::new(
+            Reason::NotYet,
+            "this release has no such method; check the name, or upgrade",
+        ),
+        Code::DeadlineExceeded | Code::Cancelled => deadline_passed(),
+        Code::Unavailable | Code::ResourceExhausted => {
+            Problem::overloaded("calls", limits::RETRY_AFTER)
+        }
+        // The connection ended while the request was read, so nobody gets this answer.
+        Code::Unknown if text.starts_with("h2") => Problem::outcome_unknown(limits::RETRY_AFTER),
+        _ => {
+            tracing::warn!(?code, text, "a status without a reason");
+            Problem::new(Reason::Internal, "the server failed; please report this")
+        }
+    }
+}
+
+fn too_large() -> Problem {
+    Problem::invalid_field("request", "smaller; see the limits of messages and batches")
+}
+
+/// Converts the status that ended a client's stream into a problem.
+pub(crate) fn frame_problem(status: &Status) -> Problem {
+    match status.code() {
+        Code::OutOfRange => too_large(),
+        code => problem_of(code, status.message()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use ticketrail_proto::error::reason_of;
+
+    fn headers(text: &str) -> HeaderMap {
+        let mut headers = HeaderMap::new();
+        headers.insert(TIMEOUT, text.parse().unwrap());
+        headers
+    }
+
+    #[test]
+    fn a_clients_deadline_is_read_and_shortened_a_little() {
+        for (text, millis) in [("1S", 995), ("2M", 119_995), ("1H", 3_599_995), ("10m", 9)] {
+            assert_eq!(
+                timeout(&headers(text)),
+                Some(Duration::from_millis(millis)),
+                "{text}"
+            );
+        }
+        for text in ["", "S", "1", "123456789S", "-1S", "1X", "1.5S"] {
+            assert_eq!(timeout(&headers(text)), None, "{text}");
+        }
+        assert_eq!(timeout(&HeaderMap::new()), None);
+    }
+
+    #[test]
+    fn a_status_of_another_origin_gets_our_details() {
+        for (code, reason, new_code) in [
+            (
+                Code::OutOfRange,
+                Reason::InvalidField,
+                Code::InvalidArgument,
+            ),
+            (Code::Internal, Reason::InvalidField, Code::InvalidArgument),
+            (Code::Unimplemented, Reason::NotYet, Code::Unimplemented),
+            (
+                Code::Cancelled,
+                Reason::DeadlinePassed,
+                Code::DeadlineExceeded,
+            ),
+        ] {
+            let response = with_details(Status::new(code, "x").into_http());
+            let status = Status::from_header_map(response.headers()).unwrap();
+            assert_eq!(
+                (status.code(), reason_of(&status)),
+                (new_code, Some(reason))
+            );
+        }
+        let ours = Problem::not_yet("x").into_status();
+        let kept = with_details(ours.into_http::<Body>());
+        let status = Status::from_header_map(kept.headers()).unwrap();
+        assert_eq!(status.message(), Problem::not_yet("x").message());
+    }
+}

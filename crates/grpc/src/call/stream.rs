@@ -1,0 +1,247 @@
+use std::collections::VecDeque;
+use std::pin::Pin;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use futures::{FutureExt, Stream, StreamExt, stream};
+use ticketrail_gateway::runtime::WhenWoken;
+use ticketrail_proto::error::{Problem, Reason};
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Status, Streaming};
+
+use super::frame_problem;
+use crate::limits;
+
+/// The answers of a stream.
+pub(crate) type Frames<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
+
+/// What waits to be written to a client. Bounded by its users: while something waits, nothing is
+/// taken from the broker.
+pub(crate) struct Outbox<T> {
+    sender: mpsc::Sender<Result<T, Status>>,
+    /// Resolves when the client is gone. Made once: a stream waits for it at each frame.
+    closed: WhenWoken<BoxFuture<'static, ()>>,
+    waiting: VecDeque<T>,
+    /// Since when frames have been waiting without progress.
+    waiting_since: Option<Instant>,
+    /// How long frames may wait without progress.
+    patience: Duration,
+    /// Why the stream ended, for a client that reads again after it was cut off.
+    last_word: Arc<OnceLock<Status>>,
+}
+
+impl<T: Send + 'static> Outbox<T> {
+    /// An outbox and the stream that it feeds.
+    pub(crate) fn new() -> (Self, Frames<T>) {
+        let (sender, frames) = mpsc::channel(limits::FRAMES_WAITING_MAX);
+        let last_word = Arc::new(OnceLock::new());
+        let last = Arc::clone(&last_word);
+        let last = stream::once(async move { last.get().cloned().map(Err) });
+        let frames = ReceiverStream::new(frames).chain(last.filter_map(std::future::ready));
+        let watched = sender.clone();
+        (
+            Self {
+                sender,
+                closed: WhenWoken::new(async move { watched.closed().await }.boxed()),
+                waiting: VecDeque::new(),
+                waiting_since: None,
+                patience: limits::SLOW_READER_MAX,
+                last_word,
+            },
+            Box::pin(frames),
+        )
+    }
+
+    /// Lets the client be silent for `time`, a consumer's lease, if that is longer than the default.
+    pub(crate) fn bear_silence_for(&mut self, time: Duration) {
+        self.patience = time.max(limits::SLOW_READER_MAX);
+    }
+
+    /// Puts a frame behind those that wait.
+    pub(crate) fn push(&mut self, frame: T) {
+        self.waiting.push_back(frame);
+    }
+
+    /// The last frame that waits, to be added to.
+    pub(crate) fn last_mut(&mut self) -> Option<&mut T> {
+        self.waiting.back_mut()
+    }
+
+    /// Whether no frame is waiting.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.waiting.is_empty()
+    }
+
+    /// Whether the maximum number of frames is waiting.
+    pub(crate) fn is_full(&self) -> bool {
+        self.waiting.len() >= limits::FRAMES_WAITING_MAX
+    }
+
+    /// Moves on all frames that the channel takes now. That spares a stream a turn of its loop for each.
+    pub(crate) fn hand_over(&mut self) {
+        while !self.waiting.is_empty()
+            && let Ok(permit) = self.sender.try_reserve()
+            && let Some(frame) = self.waiting.pop_front()
+        {
+            self.waiting_since = None;
+            permit.send(Ok(frame));
+        }
+    }
+
+    /// Moves the first frame on, as soon as the channel takes it; waits for ever where none waits. `Err`:
+    /// the client is gone. Cancel safe.
+    pub(crate) async fn advance(&mut self) -> Result<(), Gone> {
+        if self.waiting.is_empty() {
+            self.gone().await;
+            return Err(Gone);
+        }
+        let stuck_at = self.stuck_at();
+        let permit = match self.sender.try_reserve() {
+            Ok(permit) => permit,
+            Err(_) => {
+                let permit = tokio::time::timeout_at(stuck_at, self.sender.reserve()).await;
+                let Ok(permit) = permit else {
+                    tracing::info!("a client does not read what waits for it and is cut off");
+                    // Nobody else sets it.
+                    let _ = self.last_word.set(cut_off(self.patience).into_status());
+                    return Err(Gone);
+                };
+                permit.map_err(|_| Gone)?
+            }
+        };
+        self.waiting_since = None;
+        if let Some(frame) = self.waiting.pop_front() {
+            permit.send(Ok(frame));
+        }
+        Ok(())
+    }
+
+    /// Records activity of the client: it is alive, and busy with what it has read.
+    pub(crate) fn heard(&mut self) {
+        self.waiting_since = None;
+    }
+
+    /// When a client that reads nothing and says nothing is cut off.
+    fn stuck_at(&mut self) -> Instant {
+        let since = *self.waiting_since.get_or_insert_with(Instant::now);
+        since + self.patience
+    }
+
+    /// Resolves when the client is gone.
+    pub(crate) async fn gone(&mut self) {
+        if !self.sender.is_closed() {
+            (&mut self.closed).await;
+        }
+    }
+
+    /// Writes the waiting frames, then ends the stream with a problem or with OK.
+    pub(crate) async fn end(mut self, end: Result<(), Problem>) {
+        let all = async {
+            while !self.waiting.is_empty() {
+                self.advance().await?;
+            }
+            match end {
+                Ok(()) => Ok(()),
+                Err(problem) => self
+                    .sender
+                    .send(Err(problem.into_status()))
+                    .await
+                    .map_err(|_| Gone),
+            }
+        };
+        // A client that does not read does not see how its stream ended; nobody waits for it.
+        let _ = tokio::time::timeout(limits::LAST_FRAMES_MAX, all).await;
+    }
+}
+
+fn cut_off(after: Duration) -> Problem {
+    let message = format!(
+        "the stream was cut off: for {} s its client neither read nor sent anything; open it again",
+        after.as_secs()
+    );
+    Problem::new(Reason::OutcomeUnknown, message).retry_after(limits::RETRY_AFTER)
+}
+
+/// The client is gone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Gone;
+
+/// Why a stream ends early.
+pub(crate) enum End {
+    /// The client is told this problem.
+    Problem(Problem),
+    /// The client is gone, or reads nothing.
+    Gone,
+}
+
+impl From<Problem> for End {
+    fn from(problem: Problem) -> Self {
+        Self::Problem(problem)
+    }
+}
+
+impl From<Gone> for End {
+    fn from(_: Gone) -> Self {
+        Self::Gone
+    }
+}
+
+/// The refusal of a stream that does not begin with `open`, or sends it again.
+pub(crate) fn first_frame_missing() -> Problem {
+    Problem::invalid_field("open", "the first frame of the stream, and only the first")
+}
+
+/// The next frame of a client; `None`: it closed its side. Cancel safe.
+pub(crate) async fn next_frame<T>(frames: &mut Streaming<T>) -> Result<Option<T>, Problem> {
+    frames
+        .message()
+        .await
+        .map_err(|status| frame_problem(&status))
+}
+
+/// Returns a frame that has already arrived, without waiting.
+pub(crate) fn frame_at_hand<T>(frames: &mut Streaming<T>) -> Option<Result<Option<T>, Problem>> {
+    next_frame(frames).now_or_never()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn who_does_not_read_is_cut_off_and_told_so() {
+        let (mut outbox, mut frames) = Outbox::new();
+        let much = limits::FRAMES_WAITING_MAX + 2;
+        (0..much).for_each(|place| outbox.push(place));
+        let began = Instant::now();
+        let end = async {
+            loop {
+                outbox.advance().await?;
+            }
+        };
+        let end: Result<(), Gone> = end.await;
+        assert_eq!(end, Err(Gone));
+        assert_eq!(began.elapsed(), limits::SLOW_READER_MAX);
+        drop(outbox);
+        for place in 0..limits::FRAMES_WAITING_MAX {
+            assert_eq!(frames.next().await.unwrap().unwrap(), place);
+        }
+        let told = frames.next().await.unwrap().unwrap_err();
+        assert!(told.message().contains("cut off"), "{told}");
+        assert!(frames.next().await.is_none());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_consumer_may_be_silent_for_as_long_as_its_lease() {
+        let lease = 5 * limits::SLOW_READER_MAX;
+        let (mut outbox, _frames) = Outbox::new();
+        outbox.bear_silence_for(lease);
+        (0..=limits::FRAMES_WAITING_MAX).for_each(|place| outbox.push(place));
+        let began = Instant::now();
+        while outbox.advance().await.is_ok() {}
+        assert_eq!(began.elapsed(), lease);
+    }
+}

@@ -1,0 +1,118 @@
+//! The calls of `ClusterService` that change the members, and the one that watches.
+
+use std::pin::Pin;
+use std::time::Duration;
+
+use futures::Stream;
+use ticketrail_broker::{MembersAnswer, MembersRequest};
+use ticketrail_core::NodeId;
+use ticketrail_gateway::cluster::MemberChange;
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
+use tokio::sync::mpsc;
+use tokio::time::MissedTickBehavior;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Request, Status};
+
+use super::Cluster;
+use crate::call::{admitted, admitted_locally};
+use crate::limits;
+
+/// What `WatchCluster` sends.
+pub(super) type Watched =
+    Pin<Box<dyn Stream<Item = Result<v1::WatchClusterResponse, Status>> + Send>>;
+
+impl Cluster {
+    pub(super) async fn add(
+        &self,
+        request: Request<v1::AddNodeRequest>,
+    ) -> Result<MembersAnswer, Status> {
+        let asked = request.get_ref().clone();
+        let wanted = MemberChange::add(
+            node_id(asked.node_id)?,
+            asked.client_address,
+            asked.peer_address,
+        )?;
+        self.change(request, wanted).await
+    }
+
+    /// A change of one node.
+    pub(super) async fn change_node<T>(
+        &self,
+        request: Request<T>,
+        node: u64,
+        change: fn(NodeId) -> MembersRequest,
+    ) -> Result<MembersAnswer, Status> {
+        let node = node_id(node)?;
+        self.change(request, MemberChange::Other(change(node)))
+            .await
+    }
+
+    pub(super) async fn change<T>(
+        &self,
+        request: Request<T>,
+        wanted: MemberChange,
+    ) -> Result<MembersAnswer, Status> {
+        let (_, deadline, broker) = admitted(&self.0, request)?;
+        Ok(self.0.change_members(&broker, &wanted, deadline).await?)
+    }
+
+    pub(super) fn watch(
+        &self,
+        request: Request<v1::WatchClusterRequest>,
+    ) -> Result<Watched, Problem> {
+        let (request, _, broker) = admitted_locally(request)?;
+        let caller = broker.caller().clone();
+        let interval = match &request.interval {
+            None => limits::WATCH_INTERVAL_DEFAULT,
+            Some(written) => Duration::try_from(*written)
+                .ok()
+                .filter(|interval| *interval >= limits::WATCH_INTERVAL_MIN)
+                .ok_or_else(|| Problem::invalid_field("interval", "at least 100 ms"))?,
+        };
+        let (seen, answers) = mpsc::channel(1);
+        let gateway = self.0.clone();
+        tokio::spawn(async move {
+            let mut look = tokio::time::interval(interval);
+            look.set_missed_tick_behavior(MissedTickBehavior::Delay);
+            let mut before = None;
+            loop {
+                tokio::select! {
+                    _ = look.tick() => {}
+                    () = gateway.stopping.drains() => {
+                        // A client that has disconnected needs no error.
+                        let _ = seen.send(Err(gateway.shutting_down().into())).await;
+                        return;
+                    }
+                    refusal = caller.shut_out() => {
+                        let _ = seen.send(Err(refusal.into())).await;
+                        return;
+                    }
+                    () = seen.closed() => return,
+                }
+                // The next turn reports a refusal.
+                let Ok(now) = gateway.cluster_status(&caller) else {
+                    continue;
+                };
+                if before.as_ref() == Some(&now) {
+                    continue;
+                }
+                let answer = v1::WatchClusterResponse {
+                    cluster: Some(now.clone()),
+                };
+                if seen.send(Ok(answer)).await.is_err() {
+                    return;
+                }
+                before = Some(now);
+            }
+        });
+        Ok(Box::pin(ReceiverStream::new(answers)))
+    }
+}
+
+fn node_id(node: u64) -> Result<NodeId, Problem> {
+    match node {
+        0 => Err(Problem::invalid_field("node_id", "1 or more")),
+        node => Ok(NodeId(node)),
+    }
+}

@@ -1,0 +1,150 @@
+//! `ClusterService`: the members, their status, and backups.
+
+mod members;
+
+use std::sync::Arc;
+
+use futures::TryStreamExt;
+use ticketrail_broker::MembersRequest;
+use ticketrail_core::{NodeId, TlsPolicy};
+use ticketrail_gateway::Gateway;
+use ticketrail_gateway::cluster::MemberChange;
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
+use ticketrail_proto::v1::cluster_service_server::ClusterService;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Request, Response, Status};
+
+use self::members::Watched;
+use crate::call::stream::Frames;
+use crate::call::{admitted, admitted_locally, connection_of};
+
+/// `ticketrail.v1.ClusterService`.
+pub(crate) struct Cluster(pub(crate) Arc<Gateway>);
+
+#[tonic::async_trait]
+impl ClusterService for Cluster {
+    async fn get_cluster(
+        &self,
+        request: Request<v1::GetClusterRequest>,
+    ) -> Result<Response<v1::GetClusterResponse>, Status> {
+        let (_, _, broker) = admitted_locally(request)?;
+        Ok(Response::new(self.0.cluster_status(broker.caller())?))
+    }
+
+    async fn list_clients(
+        &self,
+        request: Request<v1::ListClientsRequest>,
+    ) -> Result<Response<v1::ListClientsResponse>, Status> {
+        let (_, _, broker) = admitted_locally(request)?;
+        Ok(Response::new(self.0.list_clients(broker.caller()).await?))
+    }
+
+    type WatchClusterStream = Watched;
+
+    async fn watch_cluster(
+        &self,
+        request: Request<v1::WatchClusterRequest>,
+    ) -> Result<Response<Watched>, Status> {
+        Ok(Response::new(self.watch(request)?))
+    }
+
+    async fn add_node(
+        &self,
+        request: Request<v1::AddNodeRequest>,
+    ) -> Result<Response<v1::AddNodeResponse>, Status> {
+        let answer = self.add(request).await?;
+        Ok(Response::new(v1::AddNodeResponse {
+            unchanged: answer.unchanged,
+            warnings: answer.warnings,
+        }))
+    }
+
+    async fn promote_node(
+        &self,
+        request: Request<v1::PromoteNodeRequest>,
+    ) -> Result<Response<v1::PromoteNodeResponse>, Status> {
+        let node = request.get_ref().node_id;
+        let promote = self.change_node(request, node, MembersRequest::Promote);
+        let answer = promote.await?;
+        Ok(Response::new(v1::PromoteNodeResponse {
+            unchanged: answer.unchanged,
+            warnings: answer.warnings,
+        }))
+    }
+
+    async fn demote_node(
+        &self,
+        request: Request<v1::DemoteNodeRequest>,
+    ) -> Result<Response<v1::DemoteNodeResponse>, Status> {
+        let node = request.get_ref().node_id;
+        let demote = self.change_node(request, node, MembersRequest::Demote);
+        let answer = demote.await?;
+        Ok(Response::new(v1::DemoteNodeResponse {
+            unchanged: answer.unchanged,
+            warnings: answer.warnings,
+        }))
+    }
+
+    async fn remove_node(
+        &self,
+        request: Request<v1::RemoveNodeRequest>,
+    ) -> Result<Response<v1::RemoveNodeResponse>, Status> {
+        let node = request.get_ref().node_id;
+        let remove = self.change_node(request, node, MembersRequest::Remove);
+        let answer = remove.await?;
+        Ok(Response::new(v1::RemoveNodeResponse {
+            unchanged: answer.unchanged,
+            warnings: answer.warnings,
+        }))
+    }
+
+    async fn transfer_leadership(
+        &self,
+        request: Request<v1::TransferLeadershipRequest>,
+    ) -> Result<Response<v1::TransferLeadershipResponse>, Status> {
+        let to = NodeId(request.get_ref().node_id);
+        let transfer = MembersRequest::Transfer(Some(to).filter(|to| to.0 > 0));
+        let answer = self.change(request, MemberChange::Other(transfer)).await?;
+        Ok(Response::new(v1::TransferLeadershipResponse {
+            leader_node_id: answer.leader.map_or(0, |leader| leader.0),
+            unchanged: answer.unchanged,
+        }))
+    }
+
+    async fn set_tls_policy(
+        &self,
+        request: Request<v1::SetTlsPolicyRequest>,
+    ) -> Result<Response<v1::SetTlsPolicyResponse>, Status> {
+        let policy = match request.get_ref().policy() {
+            v1::TlsPolicy::AllowPlain => TlsPolicy::AllowPlain,
+            v1::TlsPolicy::RequireForClients => TlsPolicy::RequireForClients,
+            v1::TlsPolicy::Require => TlsPolicy::Require,
+            v1::TlsPolicy::Unspecified => {
+                let must =
+                    "TLS_POLICY_ALLOW_PLAIN, TLS_POLICY_REQUIRE_FOR_CLIENTS or TLS_POLICY_REQUIRE";
+                return Err(Problem::invalid_field("policy", must).into());
+            }
+        };
+        let connection = Arc::clone(connection_of(&request)?);
+        let (_, deadline, broker) = admitted(&self.0, request)?;
+        let changed = self
+            .0
+            .set_tls_policy(&broker, &connection, policy, deadline)
+            .await?;
+        Ok(Response::new(v1::SetTlsPolicyResponse {
+            unchanged: !changed,
+        }))
+    }
+
+    type BackupStream = Frames<v1::BackupResponse>;
+
+    async fn backup(
+        &self,
+        request: Request<v1::BackupRequest>,
+    ) -> Result<Response<Self::BackupStream>, Status> {
+        let (_, deadline, broker) = admitted_locally(request)?;
+        let frames = ReceiverStream::new(self.0.backup(broker, deadline).await?);
+        Ok(Response::new(Box::pin(frames.map_err(Status::from))))
+    }
+}

@@ -1,0 +1,170 @@
+//! Counts dead letters, and replaces one with another message.
+
+use ticketrail_broker::{DeadLetterGroup, MessageFilter, NewMessage, Replacing, check};
+use ticketrail_core::{MessageId, Offset, QueueId};
+use ticketrail_gateway::Gateway;
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::{public, v1};
+use tonic::Request;
+
+use crate::call::admitted;
+use crate::convert::{self, Checked};
+
+/// Where a part of a queue begins: in which incarnation, and where there.
+type PageStart = (QueueId, Offset);
+
+pub(super) async fn summarize(
+    gateway: &Gateway,
+    request: Request<v1::SummarizeDeadLettersRequest>,
+) -> Checked<v1::SummarizeDeadLettersResponse> {
+    let (request, deadline, broker) = admitted(gateway, request)?;
+    let v1::SummarizeDeadLettersRequest {
+        namespace,
+        queue,
+        filter,
+        page_token,
+        by_failure,
+        group,
+    } = request;
+    let queue = check::queue_or_group(&namespace, &queue, &group)?;
+    let filter = MessageFilter::new(filter)?;
+    let mut asked = convert::filter_tag(&filter);
+    // Without it a token is that of release 0.2.0, so that pages go on while a cluster is upgraded.
+    if by_failure {
+        asked += "/by_failure";
+    }
+    let tag = convert::page_tag(&namespace, &queue, &asked);
+    let from = place(&page_token, &tag)?;
+    let filter = &filter;
+    let summary = if by_failure {
+        let summary = broker.summarize_failures(&namespace, &queue, filter, from, deadline);
+        summary.await?
+    } else {
+        let summary = broker.summarize_dead_letters(&namespace, &queue, filter, from, deadline);
+        summary.await?
+    };
+    let next = summary.next;
+    let next = next.map(|(queue, offset)| format!("{tag}:{queue}:{offset}"));
+    Ok(v1::SummarizeDeadLettersResponse {
+        groups: summary.groups.into_iter().map(group_to_proto).collect(),
+        in_flight: summary.in_flight,
+        next_page_token: next.unwrap_or_default(),
+    })
+}
+
+fn place(page_token: &str, tag: &str) -> Checked<Option<PageStart>> {
+    if page_token.is_empty() {
+        return Ok(None);
+    }
+    let place = page_token.strip_prefix(tag);
+    let place = place.and_then(|place| {
+        let (queue, offset) = place.strip_prefix(':')?.split_once(':')?;
+        Some((QueueId(queue.parse().ok()?), Offset(offset.parse().ok()?)))
+    });
+    place.map(Some).ok_or_else(convert::bad_token)
+}
+
+fn group_to_proto(group: DeadLetterGroup) -> v1::DeadLetterGroup {
+    let (source_queue, source_group) = convert::queue_and_group(&group.source_queue);
+    let mut wire = v1::DeadLetterGroup {
+        source_queue,
+        source_group,
+        reason: convert::death_reason(group.reason) as i32,
+        count: group.count,
+        first_time: Some(convert::timestamp(group.first_time)),
+        last_time: Some(convert::timestamp(group.last_time)),
+        ..v1::DeadLetterGroup::default()
+    };
+    if let Some(failure) = group.failure {
+        let counted = |(reason, count)| v1::FailureReasonCount { reason, count };
+        wire.set_failure_kind(public::failure_kind(failure.kind));
+        wire.failure_pattern = failure.pattern;
+        wire.failure_reasons = failure.reasons.into_iter().map(counted).collect();
+    }
+    wire
+}
+
+pub(super) async fn replace(
+    gateway: &Gateway,
+    request: Request<v1::ReplaceDeadLetterRequest>,
+) -> Checked<v1::ReplaceDeadLetterResponse> {
+    let trace = convert::trace(&request);
+    let (request, deadline, broker) = admitted(gateway, request)?;
+    let v1::ReplaceDeadLetterRequest {
+        namespace,
+        queue,
+        message_id,
+        exchange,
+        routing_key,
+        message,
+        offset,
+        keep_times,
+        group,
+    } = request;
+    let queue = check::queue_or_group(&namespace, &queue, &group)?;
+    if message_id == 0 && offset.is_none() {
+        return Err(Problem::invalid_field(
+            "message_id",
+            "that of a dead letter",
+        ));
+    }
+    let message = message.ok_or_else(|| Problem::invalid_field("message", "given"))?;
+    // A replacement that reached no queue would be lost, along with the dead letter.
+    let is_mandatory = true;
+    let body_bytes_max = gateway.limits.body_bytes_max;
+    let message = NewMessage::new(
+        exchange,
+        routing_key,
+        is_mandatory,
+        &message,
+        &trace,
+        body_bytes_max,
+    )?;
+    let replacing = Replacing {
+        message_id: (message_id != 0).then_some(MessageId(message_id)),
+        offset: offset.map(Offset),
+        keep_times,
+    };
+    let written = broker
+        .replace_dead_letter(&namespace, &queue, replacing, message, deadline)
+        .await?;
+    let (message, queues) = written.value;
+    Ok(v1::ReplaceDeadLetterResponse {
+        message_id: message.0,
+        queues,
+        position: written.position.map(convert::commit_position),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_page_token_belongs_to_its_queue_and_filter() {
+        let expired = v1::MessageFilter {
+            reasons: vec![v1::DeathReason::Expired as i32],
+            ..v1::MessageFilter::default()
+        };
+        let tag = |queue: &str, filter| {
+            let filter = MessageFilter::new(filter).unwrap();
+            convert::page_tag("", queue, &convert::filter_tag(&filter))
+        };
+        let all = tag("late", None);
+        let token = format!("{all}:7:1099511627776");
+        let expected = (QueueId(7), Offset(1 << 40));
+        assert_eq!(place(&token, &all), Ok(Some(expected)));
+        assert_eq!(place("", &all), Ok(None));
+        for other in [tag("later", None), tag("late", Some(expired))] {
+            assert!(place(&token, &other).is_err());
+        }
+        for bad in [
+            all.as_str(),
+            "x",
+            &format!("{all}:7"),
+            &format!("{all}:7:x"),
+        ] {
+            assert!(place(bad, &all).is_err(), "{bad}");
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! Messages found by a text, a page at a time.
+
+use std::time::Duration;
+
+use prost::Message as _;
+use ticketrail_broker::limits::ANSWER_BYTES_MAX;
+use ticketrail_broker::{MessageMatch, Offered, SearchAgenda, SearchScope, SearchText, check};
+use ticketrail_core::{LeaseTime, State};
+use ticketrail_gateway::Gateway;
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
+use tokio::time::Instant;
+use tonic::{Request, Response};
+
+use crate::call::{AnswerShare, admitted};
+use crate::convert::{self, Checked};
+use crate::limits;
+use crate::services::peek::peeked_to_proto;
+
+/// The default number of matches per page.
+const PAGE_DEFAULT: u32 = 50;
+/// What an answer needs beside its matches. Most of it is for a page token that lists queues.
+const SPARE_BYTES: usize = 8 << 10;
+/// How long a full page waits for its share of the budget for answers.
+const SHARE_WAIT_MAX: Duration = Duration::from_secs(1);
+
+pub(super) async fn search(
+    gateway: &Gateway,
+    request: Request<v1::SearchMessagesRequest>,
+) -> Checked<Response<v1::SearchMessagesResponse>> {
+    let (request, deadline, broker) = admitted(gateway, request)?;
+    let scope = scope(&request)?;
+    let text = SearchText::new(request.text.clone())?;
+    let size = convert::page_size(request.page_size, PAGE_DEFAULT)?;
+    let asked = format!("{}/{}", request.all_namespaces, request.text);
+    let tag = convert::page_tag(&request.namespace, &request.queue, &asked);
+    let rest = agenda(&request.page_token, &tag)?;
+    let (mut matches, mut bytes) = (Vec::new(), SPARE_BYTES);
+    let take = |found| {
+        let found = match_to_proto(found, broker.replica().with_state(State::lease_now))?;
+        let more = found.encoded_len() + limits::FIELD_BYTES;
+        if bytes + more > ANSWER_BYTES_MAX && !matches.is_empty() {
+            return Ok(Offered::Refused);
+        }
+        bytes += more;
+        matches.push(found);
+        Ok(match matches.len() < size {
+            true => Offered::Taken,
+            false => Offered::TakenAsLast,
+        })
+    };
+    let searched = broker.search(scope, text, rest, deadline, take).await?;
+    // Only now: consumers share this budget, and must not wait for a search. Until here the number of searches bounds the memory.
+    let until = deadline.min(Instant::now() + SHARE_WAIT_MAX);
+    let mut share = broker.admission().answer(until).await?;
+    share.shrink_to(bytes);
+    let rest = searched.rest.as_ref();
+    let remaining_queues = rest.map_or(0, SearchAgenda::queues);
+    let answer = v1::SearchMessagesResponse {
+        matches,
+        searched_messages: searched.messages,
+        remaining_messages: rest.map_or(0, SearchAgenda::messages),
+        remaining_queues: u32::try_from(remaining_queues).unwrap_or(u32::MAX),
+        unreadable_messages: searched.unreadable,
+        next_page_token: rest.map(|rest| format!("{tag}:{rest}")).unwrap_or_default(),
+    };
+    Ok(AnswerShare::with(answer, Some(share)))
+}
+
+fn scope(request: &v1::SearchMessagesRequest) -> Checked<SearchScope<'_>> {
+    let (namespace, queue) = (request.namespace.as_str(), request.queue.as_str());
+    let alone = |field| Problem::invalid_field(field, "empty together with `all_namespaces`");
+    match (request.all_namespaces, namespace, queue) {
+        (true, "", "") => Ok(SearchScope::Everywhere),
+        (true, "", _) => Err(alone("queue")),
+        (true, _, _) => Err(alone("namespace")),
+        (false, _, "") => check::namespace(namespace).map(|()| SearchScope::Namespace(namespace)),
+        (false, _, _) => {
+            check::queue(namespace, queue, "queue")?;
+            Ok(SearchScope::Queue(namespace, queue))
+        }
+    }
+}
+
+fn agenda(page_token: &str, tag: &str) -> Checked<Option<SearchAgenda>> {
+    if page_token.is_empty() {
+        return Ok(None);
+    }
+    let rest = page_token.strip_prefix(tag);
+    let rest = rest.and_then(|rest| rest.strip_prefix(':')?.parse().ok());
+    rest.map(Some).ok_or_else(convert::bad_token)
+}
+
+fn match_to_proto(found: MessageMatch, lease_now: LeaseTime) -> Checked<v1::MessageMatch> {
+    let mut peeked = peeked_to_proto(found.message, lease_now)?;
+    if let Some(message) = &mut peeked.message {
+        *message = v1::Message {
+            properties: message.properties.take(),
+            ..v1::Message::default()
+        };
+    }
+    Ok(v1::MessageMatch {
+        namespace: found.namespace,
+        queue: found.queue,
+        message: Some(peeked),
+        part: found.found.part as i32,
+        excerpt: found.found.excerpt,
+        dead_letter: found.is_dead_letter,
+    })
+}

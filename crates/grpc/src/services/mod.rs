@@ -1,0 +1,30 @@
+//! The services of the public protos, each in a file or folder with its name.
+
+mod cluster;
+mod consume_stream;
+mod consumer;
+mod consumer_list;
+mod dead_letters;
+mod health;
+mod leases;
+mod messages;
+mod peek;
+mod publish_stream;
+mod publisher;
+mod queue_admin;
+mod stream_service;
+mod topology;
+mod transaction;
+mod users;
+
+pub(crate) use cluster::Cluster;
+pub(crate) use consumer::Consumer;
+pub(crate) use dead_letters::DeadLetters;
+pub(crate) use health::{health, watch as watch_health};
+pub(crate) use messages::Messages;
+pub(crate) use publisher::Publisher;
+pub(crate) use queue_admin::QueueAdmin;
+pub(crate) use stream_service::Streams;
+pub(crate) use topology::Topology;
+pub(crate) use transaction::Transactions;
+pub(crate) use users::Users;

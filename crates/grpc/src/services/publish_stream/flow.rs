@@ -1,0 +1,183 @@
+//! When a publish stream must pause: tells its client, and tells it again while it lasts, so that the
+//! silence is not taken for a broken connection.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ticketrail_broker::{Admission, Blocked, BudgetSource};
+use ticketrail_gateway::runtime::WhenWoken;
+use ticketrail_proto::error::Reason;
+use ticketrail_proto::v1;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use crate::call::MessageShares;
+use crate::convert::duration_to_proto;
+use crate::limits;
+
+/// Other publishes take the whole budget for those under way.
+const BUSY: &str = "this node has as many publishes under way as it may (`limits.publish_bytes_max`, `limits.connection_bytes_max`)";
+
+type Change = WhenWoken<Pin<Box<dyn Future<Output = ()> + Send + Sync>>>;
+
+/// What a stream may do, and what its client was told.
+pub(super) struct Flow {
+    admission: Arc<Admission>,
+    blocked: watch::Receiver<Option<Blocked>>,
+    /// Since when the stream's next message waits for its share.
+    waiting: watch::Receiver<Option<Instant>>,
+    /// Resolves when one of these two has changed. Kept between frames, as each wait takes locks to begin and to end.
+    changed: Change,
+    source: BudgetSource,
+    /// When the pause notice is repeated; set while the client is paused.
+    again_at: Option<Instant>,
+}
+
+impl Flow {
+    /// Creates the flow control of a stream whose messages are counted in `shares`.
+    pub(super) fn new(admission: &Arc<Admission>, shares: &MessageShares) -> Self {
+        let (blocked, waiting) = (admission.blocked(), shares.waiting());
+        Self {
+            admission: Arc::clone(admission),
+            changed: next_change(&blocked, &waiting),
+            blocked,
+            waiting,
+            source: admission.publish.of_streams(),
+            again_at: None,
+        }
+    }
+
+    /// Nothing is to be read from the client now.
+    pub(super) fn is_blocked(&self) -> bool {
+        self.blocked.borrow().is_some()
+    }
+
+    /// Returns the next flow frame for the client, when one is due. Cancel safe.
+    pub(super) async fn next(&mut self) -> v1::PublishFlow {
+        loop {
+            let now = Instant::now();
+            let due = match (self.pause(now), self.again_at) {
+                (Some(retry_after), again_at) if again_at.is_none_or(|at| at <= now) => {
+                    self.again_at = Some(now + limits::FLOW_AGAIN);
+                    return paused(retry_after, self.why());
+                }
+                (None, Some(_)) => {
+                    self.again_at = None;
+                    return open();
+                }
+                (Some(_), again_at) => again_at,
+                (None, None) => self.waiting_told_at(),
+            };
+            let wake = async {
+                match due {
+                    Some(at) => tokio::time::sleep_until(at).await,
+                    None => std::future::pending().await,
+                }
+            };
+            tokio::select! {
+                biased;
+                () = &mut self.changed => self.changed = next_change(&self.blocked, &self.waiting),
+                () = wake => {}
+            }
+        }
+    }
+
+    /// How long the client should pause, if at all.
+    fn pause(&self, now: Instant) -> Option<Duration> {
+        if let Some(blocked) = *self.blocked.borrow() {
+            return Some(blocked.retry_after());
+        }
+        let told_at = self.waiting_told_at()?;
+        (told_at <= now).then(|| self.source.retry_after())
+    }
+
+    /// Describes which resource is exhausted.
+    fn why(&self) -> String {
+        let blocked = *self.blocked.borrow();
+        blocked.map_or_else(
+            || BUSY.to_owned(),
+            |blocked| {
+                let problem = self.admission.blocked_problem(&blocked);
+                problem.message().to_owned()
+            },
+        )
+    }
+
+    fn waiting_told_at(&self) -> Option<Instant> {
+        let since = *self.waiting.borrow();
+        since.map(|since| since + limits::FLOW_PATIENCE)
+    }
+}
+
+/// Resolves at the first change from now on.
+fn next_change(
+    blocked: &watch::Receiver<Option<Blocked>>,
+    waiting: &watch::Receiver<Option<Instant>>,
+) -> Change {
+    let (mut blocked, mut waiting) = (blocked.clone(), waiting.clone());
+    blocked.mark_unchanged();
+    waiting.mark_unchanged();
+    WhenWoken::new(Box::pin(async move {
+        tokio::select! {
+            Ok(()) = blocked.changed() => {}
+            Ok(()) = waiting.changed() => {}
+            // The node is stopping; the stream is notified of that elsewhere.
+            else => std::future::pending().await,
+        }
+    }))
+}
+
+fn paused(retry_after: Duration, message: String) -> v1::PublishFlow {
+    v1::PublishFlow {
+        credit_messages: 0,
+        credit_bytes: 0,
+        blocked: true,
+        reason: Reason::Overloaded.as_str().to_owned(),
+        retry_after: Some(duration_to_proto(retry_after)),
+        message,
+    }
+}
+
+fn open() -> v1::PublishFlow {
+    v1::PublishFlow {
+        credit_messages: limits::STREAM_CREDIT_MESSAGES,
+        credit_bytes: limits::STREAM_CREDIT_BYTES,
+        ..Default::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt;
+    use ticketrail_broker::AdmissionConfig;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_pause_is_told_again_and_again_and_its_end_once() {
+        let admission = Arc::new(Admission::new(AdmissionConfig {
+            disk_free_bytes_min: 100,
+            disk_free_percent_min: 0,
+            ..AdmissionConfig::default()
+        }));
+        let request = tonic::Request::new(());
+        let shares = MessageShares::of(&request);
+        let mut flow = Flow::new(&admission, &shares);
+        assert!(flow.next().now_or_never().is_none());
+        admission.disk_measured(99, 1_000);
+        assert!(flow.is_blocked());
+        let told = flow.next().now_or_never().unwrap();
+        assert!(told.blocked && told.credit_messages == 0 && told.retry_after.is_some());
+        assert_eq!(told.reason, "OVERLOADED");
+        assert!(told.message.contains("disk space"), "{told:?}");
+        assert!(flow.next().now_or_never().is_none());
+        let before = Instant::now();
+        assert!(flow.next().await.blocked);
+        assert_eq!(before.elapsed(), limits::FLOW_AGAIN);
+        admission.disk_measured(900, 1_000);
+        let told = flow.next().now_or_never().unwrap();
+        assert!(!told.blocked && told.credit_messages == limits::STREAM_CREDIT_MESSAGES);
+        assert!(flow.next().now_or_never().is_none());
+    }
+}

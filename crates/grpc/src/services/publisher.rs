@@ -1,0 +1,190 @@
+use std::sync::Arc;
+
+use ticketrail_broker::{Bound, check};
+use ticketrail_core::MessageId;
+use ticketrail_core::limits::CANCELLED_PER_COMMAND_MAX;
+use ticketrail_gateway::Gateway;
+use ticketrail_gateway::clients::Removal;
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
+use ticketrail_proto::v1::publisher_service_server::PublisherService;
+use tonic::{Request, Response, Status, Streaming};
+
+use super::{publish_stream, topology};
+use crate::call::stream::{Frames, Outbox};
+use crate::call::{MessageShares, admitted, client_of, slot};
+use crate::convert::{self, Checked};
+use crate::limits;
+
+/// `ticketrail.v1.PublisherService`.
+pub(crate) struct Publisher(pub(crate) Arc<Gateway>);
+
+#[tonic::async_trait]
+impl PublisherService for Publisher {
+    async fn publish(
+        &self,
+        request: Request<v1::PublishRequest>,
+    ) -> Result<Response<v1::PublishResponse>, Status> {
+        Ok(Response::new(self.publish_batch(request).await?))
+    }
+
+    type PublishStreamStream = Frames<v1::PublishStreamResponse>;
+
+    async fn publish_stream(
+        &self,
+        request: Request<Streaming<v1::PublishStreamRequest>>,
+    ) -> Result<Response<Self::PublishStreamStream>, Status> {
+        let (trace, shares) = (convert::trace(&request), MessageShares::of(&request));
+        let client = client_of(&request);
+        let (request, _, broker) = admitted(&self.0, request)?;
+        let slot = slot(&self.0, Bound::PublishStreams)?;
+        let (outbox, frames) = Outbox::new();
+        let gateway = self.0.clone();
+        let serve = publish_stream::serve(gateway, broker, client, trace, request, shares, outbox);
+        self.0.streams.spawn(async move {
+            serve.await;
+            drop(slot);
+        });
+        Ok(Response::new(frames))
+    }
+
+    async fn open_producer(
+        &self,
+        request: Request<v1::OpenProducerRequest>,
+    ) -> Result<Response<v1::OpenProducerResponse>, Status> {
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let v1::OpenProducerRequest {
+            namespace,
+            name,
+            expected,
+        } = request;
+        check::namespace(&namespace)?;
+        let name = (!name.is_empty()).then_some(name);
+        if let Some(name) = &name {
+            check::new_name(name, "name")?;
+        }
+        let expected = convert::expectation(expected, name.is_some())?;
+        let written = broker
+            .open_producer(&namespace, name, expected, deadline)
+            .await?;
+        let (producer, last_sequence) = written.value;
+        Ok(Response::new(v1::OpenProducerResponse {
+            producer_id: convert::id_to_proto(producer.id.0),
+            epoch: producer.epoch,
+            last_sequence,
+            position: written.position.map(convert::commit_position),
+            is_new: last_sequence == 0,
+        }))
+    }
+
+    async fn list_producers(
+        &self,
+        request: Request<v1::ListProducersRequest>,
+    ) -> Result<Response<v1::ListProducersResponse>, Status> {
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        check::namespace(&request.namespace)?;
+        let size = convert::page_size(request.page_size, limits::PAGE_DEFAULT)?;
+        let after = convert::page_token(&request.page_token)?;
+        let from = (request.name_prefix.as_str(), after);
+        let read = broker.named_producers(&request.namespace, from, deadline, |producers| {
+            let producers = producers.map(convert::named_producer);
+            topology::page(producers, size, |producer| producer.name.as_str())
+        });
+        let (producers, next_page_token) = read.await?;
+        Ok(Response::new(v1::ListProducersResponse {
+            producers,
+            next_page_token,
+        }))
+    }
+
+    async fn delete_producer(
+        &self,
+        request: Request<v1::DeleteProducerRequest>,
+    ) -> Result<Response<v1::DeleteProducerResponse>, Status> {
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let v1::DeleteProducerRequest { namespace, name } = request;
+        check::namespace(&namespace)?;
+        check::name(&name, "name")?;
+        let deleted = broker.delete_producer(&namespace, name, deadline);
+        Ok(Response::new(v1::DeleteProducerResponse {
+            position: deleted.await?.position.map(convert::commit_position),
+        }))
+    }
+
+    async fn cancel_delayed(
+        &self,
+        request: Request<v1::CancelDelayedRequest>,
+    ) -> Result<Response<v1::CancelDelayedResponse>, Status> {
+        let removal = Removal::by(client_of(&request), "cancelled delayed messages");
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let v1::CancelDelayedRequest {
+            namespace,
+            queue,
+            message_ids,
+        } = request;
+        check::namespace(&namespace)?;
+        let queue = (!queue.is_empty()).then_some(queue);
+        if let Some(queue) = &queue {
+            check::name(queue, "queue")?;
+        }
+        let ids = cancelled(message_ids)?;
+        let asked = ids.len();
+        let mut removal = removal.of(&namespace, queue.as_deref());
+        let cancelling = broker.cancel_delayed(&namespace, queue, ids, deadline);
+        let written = removal.outcome(cancelling).await?;
+        let messages = asked.saturating_sub(written.value.len()) as u64;
+        if messages > 0 {
+            removal.tell_messages(messages);
+        }
+        let missing = written.value.into_iter();
+        Ok(Response::new(v1::CancelDelayedResponse {
+            missing_message_ids: missing.map(|message| message.0).collect(),
+            position: written.position.map(convert::commit_position),
+        }))
+    }
+}
+
+impl Publisher {
+    async fn publish_batch(
+        &self,
+        request: Request<v1::PublishRequest>,
+    ) -> Checked<v1::PublishResponse> {
+        let (client, trace) = (client_of(&request), convert::trace(&request));
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        check::namespace(&request.namespace)?;
+        if let Some(client) = client {
+            client.sends(&request.namespace, &request.items);
+        }
+        let known_by = convert::known_by(request.producer.as_ref(), &request.request_id)?;
+        let mut publishing = self.0.spans.publishing(&request.items, &trace);
+        let limits = &self.0.limits;
+        let messages = limits.batch(convert::messages(request.items, limits, &trace))?;
+        let count = messages.len();
+        publishing.handed_over();
+        let published = broker
+            .publish(&request.namespace, known_by, messages, deadline)
+            .await;
+        publishing.done(published.as_ref());
+        let published = published?;
+        let full_queues = &self.0.calls.full_queues;
+        full_queues.count(&request.namespace, &published.refused);
+        Ok(v1::PublishResponse {
+            results: convert::item_results(&published, count, |rejection| {
+                broker.refusal_for(&request.namespace, rejection)
+            })?,
+            position: Some(convert::commit_position(published.position)),
+        })
+    }
+}
+
+/// The messages to cancel, each once: one that is named twice would be missing the second time.
+fn cancelled(mut ids: Vec<u64>) -> Checked<Vec<MessageId>> {
+    let most = CANCELLED_PER_COMMAND_MAX;
+    if !(1..=most).contains(&ids.len()) {
+        let must = format!("1..{most} ids, it has {}", ids.len());
+        return Err(Problem::invalid_field("message_ids", must));
+    }
+    ids.sort_unstable();
+    ids.dedup();
+    Ok(ids.into_iter().map(MessageId).collect())
+}

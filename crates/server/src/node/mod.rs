@@ -1,0 +1,89 @@
+//! [`Node`]: the state of this process beside the broker, and what it does for the gateway.
+
+mod last_backup;
+mod members;
+mod openness;
+mod status;
+mod tls;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use futures::future::BoxFuture;
+use ticketrail_broker::{Broker, Health, MembersAnswer, OnBehalf, WorkerQuery, WorkerReport};
+use ticketrail_core::{NodeId, TlsPolicy};
+use ticketrail_gateway::clients::Clients;
+use ticketrail_gateway::cluster::{ClusterControl, MemberChange};
+use ticketrail_gateway::tls::{Encryption, Protection};
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
+use tokio::time::Instant;
+
+use crate::host::data_folder::DataFolder;
+use crate::peer::Peers;
+use crate::tls::RestartCheck;
+
+pub(crate) use last_backup::LastBackup;
+pub(crate) use openness::{OpennessFile, open_to_as_told};
+
+/// What the tasks of this process share.
+pub(crate) struct Node {
+    /// The broker that executes the calls.
+    pub(crate) broker: Broker,
+    /// The connections to the other nodes.
+    pub(crate) peers: Peers,
+    /// The cluster.
+    pub(crate) cluster_id: u128,
+    /// This node.
+    pub(crate) id: NodeId,
+    /// The disk usage at the last scan; `None` before the first.
+    pub(crate) data: Mutex<Option<DataFolder>>,
+    /// When this node last served a backup.
+    pub(crate) last_backup: LastBackup,
+    /// Who is connected.
+    pub(crate) clients: Arc<Clients>,
+    /// It listens for clients on another address than loopback.
+    pub(crate) reachable_by_others: bool,
+    /// Its TLS.
+    pub(crate) encryption: Encryption,
+    /// Whether it would come back after a restart.
+    pub(crate) restart_check: Arc<RestartCheck>,
+}
+
+/// A [`Node`], shared.
+pub(crate) type SharedNode = Arc<Node>;
+
+impl ClusterControl for Node {
+    fn status(&self, health: Health) -> v1::GetClusterResponse {
+        self.seen(health)
+    }
+
+    fn change_members<'a>(
+        &'a self,
+        broker: &'a OnBehalf,
+        change: &'a MemberChange,
+        deadline: Instant,
+    ) -> BoxFuture<'a, Result<MembersAnswer, Problem>> {
+        Box::pin(members::change_for(self, broker, change, deadline))
+    }
+
+    fn check_tls_policy(
+        &self,
+        policy: TlsPolicy,
+        caller: Protection,
+    ) -> BoxFuture<'_, Result<(), Problem>> {
+        Box::pin(tls::check_policy(self, policy, caller))
+    }
+
+    fn worker_reports<'a>(
+        &'a self,
+        query: &'a WorkerQuery,
+        until: Instant,
+    ) -> BoxFuture<'a, BTreeMap<NodeId, Option<WorkerReport>>> {
+        Box::pin(self.peers.worker_reports(query, until))
+    }
+
+    fn backup_sent(&self) {
+        self.last_backup.note();
+    }
+}

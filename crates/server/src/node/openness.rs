@@ -1,0 +1,138 @@
+//! How open this node is: for operators, and in a file for its own next start.
+//!
+//! A node that starts knows only its checkpoint until a leader tells it more, and that may be from before the cluster was closed. It
+//! serves no message meanwhile. But it tells its status and its metrics, and without the file it would tell them to anybody.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use ticketrail_broker::OpenTo;
+use ticketrail_core::Right;
+use ticketrail_proto::v1;
+
+use super::{Node, SharedNode};
+use crate::host::data_folder;
+use crate::limits;
+
+const FILE: &str = "open-to";
+const WORDS: [(OpenTo, &str); 4] = [
+    (OpenTo::Nothing, "nothing"),
+    (OpenTo::Something, "something"),
+    (OpenTo::Watching, "watching"),
+    (OpenTo::Everything, "everything"),
+];
+
+/// The file of one node. A cluster that was never closed in any way has none.
+pub(crate) struct OpennessFile {
+    folder: PathBuf,
+    /// The value in the file, or the value that a missing file implies.
+    kept: OpenTo,
+    /// What this node takes for true until it has caught up.
+    presumed: OpenTo,
+}
+
+impl OpennessFile {
+    /// `told` is the openness reported by the member through which this node joins.
+    pub(crate) fn open(folder: &Path, is_founded_closed: bool, told: OpenTo) -> Self {
+        let kept = match fs::read_to_string(folder.join(FILE)) {
+            Ok(text) => {
+                let known = WORDS.iter().find(|(_, word)| *word == text.trim());
+                known.map_or(OpenTo::Nothing, |(open_to, _)| *open_to)
+            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound && !is_founded_closed => {
+                OpenTo::Everything
+            }
+            Err(_) => OpenTo::Nothing,
+        };
+        Self {
+            folder: folder.to_owned(),
+            kept,
+            presumed: kept.min(told),
+        }
+    }
+
+    pub(crate) fn presumed(&self) -> OpenTo {
+        self.presumed
+    }
+
+    /// Keeps the file current, and warns once if the node starts open to others.
+    pub(crate) async fn follow(mut self, node: SharedNode) {
+        let (broker, own) = (&node.broker, node.broker.own_caller());
+        let mut is_start = true;
+        loop {
+            let seen = own.revision();
+            let knows = broker.knows_users();
+            let local = OpenTo::of(&broker.anonymous());
+            let now = if knows { local } else { self.presumed };
+            if knows && std::mem::take(&mut is_start) && node.is_open() {
+                let rights = node.openness().anonymous_rights.join(", ");
+                tracing::warn!(
+                    rights,
+                    "this cluster is open: whoever reaches this node has these rights without a login; docs/users.md says how to close it"
+                );
+            }
+            if now != self.kept {
+                if let Err(error) = write(&self.folder, now).await {
+                    tracing::warn!(%error, file = FILE, "a file in the data folder cannot be written, and is tried again");
+                    tokio::time::sleep(limits::OPENNESS_WRITE_AGAIN).await;
+                    continue;
+                }
+                self.kept = now;
+            }
+            own.changed(seen).await;
+        }
+    }
+}
+
+async fn write(folder: &Path, open_to: OpenTo) -> io::Result<()> {
+    let word = WORDS.iter().find(|(known, _)| *known == open_to);
+    let line = format!("{}\n", word.map_or("", |(_, word)| word));
+    data_folder::write(folder, FILE, line).await
+}
+
+/// How open a cluster is at least, by a member's answer. Releases without users say nothing.
+pub(crate) fn open_to_as_told(told: Option<&v1::Openness>) -> OpenTo {
+    match told.map(|told| &told.anonymous_rights[..]) {
+        Some([]) => OpenTo::Nothing,
+        Some(rights) if !rights.iter().any(|word| word == Right::Admin.word()) => OpenTo::Something,
+        _ => OpenTo::Everything,
+    }
+}
+
+impl Node {
+    /// What a client without a login may do here.
+    pub(crate) fn openness(&self) -> v1::Openness {
+        let anonymous = self.broker.anonymous();
+        let rights: BTreeSet<Right> = anonymous.permissions.iter().map(|one| one.right).collect();
+        v1::Openness {
+            anonymous_rights: rights.iter().map(|right| right.word().to_owned()).collect(),
+            reachable_by_others: self.reachable_by_others,
+        }
+    }
+
+    /// Whether `anonymous` has a right, and other machines can use it.
+    pub(crate) fn is_open(&self) -> bool {
+        self.reachable_by_others && !self.broker.anonymous().permissions.is_empty()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_file_comes_before_the_settings_and_a_damaged_one_means_closed() {
+        let folder = tempfile::tempdir().unwrap();
+        let presumed = |closed, told| OpennessFile::open(folder.path(), closed, told).presumed();
+        assert_eq!(presumed(false, OpenTo::Everything), OpenTo::Everything);
+        assert_eq!(presumed(true, OpenTo::Everything), OpenTo::Nothing);
+        assert_eq!(presumed(false, OpenTo::Something), OpenTo::Something);
+        for (open_to, _) in WORDS {
+            write(folder.path(), open_to).await.unwrap();
+            assert_eq!(presumed(true, OpenTo::Everything), open_to);
+        }
+        fs::write(folder.path().join(FILE), "every").unwrap();
+        assert_eq!(presumed(false, OpenTo::Everything), OpenTo::Nothing);
+    }
+}

@@ -1,0 +1,85 @@
+//! Whether this node would come back after a restart, with its settings file and certificates as they are now. `cluster can-stop` asks.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use arc_swap::ArcSwapOption;
+use ticketrail_gateway::tls::Encryption;
+use ticketrail_proto::v1;
+use ticketrail_tls::Certificates;
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep};
+
+use crate::config::{ConfigError, RawConfig, ServerConfig, TlsConfig};
+use crate::{limits, tls};
+
+/// Checks periodically whether this node could restart with its current settings file and certificates.
+pub(crate) struct RestartCheck {
+    /// The settings file, and the flags that win over it.
+    file: Option<(PathBuf, RawConfig)>,
+    running: Option<TlsConfig>,
+    encryption: Encryption,
+    /// When the files were read, and the result.
+    last: ArcSwapOption<(Instant, v1::RestartCheck)>,
+}
+
+impl RestartCheck {
+    pub(crate) fn new(config: &ServerConfig, encryption: &Encryption) -> Arc<Self> {
+        Arc::new(Self {
+            // A pipe cannot be read again.
+            file: config.file.clone().filter(|(path, _)| path.is_file()),
+            running: config.tls.clone(),
+            encryption: encryption.clone(),
+            last: ArcSwapOption::empty(),
+        })
+    }
+
+    /// Checks again and again. It ends only if there is no file to check.
+    pub(crate) async fn run(self: Arc<Self>) {
+        while self.file.is_some() || self.running.is_some() {
+            let (this, began) = (Arc::clone(&self), Instant::now());
+            if let Ok(checked) = spawn_blocking(move || this.check()).await {
+                let report = v1::RestartCheck {
+                    failure: checked.as_ref().err().cloned().unwrap_or_default(),
+                    tls: checked.ok().flatten().as_ref().map(tls::describe),
+                    age: None,
+                };
+                self.last.store(Some(Arc::new((began, report))));
+            }
+            sleep(limits::CERTIFICATES_LOOK).await;
+        }
+    }
+
+    pub(crate) fn report(&self) -> Option<v1::RestartCheck> {
+        let (began, report) = &*self.last.load_full()?;
+        Some(v1::RestartCheck {
+            age: began.elapsed().try_into().ok(),
+            ..report.clone()
+        })
+    }
+
+    /// The certificates with which the node would start. It blocks.
+    fn check(&self) -> Result<Option<Certificates>, String> {
+        let next = self.read().map_err(|error| match error {
+            // Every user may see this, and a value may be a secret.
+            ConfigError::Invalid { setting, must, .. } => format!("`{setting}` must be {must}"),
+            other => other.to_string(),
+        })?;
+        self.encryption.may_restart_with(next.as_ref())?;
+        Ok(next)
+    }
+
+    fn read(&self) -> Result<Option<Certificates>, ConfigError> {
+        let Some((path, flags)) = &self.file else {
+            let again = |tls: &TlsConfig| tls.read_again().and_then(Certificates::new);
+            return self
+                .running
+                .as_ref()
+                .map(again)
+                .transpose()
+                .map_err(ConfigError::Tls);
+        };
+        let config = flags.clone().or(RawConfig::read(path)?).validate()?;
+        Ok(config.tls.map(|tls| tls.certificates))
+    }
+}
