@@ -3,12 +3,11 @@
 //! Others may begin with `TICKETRAIL_`, too: those of somebody's own scripts, and those that Kubernetes makes for a service of that name.
 
 use clap::CommandFactory;
-use ticketrail_proto::error::nearest_name;
-
-use crate::args::Arguments;
-use crate::contexts::{FILE_VARIABLE, LOGIN_VARIABLES};
-use crate::failure::{Failure, Result};
-use crate::verbs::is_of_a_message;
+use ticketrail_hints::nearest_name;
+use ticketrail_verbs::args::Arguments;
+use ticketrail_verbs::contexts::{FILE_VARIABLE, LOGIN_VARIABLES};
+use ticketrail_verbs::failure::{Failure, Result};
+use ticketrail_verbs::process::variables::is_of_a_message;
 
 const PREFIX: &str = "TICKETRAIL_";
 const OF_TLS: &str = "TLS_";

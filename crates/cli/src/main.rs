@@ -1,40 +1,51 @@
-//! The binary `ticketrail`: the server, a local cluster for a try, and a verb for every noun.
+//! The program `ticketrail`: it joins the server and the command line.
 //!
-//! Called by people and scripts. It never holds broker logic: `serve` hands a configuration to
-//! `ticketrail-server`, every other verb is a user of `ticketrail-client` like any other program.
+//! Called by people and scripts. It has only what needs `ticketrail-server`; the arguments and all other verbs are in `ticketrail-verbs`.
 //!
-//! Start reading at [`args`], then `verbs/`; [`failure`] has the exit codes, `show/` how things look.
+//! A folder uses only folders that stand before it in this table.
+//!
+//! | folder | subject |
+//! | --- | --- |
+//! | `runtime` | the threads that run tasks |
+//! | `logging` | the log of a node |
+//! | `environment` | the check for misspelt variables |
+//! | `serve` | `ticketrail serve` |
+//! | `backup` | `ticketrail backup` and `ticketrail restore` |
+//!
+//! Start reading at `serve.rs`.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
-mod args;
-mod child;
-mod contexts;
-mod dev;
+mod backup;
 mod environment;
-mod failure;
 mod logging;
-mod records;
 mod runtime;
 mod serve;
-mod show;
-mod signals;
-mod times;
-mod units;
-mod verbs;
 
 use std::process::ExitCode;
+
+use ticketrail_verbs::show::Format;
+use ticketrail_verbs::{Server, args};
 
 /// Without huge pages (`no_thp`): with them a node with 100,000 queues takes 70 MiB more, and more time.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
+const SERVER: Server = Server {
+    serve: |args| Box::pin(serve::run(args)),
+    backup: |context, args| Box::pin(backup::run(context, args)),
+    restore: |show, args| Box::pin(backup::restore(show, args)),
+    check_config: serve::check_config,
+    new_token: ticketrail_server::new_token,
+    create_data_folder: ticketrail_server::create_private_folder,
+};
+
 fn main() -> ExitCode {
     let arguments = match args::parse() {
         Ok(arguments) => arguments,
-        Err(failure) => return failure.report(args::Format::Json),
+        Err(failure) => return failure.report(Format::Json),
     };
     let format = arguments.global.output;
-    let result = runtime::block_on(verbs::run(arguments));
+    let result = runtime::block_on(ticketrail_verbs::run(arguments, SERVER));
     let result = result.unwrap_or_else(|error| Err(error.into()));
     match result {
         Ok(()) => ExitCode::SUCCESS,

@@ -13,17 +13,17 @@ use ticketrail_grpc::Grpc;
 use ticketrail_server::{
     RawConfig, RawConsole, RawLog, RawMetrics, RawTls, ServerConfig, standard_error,
 };
+use ticketrail_verbs::args::Serve;
+use ticketrail_verbs::failure::{Failure, Result};
+use ticketrail_verbs::process::signals;
 use tokio::net::lookup_host;
 
-use crate::args::Serve;
-use crate::failure::{Failure, Result};
-use crate::verbs::topology::Format;
 use crate::{environment, logging};
 
 /// Runs the node and exits the process itself: the final output of other verbs would hang on a blocked standard error.
 pub(crate) async fn run(args: Serve) -> Result {
     standard_error::start()?;
-    ticketrail_server::end_at_a_panic(Failure::AT_ONCE);
+    ticketrail_server::end_at_a_panic(signals::EXIT_AT_ONCE);
     let (last_lines, exit_code) = match serve(args).await {
         Ok(()) => (Vec::new(), 0),
         Err(failure) => (failure.lines(), failure.exit_code()),
@@ -41,7 +41,7 @@ async fn serve(args: Serve) -> Result {
         tracing::info!(?unread, "these variables are no settings of a node");
     }
     let console = console(&config).await?;
-    let stop = crate::signals::to_stop_node(|| standard_error::end(&[]));
+    let stop = signals::to_stop_node(|| standard_error::end(&[]));
     let data_dir = config.data_dir.clone();
     let grpc = Grpc {
         reflection: config.reflection,
@@ -114,7 +114,6 @@ async fn console(config: &ServerConfig) -> Result<Option<Console>> {
     }
     let (address, hint) = (console.address(), console.hint());
     tracing::info!(address, hint, "the console is there");
-    let console = console.with_topology_file(&Format);
     Ok(Some(console.admitting_while(has_files_to_spare)))
 }
 
@@ -190,4 +189,11 @@ fn written(args: Serve) -> RawConfig {
         },
         ..RawConfig::default()
     }
+}
+
+/// Validates the settings as the node will read them.
+pub(crate) fn check_config(text: &str) -> Result {
+    let written = toml::from_str::<RawConfig>(text).map_err(|error| error.to_string());
+    let checked = written.and_then(|written| written.validate().map_err(|error| error.to_string()));
+    checked.map(drop).map_err(Failure::Usage)
 }

@@ -19,16 +19,18 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{ConnectInfo, Request, State};
 use axum::http::header::{
-    ACCEPT, AsHeaderName, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST, LOCATION,
-    ORIGIN, REFERRER_POLICY, SET_COOKIE, X_CONTENT_TYPE_OPTIONS,
+    ACCEPT, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST, LOCATION, ORIGIN,
+    REFERRER_POLICY, SET_COOKIE, X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
 
-use crate::credentials::{CookieSuffix, SECURE_PREFIX, bearer, cookies};
-use crate::door::Arrival;
+use crate::http::credentials::{
+    CookieSuffix, FETCH_SITE, HasToken, SECURE_PREFIX, bearer, cookies, is_from_here, text,
+};
+use crate::http::door::Arrival;
 use crate::login::{self, Logins};
 use crate::{api, pages};
 
@@ -38,8 +40,6 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; c
 
 /// Begins the name of the token's cookie.
 const COOKIE_PREFIX: &str = "ticketrail-";
-/// Says whose page asks. No page can set it, and browsers send it only by HTTPS and to loopback.
-const FETCH_SITE: &str = "sec-fetch-site";
 /// Our pages send it with each change. A browser lets the page of another origin send it only if we agree.
 const OWN_PAGE: &str = "ticketrail-page";
 const OTHER_SITE: &str = "another site's page asked for this";
@@ -59,10 +59,6 @@ pub(crate) struct Gate {
     pub(crate) lends_login: bool,
 }
 
-/// Whether a request that was let in may use the console's own client: it has the token, or there is none.
-#[derive(Clone, Copy)]
-pub(crate) struct HasToken(pub(crate) bool);
-
 /// What is known about a request apart from its content.
 #[derive(Clone, Copy, Default)]
 struct Circumstances {
@@ -80,11 +76,6 @@ enum Verdict {
     /// It brought the token in the address, which the browser shall not show and keep. This is the address without it.
     Enter(String),
     Refused(StatusCode, &'static str),
-}
-
-/// Returns a new, unguessable token.
-pub(crate) fn fresh_token() -> String {
-    format!("{:032x}", rand::random::<u128>())
 }
 
 pub(crate) async fn check(
@@ -257,17 +248,6 @@ impl Guard {
         )
             .into_response()
     }
-}
-
-/// Whether no other site has caused a request, as far as the browser tells.
-pub(crate) fn is_from_here(headers: &HeaderMap) -> bool {
-    let site = text(headers, FETCH_SITE);
-    matches!(site, "" | "none" | "same-origin")
-}
-
-fn text(headers: &HeaderMap, name: impl AsHeaderName) -> &str {
-    let value = headers.get(name).and_then(|value| value.to_str().ok());
-    value.unwrap_or_default()
 }
 
 fn given_token(query: &str) -> Option<&str> {

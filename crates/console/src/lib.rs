@@ -1,35 +1,34 @@
 //! The console: pages that show what a cluster does, and a playground to learn by trying.
 //!
-//! It is an HTTP server, and a client of the public API like any other, with no door of its own: whatever a page shows or does,
+//! It is an HTTP server, and a client of the public API like any other, with no special access: whatever a page shows or does,
 //! a program can see and do. `ticketrail console` runs it anywhere; `dev` starts one beside its nodes, and `serve` where it is
 //! configured. The pages are in `pages/`, embedded in the program: plain ES modules, no build step, nothing from the network.
 //!
-//! Start reading at [`Console::serve`]: `door` takes HTTP and HTTPS, `guard` says who may ask at all, `login` says as which user, `live`
-//! looks at the cluster once for all pages of a user, `api` is what pages read and do, `playground` runs real producers and workers.
-//! [`json`], [`letter`] and [`retention`] are what the command line does alike.
+//! A folder uses only folders that stand before it in this table. What the command line does alike is in `ticketrail-views`.
+//!
+//! | folder | subject |
+//! | --- | --- |
+//! | `http` | HTTP and HTTPS on one port, credentials, answers and their cache |
+//! | `pages` | the embedded files |
+//! | `live` | polls the cluster once for all pages of a user |
+//! | `shared` | the state of one login, and that of the whole console |
+//! | `playground` | real producers and workers to try things with |
+//! | `api` | what pages read and do |
+//! | `login` | as which user a request reaches the cluster |
+//! | `guard` | who may ask at all |
+//!
+//! Start reading at [`Console::serve`].
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod api;
-mod cache;
-mod credentials;
-pub mod dead_end;
-mod door;
 mod guard;
-pub mod json;
-pub mod letter;
-pub mod line_ends;
-mod listener;
+mod http;
 mod live;
 mod login;
 mod pages;
-pub mod plan;
 mod playground;
-pub mod quota;
-mod redirect;
-pub mod retention;
 mod shared;
-mod topology_file;
 
 use std::future::Future;
 use std::io;
@@ -41,17 +40,19 @@ use axum::middleware;
 use ticketrail_client::{Client, Error};
 use ticketrail_tls::Certificates;
 use tokio::net::TcpListener;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 
-use credentials::CookieSuffix;
-use door::{Arrival, Door};
 use guard::{Gate, Guard};
-use listener::Bounded;
+use http::credentials::CookieSuffix;
+use http::door::{Arrival, Door};
+use http::listener::Bounded;
+use http::redirect;
 use live::Looks;
 use login::Logins;
 use playground::Playgrounds;
-use shared::{House, Shared};
-pub use topology_file::{Declaration, TopologyFile};
+use shared::House;
+
+pub use shared::NodeOrder;
 
 /// How long playgrounds may take to clean up at the end.
 const FAREWELL_MAX: Duration = Duration::from_secs(5);
@@ -65,17 +66,6 @@ pub struct Options {
     pub nodes: Option<mpsc::Sender<NodeOrder>>,
 }
 
-/// Somebody at a page wants a node to stop or to start.
-#[derive(Debug)]
-pub struct NodeOrder {
-    /// The node's id.
-    pub node_id: u64,
-    /// True starts the node; false kills it.
-    pub start: bool,
-    /// Receives `Ok` when the order is done, or the reason why it failed.
-    pub done: oneshot::Sender<Result<(), String>>,
-}
-
 /// A console that listens.
 #[derive(Debug)]
 pub struct Console {
@@ -86,7 +76,6 @@ pub struct Console {
     lends_login: bool,
     certificates: Option<Certificates>,
     nodes: Option<mpsc::Sender<NodeOrder>>,
-    topology_file: Option<&'static dyn TopologyFile>,
     client: Client,
     recorders: Vec<Client>,
 }
@@ -116,13 +105,12 @@ impl Console {
         };
         let lends_login = is_on_socket || client.has_login();
         Ok(Self {
-            token: (!is_local || lends_login).then(guard::fresh_token),
+            token: (!is_local || lends_login).then(http::credentials::fresh_token),
             lends_login,
             certificates: None,
             listener,
             listen,
             nodes: options.nodes,
-            topology_file: None,
             client,
             recorders,
             may_stay: || true,
@@ -140,15 +128,6 @@ impl Console {
     #[must_use]
     pub fn recording_with(self, recorders: Vec<Client>) -> Self {
         Self { recorders, ..self }
-    }
-
-    /// Lets the pages export and import topology files in this format. Without it they do neither.
-    #[must_use]
-    pub fn with_topology_file(self, format: &'static dyn TopologyFile) -> Self {
-        Self {
-            topology_file: Some(format),
-            ..self
-        }
     }
 
     /// Serves the pages by HTTPS, too, on the same port. While the cluster requires TLS, only this machine gets them in plain.
@@ -208,9 +187,7 @@ impl Console {
         let house = Arc::new(House {
             looks: Looks::default(),
             record: Mutex::default(),
-            playgrounds: playgrounds.clone(),
             nodes: self.nodes,
-            topology_file: self.topology_file,
         });
         let (logins, requires_tls) = Logins::new(self.client, Arc::clone(&house), suffix.clone())?;
         let logins = Arc::new(logins);
@@ -219,7 +196,7 @@ impl Console {
             logins: Arc::clone(&logins),
             lends_login: self.lends_login,
         });
-        let mut routes = api::routes()
+        let mut routes = api::routes(playgrounds.clone())
             .merge(login::routes(Arc::clone(&logins)))
             .merge(pages::routes())
             .layer(middleware::from_fn_with_state(

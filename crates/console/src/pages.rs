@@ -9,7 +9,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Router, extract};
 
-use crate::guard;
+use crate::http::credentials::is_from_here;
 
 macro_rules! files {
     ($($name:literal),* $(,)?) => {
@@ -99,7 +99,7 @@ pub(crate) fn routes() -> Router {
 
 async fn index(headers: HeaderMap) -> Response {
     // The cookie of a session comes with a link from another site, too. The page must know that, and start nothing.
-    if !guard::is_from_here(&headers) {
+    if !is_from_here(&headers) {
         return locked("");
     }
     let page = newest("index.html", INDEX);

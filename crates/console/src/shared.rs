@@ -1,18 +1,17 @@
 //! What the pages of one login share, and nobody else sees. Each request gets one from `login`, and has no other way to the cluster.
 
+use std::fmt;
 use std::sync::{Arc, Mutex};
 
 use axum::http::StatusCode;
+use serde::Deserialize;
 use ticketrail_client::proto::Right;
 use ticketrail_client::{Client, ConsumerGroup, Reason};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::api::{Answer, QueueName, Refused};
-use crate::cache::Cache;
-use crate::live::{History, Live, Looks};
-use crate::login::Standing;
-use crate::playground::Playgrounds;
-use crate::{NodeOrder, TopologyFile};
+use crate::http::answer::{Answer, Refused};
+use crate::http::cache::Cache;
+use crate::live::{History, Live, Looks, Standing};
 
 /// The state that the pages of one login share, including their client.
 pub(crate) struct Shared {
@@ -29,9 +28,7 @@ pub(crate) struct House {
     pub(crate) looks: Looks,
     /// The past of all queues, also of those that a user may not watch.
     pub(crate) record: Mutex<History>,
-    pub(crate) playgrounds: Playgrounds,
     pub(crate) nodes: Option<mpsc::Sender<NodeOrder>>,
-    pub(crate) topology_file: Option<&'static dyn TopologyFile>,
 }
 
 impl Shared {
@@ -87,4 +84,34 @@ impl Shared {
         let reason = Reason::NotAllowed.as_str();
         Err(Refused::new(StatusCode::FORBIDDEN, reason, &message))
     }
+}
+
+/// Names a queue; each page that has one says so.
+#[derive(Debug, Clone, Deserialize)]
+pub(crate) struct QueueName {
+    pub(crate) namespace: String,
+    pub(crate) queue: String,
+    /// A consumer group of that stream, in calls that take one. Empty means the queue itself.
+    #[serde(default)]
+    pub(crate) group: String,
+}
+
+impl fmt::Display for QueueName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if !self.group.is_empty() {
+            write!(f, "group `{}` of ", self.group)?;
+        }
+        write!(f, "`{}`", self.queue)
+    }
+}
+
+/// Somebody at a page wants a node to stop or to start.
+#[derive(Debug)]
+pub struct NodeOrder {
+    /// The node's id.
+    pub node_id: u64,
+    /// True starts the node; false kills it.
+    pub start: bool,
+    /// Receives `Ok` when the order is done, or the reason why it failed.
+    pub done: oneshot::Sender<Result<(), String>>,
 }

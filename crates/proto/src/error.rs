@@ -3,7 +3,6 @@
 
 mod access;
 mod capacity;
-mod nearest;
 mod problem;
 mod problems;
 mod rejection;
@@ -13,7 +12,6 @@ mod transaction;
 mod users;
 
 pub use access::Wanted;
-pub use nearest::{edits, nearest_name};
 pub use problem::{Problem, reason_of, retry_after_of};
 pub use problems::Problems;
 pub use rejection::public_field;

@@ -34,7 +34,7 @@ pub use config::{
     Bootstrap, ConfigError, JoinMode, LogConfig, LogFormat, MetricsConfig, OverloadLimits,
     RawConfig, RawConsole, RawLimits, RawLog, RawMetrics, RawSnapshots, RawStop, RawTls,
     RawTracing, RawUsers, ServerConfig, Snapshots, TlsConfig, UsersConfig, new_token,
-    setting_called, toml_mistake, toml_syntax_mistake,
+    setting_called,
 };
 pub use host::panics::end_at_a_panic;
 pub use host::standard_error;

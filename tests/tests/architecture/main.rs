@@ -15,11 +15,12 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("core", &[]),
     ("storage", &[]),
     ("tls", &[]),
+    ("hints", &[]),
     ("api", &[]),
     ("generate", &[]),
     ("proto", &["api", "core"]),
     ("raft", &["core", "proto", "storage"]),
-    ("broker", &["core", "proto", "raft"]),
+    ("broker", &["core", "proto", "raft", "hints"]),
     (
         "gateway",
         &["core", "proto", "storage", "raft", "broker", "tls"],
@@ -31,20 +32,21 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "server",
         &[
-            "core", "proto", "storage", "raft", "broker", "gateway", "tls",
+            "core", "proto", "storage", "raft", "broker", "gateway", "tls", "hints",
         ],
     ),
     ("client", &["api", "tls"]),
-    ("views", &["api", "client", "tls"]),
+    ("views", &["api", "client", "tls", "hints"]),
     ("console", &["client", "views", "tls"]),
     (
         "verbs",
-        &["api", "proto", "client", "views", "console", "tls"],
+        &["api", "proto", "client", "views", "console", "tls", "hints"],
     ),
     (
         "cli",
         &[
             "proto", "client", "views", "console", "verbs", "gateway", "grpc", "server", "tls",
+            "hints",
         ],
     ),
 ];
@@ -60,7 +62,7 @@ const LIVES_ONLY_IN: &[(&str, &[&str])] = &[
     ("openraft", &["raft"]),
     ("sled", &["storage"]),
     ("tonic", &["api", "proto", "grpc", "server", "client"]),
-    ("clap", &["verbs", "cli"]),
+    ("clap", &["views", "verbs", "cli"]),
     ("axum", &["console"]),
     ("rustls", &["tls"]),
     ("tokio-rustls", &["tls"]),

@@ -6,7 +6,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use ticketrail_core::{Rejection, State, UserId, join_group, split_group};
-use ticketrail_proto::error::{GROUPS_NAMED_MAX, Problem, nearest_name};
+use ticketrail_hints::nearest_name;
+use ticketrail_proto::error::{GROUPS_NAMED_MAX, Problem};
 use tokio::time::Instant;
 
 use super::Log;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use ticketrail_core::exchange::Headers;
 use ticketrail_core::{Binding, BindingRule, ExchangeType, HeaderMatch};
-use ticketrail_proto::error::edits;
+use ticketrail_hints::edits;
 
 /// The maximum number of pairwise character comparisons for one message: about 10 ms.
 const COMPARISONS_MAX: usize = 5_000_000;

@@ -11,7 +11,8 @@ use ticketrail_core::{
     Command, Destination, Entry, ExchangeSettings, Outcome, Rejection, STATE_VERSION, Stamps,
     State, StreamPosition, split_group,
 };
-use ticketrail_proto::error::{Problem, Problems, Reason, nearest_name};
+use ticketrail_hints::nearest_name;
+use ticketrail_proto::error::{Problem, Problems, Reason};
 
 use super::changes::Subject;
 use super::known::Known;

@@ -248,3 +248,15 @@ fn one_wrong_file_leaves_all_as_they_are() {
     operator.write("ticketrail-ca.pem", &bundle);
     operator.refused(renew, "the key of the CA is not in `ticketrail-ca.key`");
 }
+
+/// `init` writes a file only after it has validated the text as a node does.
+#[test]
+fn each_form_of_address_gives_valid_settings() {
+    let folder = tempfile::tempdir().unwrap();
+    let output = std::process::Command::new(env!("CARGO_BIN_EXE_ticketrail"))
+        .args(["init", "--nodes", "10.0.0.1, b,b:7410,[::1]:7420"])
+        .current_dir(&folder)
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{output:?}");
+}

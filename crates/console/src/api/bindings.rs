@@ -8,11 +8,12 @@ use axum::{Extension, Json, Router};
 use serde::Deserialize;
 use serde_json::json;
 use ticketrail_client::{Binding, BindingFilter, proto};
+use ticketrail_views::json::binding;
 
+use super::done;
 use super::headers::Typed;
-use super::{Answer, Refused, done};
-use crate::Shared;
-use crate::json::binding;
+use crate::http::answer::{Answer, Refused};
+use crate::shared::Shared;
 
 pub(super) fn routes() -> Router {
     Router::new()

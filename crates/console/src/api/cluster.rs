@@ -9,8 +9,9 @@ use serde::Deserialize;
 use serde_json::json;
 use tokio::sync::oneshot;
 
-use super::{Answer, Refused, done};
-use crate::{NodeOrder, Shared};
+use super::done;
+use crate::http::answer::{Answer, Refused};
+use crate::shared::{NodeOrder, Shared};
 
 pub(super) fn routes() -> Router {
     Router::new()

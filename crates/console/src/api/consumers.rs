@@ -10,10 +10,10 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use ticketrail_client::proto::{LeaseHolder, ListConsumersRequest};
 use ticketrail_client::{Client, LeasesOf, Reason, Result};
+use ticketrail_views::json::{consumer, lease, time};
 
-use super::{Answer, QueueName, Refused};
-use crate::Shared;
-use crate::json::{consumer, lease, time};
+use crate::http::answer::{Answer, Refused};
+use crate::shared::{QueueName, Shared};
 
 /// The maximum number of consumers, and of lease holders, on a page.
 const SHOWN_MAX: u32 = 100;

@@ -17,10 +17,12 @@ use ticketrail_client::proto::{
 use ticketrail_client::{
     Binding, BindingFilter, Client, Error, ExchangeSettings, ExchangeType, Reason,
 };
+use ticketrail_views::json::{binding, change, exchange};
+use ticketrail_views::topology::plan;
 
-use super::{Answer, DRAWN_MAX, Refused, done};
-use crate::json::{binding, change, exchange};
-use crate::{Shared, plan};
+use super::{DRAWN_MAX, done};
+use crate::http::answer::{Answer, Refused};
+use crate::shared::Shared;
 
 pub(super) fn routes() -> Router {
     Router::new()

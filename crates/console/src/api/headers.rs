@@ -3,11 +3,11 @@
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use ticketrail_client::{Bytes, HeaderValue, Message};
+use ticketrail_views::correction::{of_type, type_name};
+use ticketrail_views::json::binding::{ANY_VALUE, type_word};
 
-use super::Refused;
 use super::messages::header;
-use crate::json::binding::{ANY_VALUE, type_word};
-use crate::letter::{of_type, type_name};
+use crate::http::answer::Refused;
 
 /// The headers of a message.
 #[derive(Debug, Deserialize)]
@@ -92,7 +92,7 @@ fn examples() -> [(HeaderValue, &'static str); 6] {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::json::message::header_text;
+    use ticketrail_views::json::message::header_text;
 
     fn typed(kind: &str, text: &str) -> Typed {
         Typed {

@@ -8,11 +8,11 @@ use axum::{Extension, Json, Router};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use ticketrail_client::proto::{KeyOrder, ListKeysRequest, WaitingKey};
+use ticketrail_views::json::key;
 
 use super::messages::exact::with_exact_ids;
-use super::{Answer, QueueName};
-use crate::Shared;
-use crate::json::key;
+use crate::http::answer::Answer;
+use crate::shared::{QueueName, Shared};
 
 pub(super) fn routes() -> Router {
     Router::new().route("/api/keys", get(list))

@@ -9,8 +9,8 @@ use serde_json::json;
 use ticketrail_client::{Labelled, Labels};
 
 use super::bindings::Written;
-use super::{Answer, Refused};
-use crate::Shared;
+use crate::http::answer::{Answer, Refused};
+use crate::shared::Shared;
 
 pub(super) fn routes() -> Router {
     Router::new().route("/api/labels", post(change))

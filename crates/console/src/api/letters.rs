@@ -14,13 +14,14 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use ticketrail_client::proto::{PeekRequest, RedriveDeadLettersRequest};
 use ticketrail_client::{Message, MessageFilter, Publication, Target};
+use ticketrail_views::json::{job, message};
 
+use super::NamespaceName;
 use super::messages::beginning;
 use super::messages::correction::Correction;
 use super::messages::exact::with_exact_ids;
-use super::{Answer, NamespaceName, QueueName, Refused};
-use crate::Shared;
-use crate::json::{job, message};
+use crate::http::answer::{Answer, Refused};
+use crate::shared::{QueueName, Shared};
 use which::Which;
 
 /// The maximum number of letters scanned for their headers: enough to see what they have in common.

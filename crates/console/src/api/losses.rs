@@ -10,11 +10,11 @@ use serde_json::{Value, json};
 use ticketrail_client::QueueSettings;
 use ticketrail_client::proto::topology_change::Subject;
 use ticketrail_client::proto::{ChangeKind, Group, Queue, Right, Topology, TopologyChange};
+use ticketrail_views::advice::retention::{self, Count, Limits, lower, unfinished};
+use ticketrail_views::json::{duration, text};
 
-use super::{Answer, QueueName, Refused};
-use crate::Shared;
-use crate::json::{duration, text};
-use crate::retention::{self, Count, Limits, lower, unfinished};
+use crate::http::answer::{Answer, Refused};
+use crate::shared::{QueueName, Shared};
 
 /// The maximum number of groups that are listed. Those that lose most come first.
 const GROUPS_NAMED_MAX: usize = 20;

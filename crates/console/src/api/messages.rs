@@ -18,11 +18,11 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use ticketrail_client::proto::{FailureKind, PeekRequest, PeekedMessage};
 use ticketrail_client::{Client, HeaderValue, Message, MessageFilter, MessageState, Publication};
+use ticketrail_views::correction::type_name;
+use ticketrail_views::json::{dead_letter, message, route};
 
-use super::{Answer, QueueName, Refused};
-use crate::Shared;
-use crate::json::{dead_letter, message, route};
-use crate::letter::type_name;
+use crate::http::answer::{Answer, Refused};
+use crate::shared::{QueueName, Shared};
 use exact::{Exact, with_exact_ids};
 
 /// The number of messages on a page. Below: how much of each is shown.

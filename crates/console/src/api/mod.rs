@@ -20,7 +20,6 @@ mod streams;
 mod topology;
 pub(crate) mod users;
 
-use std::fmt;
 use std::sync::Arc;
 
 use axum::extract::{DefaultBodyLimit, Query};
@@ -30,10 +29,12 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Json, Router};
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 use ticketrail_client::{Code, Error};
 
-use crate::{Shared, playground};
+use crate::http::answer::{Answer, Refused};
+use crate::playground::{self, Playgrounds};
+use crate::shared::Shared;
 
 /// A message of the largest size that there can be, as base64.
 const BODY_BYTES_MAX: usize = 24 << 20;
@@ -44,14 +45,12 @@ const DRAWN_MAX: usize = 500;
 /// How far back a history goes unless the page says otherwise.
 const HISTORY_SPAN_MS: u64 = 3_600_000;
 
-pub(crate) type Answer = Result<Json<Value>, Refused>;
-
 /// Whether a path belongs to the API rather than to a page.
 pub(crate) fn is_one(path: &str) -> bool {
     path.starts_with("/api/")
 }
 
-pub(crate) fn routes() -> Router {
+pub(crate) fn routes(playgrounds: Playgrounds) -> Router {
     Router::new()
         .route("/api/live", get(live))
         .route("/api/history", get(history))
@@ -72,28 +71,9 @@ pub(crate) fn routes() -> Router {
         .merge(consumers::routes())
         .merge(cluster::routes())
         .merge(users::routes())
-        .merge(playground::routes())
+        .merge(playground::routes(playgrounds))
         .route("/api/{*rest}", get(unknown).post(unknown))
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
-}
-
-/// Names a queue; each page that has one says so.
-#[derive(Debug, Clone, Deserialize)]
-pub(crate) struct QueueName {
-    pub(crate) namespace: String,
-    pub(crate) queue: String,
-    /// A consumer group of that stream, in calls that take one. Empty means the queue itself.
-    #[serde(default)]
-    pub(crate) group: String,
-}
-
-impl fmt::Display for QueueName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if !self.group.is_empty() {
-            write!(f, "group `{}` of ", self.group)?;
-        }
-        write!(f, "`{}`", self.queue)
-    }
 }
 
 /// Names a namespace.
@@ -127,60 +107,6 @@ async fn unknown() -> Refused {
         "UNKNOWN_PATH",
         "there is no such path",
     )
-}
-
-/// An error response: why a request was not carried out.
-#[derive(Debug, Clone)]
-pub(crate) struct Refused {
-    code: StatusCode,
-    told: Value,
-}
-
-impl Refused {
-    pub(crate) fn new(code: StatusCode, reason: &str, message: &str) -> Self {
-        let told = json!({ "reason": reason, "message": message });
-        Self { code, told }
-    }
-
-    /// A field of the request is wrong.
-    pub(crate) fn field(field: &str, message: &str) -> Self {
-        let mut refused = Self::new(StatusCode::BAD_REQUEST, "INVALID_FIELD", message);
-        refused.told["field"] = field.into();
-        refused
-    }
-
-    /// The login is wrong or missing.
-    pub(crate) fn is_about_the_login(&self) -> bool {
-        self.code == StatusCode::UNAUTHORIZED
-    }
-}
-
-impl From<Error> for Refused {
-    fn from(error: Error) -> Self {
-        let code = match error.code() {
-            Code::InvalidArgument | Code::OutOfRange => StatusCode::BAD_REQUEST,
-            Code::Unauthenticated => StatusCode::UNAUTHORIZED,
-            Code::PermissionDenied => StatusCode::FORBIDDEN,
-            Code::NotFound => StatusCode::NOT_FOUND,
-            Code::AlreadyExists | Code::FailedPrecondition | Code::Aborted => StatusCode::CONFLICT,
-            Code::ResourceExhausted => StatusCode::TOO_MANY_REQUESTS,
-            _ => StatusCode::SERVICE_UNAVAILABLE,
-        };
-        let told = json!({
-            "reason": error.reason(),
-            "message": error.message(),
-            "field": error.field(),
-            "violations": error.violations(),
-            "outcome_unknown": error.is_outcome_unknown(),
-        });
-        Self { code, told }
-    }
-}
-
-impl IntoResponse for Refused {
-    fn into_response(self) -> Response {
-        (self.code, Json(self.told)).into_response()
-    }
 }
 
 /// Whether the user lacks a right, where a page goes on without that part. `anonymous` is told to log in.

@@ -7,9 +7,10 @@ use axum::{Extension, Json, Router};
 use serde::Deserialize;
 use ticketrail_client::{Labelled, Labels};
 
-use super::{Answer, Refused, done};
-use crate::Shared;
+use super::done;
+use crate::http::answer::{Answer, Refused};
 use crate::live::{Aside, Kind};
+use crate::shared::Shared;
 
 pub(super) fn routes() -> Router {
     Router::new()

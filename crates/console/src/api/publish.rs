@@ -8,12 +8,12 @@ use axum::{Extension, Json, Router};
 use serde::Deserialize;
 use serde_json::json;
 use ticketrail_client::{Message, Publication};
+use ticketrail_views::json::route;
 
 use super::headers::Headers;
 use super::messages::Body;
-use super::{Answer, Refused};
-use crate::Shared;
-use crate::json::route;
+use crate::http::answer::{Answer, Refused};
+use crate::shared::Shared;
 
 pub(super) fn routes() -> Router {
     Router::new().route("/api/publish", post(publish))

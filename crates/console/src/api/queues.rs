@@ -14,10 +14,12 @@ use ticketrail_client::proto::{
     TopologyChange,
 };
 use ticketrail_client::{BindingFilter, Client, QueueKind, QueueSettings, StreamPosition};
+use ticketrail_views::json::{binding, change, lease, queue};
+use ticketrail_views::topology::plan;
 
-use super::{Answer, DRAWN_MAX, QueueName, Refused, done, losses, settings};
-use crate::json::{binding, change, lease, queue};
-use crate::{Shared, plan};
+use super::{DRAWN_MAX, done, losses, settings};
+use crate::http::answer::{Answer, Refused};
+use crate::shared::{QueueName, Shared};
 
 pub(super) fn routes() -> Router {
     Router::new()

@@ -7,12 +7,12 @@ use axum::{Extension, Json, Router};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use ticketrail_client::{Message, Publication};
+use ticketrail_views::advice::dead_end::{DeadEnd, Sent};
+use ticketrail_views::json::{binding, route};
 
-use super::Answer;
 use super::headers::Headers;
-use crate::Shared;
-use crate::dead_end::{DeadEnd, Sent};
-use crate::json::{binding, route};
+use crate::http::answer::Answer;
+use crate::shared::Shared;
 
 pub(super) fn routes() -> Router {
     Router::new().route("/api/route", post(explain))

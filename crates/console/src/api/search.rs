@@ -12,14 +12,15 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use ticketrail_client::proto::{MessageMatch, SearchMessagesRequest};
 use ticketrail_client::{Client, Error, Reason};
+use ticketrail_views::json::{exchange, message};
 use tokio::time::timeout;
 
+use super::lacks_right;
 use super::messages::exact::{Exact, with_exact_ids};
 use super::messages::past::event_json;
-use super::{Answer, Refused, lacks_right};
-use crate::Shared;
-use crate::json::{exchange, message};
-use crate::playground::is_played;
+use crate::http::answer::{Answer, Refused};
+use crate::live::playground_label::is_played;
+use crate::shared::Shared;
 
 /// The longest text that the cluster looks for.
 const TEXT_BYTES_MAX: usize = 1_024;

@@ -8,7 +8,7 @@ use ticketrail_client::{
     DeadLetterTarget, OverflowPolicy, QueueSettings, RejectPolicy, RetryBackoff,
 };
 
-use super::Refused;
+use crate::http::answer::Refused;
 
 /// The name of the setting whose default depends on another one.
 pub(super) const MAX_DELIVERIES: &str = "max_deliveries";
@@ -251,7 +251,7 @@ mod forgotten {
     use ticketrail_proto::checklist::{Setting, each_setting};
 
     use super::*;
-    use crate::json::queue::settings_json;
+    use ticketrail_views::json::queue::settings_json;
 
     /// The keys and values in which the JSON of this setting differs from that of the defaults.
     fn written(setting: &Setting) -> Map<String, Value> {
@@ -264,7 +264,7 @@ mod forgotten {
 
     #[test]
     fn json_has_each_setting() {
-        let advice = "Add it to `settings_json` in crates/console/src/json/queue.rs.";
+        let advice = "Add it to `settings_json` in crates/views/src/json/queue.rs.";
         each_setting(advice, |setting| !written(setting).is_empty());
     }
 
@@ -297,7 +297,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::json::queue::settings_json;
+    use ticketrail_views::json::queue::settings_json;
 
     #[test]
     fn settings_are_read_as_they_are_written() {

@@ -11,12 +11,13 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use ticketrail_client::proto::{ReadStreamRequest, ReadStreamResponse};
 use ticketrail_client::{Client, QueueSettings, Reason, Result, StreamPosition};
+use ticketrail_views::json::{change, group};
 
 use super::messages::beginning;
 use super::messages::exact::Exact;
-use super::{Answer, QueueName, Refused, done, settings};
-use crate::Shared;
-use crate::json::{change, group};
+use super::{done, settings};
+use crate::http::answer::{Answer, Refused};
+use crate::shared::{QueueName, Shared};
 
 /// The number of messages on a page.
 const PAGE_SIZE: u32 = 50;

@@ -1,6 +1,7 @@
 //! The topology of a namespace as a whole: for the map, as a file, and from a file.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::io::Cursor;
 use std::sync::Arc;
 
 use axum::extract::Query;
@@ -14,10 +15,13 @@ use serde_json::{Value, json};
 use ticketrail_client::proto::binding::Destination;
 use ticketrail_client::proto::{ApplyTopologyRequest, Binding, Namespace};
 use ticketrail_client::{Client, Error};
+use ticketrail_views::json::{binding, change, exchange};
+use ticketrail_views::text::read_text;
+use ticketrail_views::topology::{Declared, Document, plan};
 
-use super::{Answer, DRAWN_MAX, NamespaceName, Refused, losses};
-use crate::json::{binding, change, exchange};
-use crate::{Declaration, Shared, TopologyFile, plan};
+use super::{DRAWN_MAX, NamespaceName, losses};
+use crate::http::answer::{Answer, Refused};
+use crate::shared::Shared;
 
 /// The maximum number of pages of bindings that are searched for bindings between exchanges.
 const BINDING_PAGES_MAX: usize = 4;
@@ -104,13 +108,12 @@ async fn export(
     Extension(shared): Extension<Arc<Shared>>,
     Query(of): Query<NamespaceName>,
 ) -> Answer {
-    let format = file_format(&shared)?;
     let topology = shared.of(&of.namespace).export_topology().await?;
     Ok(Json(json!({
         "queues": topology.queues.len(),
         "exchanges": topology.exchanges.len(),
         "bindings": topology.bindings.len(),
-        "text": aside(move || format.write(topology)).await?,
+        "text": aside(move || Document::new(topology).text()).await?,
     })))
 }
 
@@ -127,8 +130,8 @@ struct Import {
 }
 
 async fn import(Extension(shared): Extension<Arc<Shared>>, Json(import): Json<Import>) -> Answer {
-    let declared = read(file_format(&shared)?, &import.file).await?;
-    let topology = declared.topology().clone();
+    let declared = read(&import.file).await?;
+    let topology = declared.topology.clone();
     let objects = topology.queues.len() + topology.exchanges.len() + topology.bindings.len();
     if import.delete_others && objects == 0 {
         let text = "the file declares nothing, so all that the namespace has would be deleted: choose another file";
@@ -141,7 +144,7 @@ async fn import(Extension(shared): Extension<Arc<Shared>>, Json(import): Json<Im
     };
     let client = shared.of(&import.namespace);
     let planned = plan::of(&client, &request).await;
-    let planned = planned.map_err(|error| refusal(error, &*declared))?;
+    let planned = planned.map_err(|error| refusal(error, &declared))?;
     let changes: Value = planned.iter().map(change::exact).collect();
     let fingerprint = fingerprint(&changes);
     let losses = match import.agreed {
@@ -155,7 +158,7 @@ async fn import(Extension(shared): Extension<Arc<Shared>>, Json(import): Json<Im
             return Err(Refused::new(StatusCode::CONFLICT, "PLAN_CHANGED", text));
         }
         if let Err((error, left)) = plan::carry_out(&client, &request, planned.len()).await {
-            return Err(stopped(refusal(error, &*declared), planned.len(), left));
+            return Err(stopped(refusal(error, &declared), planned.len(), left));
         }
     }
     Ok(Json(json!({
@@ -166,19 +169,14 @@ async fn import(Extension(shared): Extension<Arc<Shared>>, Json(import): Json<Im
     })))
 }
 
-fn file_format(shared: &Shared) -> Result<&'static dyn TopologyFile, Refused> {
-    let text = "this console reads and writes no topology files: use `ticketrail topology`";
-    let missing = || Refused::new(StatusCode::NOT_IMPLEMENTED, "NO_FILE_FORMAT", text);
-    shared.house.topology_file.ok_or_else(missing)
-}
-
-async fn read(
-    format: &'static dyn TopologyFile,
-    base64: &str,
-) -> Result<Box<dyn Declaration>, Refused> {
+async fn read(base64: &str) -> Result<Declared, Refused> {
     let bytes = STANDARD.decode(base64);
     let bytes = bytes.map_err(|_| Refused::field("file", "`file` must be base64"))?;
-    let declared = aside(move || format.read(bytes)).await?;
+    let declared = aside(move || {
+        let text = read_text(Box::new(Cursor::new(bytes))).map_err(|error| error.to_string())?;
+        Declared::read(&text)
+    })
+    .await?;
     declared.map_err(|mistakes| Refused::field("file", &mistakes))
 }
 
@@ -192,8 +190,17 @@ async fn aside<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> 
 }
 
 /// The cluster's refusal, with the lines that it is about.
-fn refusal(error: Error, declared: &dyn Declaration) -> Refused {
-    let with_lines = declared.refusal(&error);
+fn refusal(error: Error, declared: &Declared) -> Refused {
+    let with_lines = match declared.refused_for(&error) {
+        // A page has no such option.
+        Some(mistakes) => {
+            Some(mistakes.replace("--delete-others", "deleting what the file does not declare"))
+        }
+        None => error
+            .field()
+            .and_then(|field| declared.line(field))
+            .map(|line| format!("line {line}: {}", error.message())),
+    };
     let mut refused = Refused::from(error);
     if let Some(text) = with_lines {
         refused.told["message"] = text.into();

@@ -16,11 +16,11 @@ use ticketrail_client::proto::{
     AccessCount, AuditEntry, GetLoginActivityResponse, ListAuditEntriesRequest, Permission, Secret,
     SecretKind, SecretUse, User,
 };
+use ticketrail_views::json::{text, time};
 use tokio::time::Instant;
 
-use super::{Answer, Refused};
-use crate::Shared;
-use crate::json::{text, time};
+use crate::http::answer::{Answer, Refused};
+use crate::shared::Shared;
 
 /// The maximum number of users, and of refusals, on a page.
 const SHOWN_MAX: usize = 200;

@@ -4,15 +4,15 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde::Serialize;
 use serde_json::json;
-use ticketrail_client::overview::{NodeRow, NodeState, Overview};
 use ticketrail_client::proto::{Exchange, Namespace};
+use ticketrail_views::json::hex;
+use ticketrail_views::json::node::role;
+use ticketrail_views::overview::{NodeRow, NodeState, Overview};
 
 use super::needs::{Losses, Need, Needs, of_nodes, of_quotas, of_tls};
 use super::row::{Queue, millis};
 use super::rows::Rows;
 use super::tls::Tls;
-use crate::json::hex;
-use crate::json::node::role;
 
 /// A snapshot of the cluster, with its differences from the previous one.
 #[derive(Debug, Default)]
@@ -252,7 +252,7 @@ mod tests {
     use std::time::Duration;
 
     use serde_json::Value;
-    use ticketrail_client::overview::QueueRow;
+    use ticketrail_views::overview::QueueRow;
 
     use super::*;
 

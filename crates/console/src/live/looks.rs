@@ -9,9 +9,8 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::history::History;
-use super::{Live, epoch_ms};
-use crate::api::Refused;
-use crate::login::{Standing, session_over};
+use super::{Live, Standing, epoch_ms};
+use crate::http::answer::{Refused, session_over};
 
 /// The maximum number of users that have a look at once.
 const LOOKS_MAX: usize = 32;

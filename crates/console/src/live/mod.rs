@@ -5,9 +5,11 @@ mod look;
 mod looks;
 mod namespaces;
 mod needs;
+pub(crate) mod playground_label;
 mod record;
 mod row;
 mod rows;
+mod standing;
 #[cfg(test)]
 mod tests;
 mod tls;
@@ -18,22 +20,22 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use axum::response::sse::Event;
-use futures::Stream;
-use futures::stream;
+use futures::{Stream, stream};
 use prost_types::Timestamp;
 use serde_json::Value;
-use ticketrail_client::overview::Watcher;
 use ticketrail_client::{Client, Result};
+use ticketrail_views::overview::Watcher;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::Instant;
 
-use crate::login::Standing;
-use crate::redirect::RequiresTls;
-pub(crate) use history::History;
+use crate::http::redirect::RequiresTls;
 use look::{Look, Table};
+
+pub(crate) use history::History;
 pub(crate) use looks::Looks;
 pub(crate) use needs::{Aside, Kind};
 pub(crate) use record::keep_recording;
+pub(crate) use standing::Standing;
 
 /// The interval between looks. Each queue adds to it, so that looks cost the cluster next to nothing however many queues there are.
 const LOOK_EVERY: Duration = Duration::from_secs(1);

@@ -8,7 +8,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio::time::Instant;
 
 use super::needs::Aside;
-use crate::playground::is_played;
+use super::playground_label::is_played;
 
 /// The minimum pause after a round. Below: its minimum as a multiple of the round's duration. So rounds take a small share of the
 /// cluster's time, however many namespaces and exchanges it has.

@@ -8,9 +8,9 @@ use std::future::pending;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use ticketrail_client::overview::Watcher;
 use ticketrail_client::proto::WhoAmIResponse;
 use ticketrail_client::{ANONYMOUS, Client, Reason, Result};
+use ticketrail_views::overview::Watcher;
 use tokio::time::sleep;
 
 use super::history::History;

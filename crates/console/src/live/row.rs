@@ -4,12 +4,12 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use serde::Serialize;
-use ticketrail_client::overview::{GroupRow, QueueRow};
+use ticketrail_views::overview::{GroupRow, QueueRow};
 
 use super::epoch_ms;
 use super::needs::Need;
+use super::playground_label::is_played;
 use super::workers::{self, Worker};
-use crate::playground::is_played;
 
 /// Ages that differ by less are those of the same message: they come from two clocks.
 const SAME_AGE_MS: u64 = 1_500;

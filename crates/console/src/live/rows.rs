@@ -2,11 +2,11 @@
 
 use std::collections::HashMap;
 
-use ticketrail_client::overview::{Overview, QueueRow};
+use ticketrail_views::overview::{Overview, QueueRow};
 
 use super::needs::{GroupMemory, QueueMemory, StreamMemory};
+use super::playground_label::is_played;
 use super::row::Queue;
-use crate::playground::is_played;
 
 /// More time between two looks means that the cluster's clock has jumped, or that this machine has slept.
 const PASSED_MS_MAX: u64 = 15_000;

@@ -1,8 +1,8 @@
 //! What shows only after many looks: rates between samples, the end of the hour, more events than are kept.
 
 use serde_json::{Value, json};
-use ticketrail_client::overview::{GroupRow, NodeRow, NodeState, Overview, QueueRow};
 use ticketrail_client::proto::StreamState;
+use ticketrail_views::overview::{GroupRow, NodeRow, NodeState, Overview, QueueRow};
 
 use super::history::History;
 use super::look::Table;

@@ -1,8 +1,8 @@
 //! The TLS of the nodes, as the pages get it.
 
 use serde::Serialize;
-use ticketrail_client::overview::Overview;
 use ticketrail_client::proto::{CertificateInUse, CertificateUse, NodeTls, TlsPolicy};
+use ticketrail_views::overview::Overview;
 
 use super::epoch_ms;
 
@@ -110,7 +110,7 @@ impl Certificate {
 
 #[cfg(test)]
 mod tests {
-    use ticketrail_client::overview::{NodeRow, NodeState};
+    use ticketrail_views::overview::{NodeRow, NodeState};
 
     use super::*;
 

@@ -1,11 +1,11 @@
 //! Who works on a queue, as short as a table or a picture needs it.
 
 use serde::Serialize;
-use ticketrail_client::overview::QueueRow;
 use ticketrail_client::proto::QueueConsumer;
+use ticketrail_views::json::consumer::program;
+use ticketrail_views::overview::QueueRow;
 
 use super::epoch_ms;
-use crate::json::consumer::program;
 
 /// A worker that has left.
 #[derive(Debug, Clone, PartialEq, Serialize)]

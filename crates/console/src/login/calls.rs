@@ -15,10 +15,10 @@ use tokio::time::Instant;
 
 use super::sessions::Key;
 use super::{Logins, Visitor, lock, require_privacy};
-use crate::api::Refused;
 use crate::api::users::permission;
-use crate::door::Arrival;
-use crate::guard::fresh_token;
+use crate::http::answer::Refused;
+use crate::http::credentials::fresh_token;
+use crate::http::door::Arrival;
 
 pub(crate) const PATHS: [&str; 3] = ["/api/session", "/api/login", "/api/logout"];
 /// The longest name and password fit, also with each byte escaped.

@@ -1,13 +1,12 @@
 //! Decides as which user a request reaches the cluster. The console checks no secret and no right: it passes on the user's secret.
 //!
 //! [`admit`] gives each request its [`Shared`]: that of its session, of its bearer token, or else the console's own. `calls` logs in and
-//! out, `sessions` remembers who did, `standing` follows what the cluster says of each, and `pauses` slows down guessing.
+//! out, `sessions` remembers who did, and `pauses` slows down guessing.
 
 mod calls;
 mod cookie;
 mod pauses;
 mod sessions;
-mod standing;
 
 use std::convert::Infallible;
 use std::net::IpAddr;
@@ -22,23 +21,23 @@ use axum::http::{HeaderMap, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use futures::StreamExt;
-use ticketrail_client::{CancellationToken, Client, Error, Login, Reason};
+use ticketrail_client::{CancellationToken, Client, Error, Login};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::cache::Cache;
-use crate::credentials::{CookieSuffix, bearer};
-use crate::door::Arrival;
-use crate::guard::HasToken;
-use crate::live::Live;
-use crate::redirect::RequiresTls;
-use crate::shared::House;
-use crate::{Shared, api, api::Refused};
-pub(crate) use calls::{PATHS, routes};
+use crate::api;
+use crate::http::answer::{Refused, not_logged_in, session_over};
+use crate::http::cache::Cache;
+use crate::http::credentials::{CookieSuffix, HasToken, bearer};
+use crate::http::door::Arrival;
+use crate::http::redirect::RequiresTls;
+use crate::live::{Live, Standing};
+use crate::shared::{House, Shared};
 use cookie::Cookie;
 use pauses::Pauses;
 use sessions::{Key, Seat, Sessions, Visit};
-pub(crate) use standing::Standing;
+
+pub(crate) use calls::{PATHS, routes};
 
 /// Begins each token of a user. Any other `Bearer` is the console's token, or a proxy's business.
 const TOKEN_PREFIX: &str = "trk1_";
@@ -281,15 +280,6 @@ fn ending_with_the_login(response: Response, shared: &Shared, visit: Option<Visi
         });
         Body::from_stream(events.take_until(over))
     })
-}
-
-pub(crate) fn session_over() -> Refused {
-    not_logged_in("this session is over: log in again")
-}
-
-fn not_logged_in(message: &str) -> Refused {
-    let reason = Reason::NotLoggedIn.as_str();
-    Refused::new(StatusCode::UNAUTHORIZED, reason, message)
 }
 
 fn require_privacy(arrival: Arrival) -> Result<(), Refused> {

@@ -8,8 +8,8 @@ use axum::http::StatusCode;
 use ticketrail_client::CancellationToken;
 use tokio::time::Instant;
 
-use crate::Shared;
-use crate::api::Refused;
+use crate::http::answer::Refused;
+use crate::shared::Shared;
 
 const AGE_MAX: Duration = Duration::from_secs(12 * 60 * 60);
 /// The idle timeout of a session. A visible page is not idle: it reads a look.
@@ -161,9 +161,7 @@ mod tests {
         let house = House {
             looks: Default::default(),
             record: Default::default(),
-            playgrounds: Default::default(),
             nodes: None,
-            topology_file: None,
         };
         let shared = Shared {
             client: Client::connect_lazy("localhost:1").unwrap(),

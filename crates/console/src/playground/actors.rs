@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures::future::try_join_all;
 use ticketrail_client::proto::{PeekRequest, PeekedMessage};
 use ticketrail_client::{Client, ClientOptions, Message, Publication, Reason, Result, last_death};
+use ticketrail_views::json::message::reason;
 use tokio::sync::{Mutex, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
@@ -14,7 +15,6 @@ use super::names::{DEAD, DRAWN, REASONS, SENT_MS, worker_name};
 use super::plan::label;
 use super::session::Play;
 use super::tally::{Drawn, Held, Marks};
-use crate::json::message::reason;
 
 /// How many messages per second are drawn on the page.
 const DRAWN_PER_SECOND: f64 = 200.0;

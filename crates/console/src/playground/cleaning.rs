@@ -7,7 +7,7 @@ use ticketrail_client::proto::Namespace;
 use ticketrail_client::{Client, Code, Error, Labelled, Labels, Reason, Result};
 use tokio::time::sleep;
 
-use super::names::{is_played, labels_of};
+use crate::live::playground_label::{is_played, labels_of};
 
 const TRIES: u32 = 10;
 const AGAIN_AFTER: Duration = Duration::from_secs(1);

@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
-use axum::extract::Query;
+use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
@@ -27,9 +27,8 @@ use serde::Deserialize;
 use serde_json::json;
 use ticketrail_client::StreamPosition;
 
-use crate::Shared;
-use crate::api::{Answer, Refused};
-pub(crate) use names::is_played;
+use crate::http::answer::{Answer, Refused};
+use crate::shared::Shared;
 use session::Session;
 use settings::Settings;
 
@@ -68,6 +67,14 @@ impl Playgrounds {
         })
     }
 
+    fn session_of(&self, shared: &Arc<Shared>, id: u64) -> Result<Arc<Session>, Refused> {
+        let found = self.lock().get(&id).cloned();
+        let own = found.filter(|(owner, _)| owner.ptr_eq(&Arc::downgrade(shared)));
+        let gone = "this playground has ended: load the page again";
+        let gone = || Refused::new(StatusCode::NOT_FOUND, "PLAYGROUND_ENDED", gone);
+        own.map(|(_, session)| session).ok_or_else(gone)
+    }
+
     /// Ends all of them, and waits until what they made is gone.
     pub(crate) async fn end(&self) {
         let sessions: Vec<_> = self
@@ -84,14 +91,6 @@ impl Playgrounds {
     }
 }
 
-fn session_of(shared: &Arc<Shared>, id: u64) -> Result<Arc<Session>, Refused> {
-    let found = shared.house.playgrounds.lock().get(&id).cloned();
-    let own = found.filter(|(owner, _)| owner.ptr_eq(&Arc::downgrade(shared)));
-    let gone = "this playground has ended: load the page again";
-    let gone = || Refused::new(StatusCode::NOT_FOUND, "PLAYGROUND_ENDED", gone);
-    own.map(|(_, session)| session).ok_or_else(gone)
-}
-
 /// A session while its page reads.
 struct Playing {
     all: Playgrounds,
@@ -106,7 +105,7 @@ impl Drop for Playing {
     }
 }
 
-pub(crate) fn routes() -> Router {
+pub(crate) fn routes(all: Playgrounds) -> Router {
     Router::new()
         .route("/api/playground", get(play))
         .route("/api/playground/settings", post(turn))
@@ -114,6 +113,7 @@ pub(crate) fn routes() -> Router {
         .route("/api/playground/send", post(send_own))
         .route("/api/playground/replay", post(replay))
         .route("/api/playground/code", get(show_code))
+        .with_state(all)
 }
 
 #[derive(Deserialize)]
@@ -132,11 +132,12 @@ impl Wanted {
 }
 
 async fn play(
+    State(all): State<Playgrounds>,
     Extension(shared): Extension<Arc<Shared>>,
     Query(wanted): Query<Wanted>,
 ) -> Result<Response, Refused> {
     shared.require_admin("create the namespace of a playground")?;
-    let Some(playing) = shared.house.playgrounds.begin(&shared, wanted.read()?) else {
+    let Some(playing) = all.begin(&shared, wanted.read()?) else {
         let message =
             format!("{SESSIONS_MAX} pages play on this console already: close one of them");
         let code = StatusCode::TOO_MANY_REQUESTS;
@@ -157,9 +158,13 @@ struct Turned {
     settings: Settings,
 }
 
-async fn turn(Extension(shared): Extension<Arc<Shared>>, Json(turned): Json<Turned>) -> Answer {
+async fn turn(
+    State(all): State<Playgrounds>,
+    Extension(shared): Extension<Arc<Shared>>,
+    Json(turned): Json<Turned>,
+) -> Answer {
     turned.settings.check()?;
-    session_of(&shared, turned.id)?.turn(turned.settings);
+    all.session_of(&shared, turned.id)?.turn(turned.settings);
     Ok(Json(json!({})))
 }
 
@@ -169,16 +174,21 @@ struct SessionId {
 }
 
 async fn send_urgent(
+    State(all): State<Playgrounds>,
     Extension(shared): Extension<Arc<Shared>>,
     Json(of): Json<SessionId>,
 ) -> Answer {
-    session_of(&shared, of.id)?.send_urgent();
+    all.session_of(&shared, of.id)?.send_urgent();
     Ok(Json(json!({})))
 }
 
 /// Moves the first group of the playground's stream back to the start.
-async fn replay(Extension(shared): Extension<Arc<Shared>>, Json(of): Json<SessionId>) -> Answer {
-    let play = session_of(&shared, of.id)?.play();
+async fn replay(
+    State(all): State<Playgrounds>,
+    Extension(shared): Extension<Arc<Shared>>,
+    Json(of): Json<SessionId>,
+) -> Answer {
+    let play = all.session_of(&shared, of.id)?.play();
     let group = play.and_then(|play| {
         let stream = play.plan.stream.as_ref()?;
         Some(play.client.group(stream.name, *stream.groups.first()?))
@@ -188,7 +198,7 @@ async fn replay(Extension(shared): Extension<Arc<Shared>>, Json(of): Json<Sessio
         return Err(Refused::new(StatusCode::CONFLICT, "NO_STREAM", message));
     };
     let moved = group.seek(StreamPosition::Earliest).await?;
-    Ok(Json(crate::json::group::seek_json(&moved)))
+    Ok(Json(ticketrail_views::json::group::seek_json(&moved)))
 }
 
 #[derive(Deserialize)]
@@ -201,7 +211,11 @@ struct Own {
 }
 
 /// Sends one message through the playground's exchange, and returns the indexes of the queues that it reached.
-async fn send_own(Extension(shared): Extension<Arc<Shared>>, Json(own): Json<Own>) -> Answer {
+async fn send_own(
+    State(all): State<Playgrounds>,
+    Extension(shared): Extension<Arc<Shared>>,
+    Json(own): Json<Own>,
+) -> Answer {
     let headers = own.headers.iter();
     let headers = Vec::from_iter(headers.map(|(key, value)| (key.as_str(), value.as_str())));
     if plan::label(&own.key, &headers).len() > LABEL_BYTES_MAX {
@@ -209,7 +223,7 @@ async fn send_own(Extension(shared): Extension<Arc<Shared>>, Json(own): Json<Own
         let message = format!("`{field}` must be {LABEL_BYTES_MAX} bytes at most");
         return Err(Refused::field(field, &message));
     }
-    let play = session_of(&shared, own.id)?.play();
+    let play = all.session_of(&shared, own.id)?.play();
     let Some(play) = play.filter(|play| play.plan.exchange.is_some()) else {
         let message = "this playground has no exchange yet: choose a type of exchange first";
         return Err(Refused::new(StatusCode::CONFLICT, "NO_EXCHANGE", message));

@@ -1,9 +1,5 @@
 //! What things are called in a playground.
 
-use ticketrail_client::Labels;
-
-/// By this label alone a playground knows what is its own.
-const LABEL: &str = "tr.playground";
 /// The prefix of playground namespaces. Users' own namespaces may have it too.
 const NAMESPACE: &str = "playground-";
 /// Where messages go that nobody could work on.
@@ -26,15 +22,4 @@ pub(super) fn worker_name(worker: usize) -> String {
 /// The namespace of a session.
 pub(super) fn namespace_of(id: u64) -> String {
     format!("{NAMESPACE}{id:08x}")
-}
-
-/// The labels of all that the session of this namespace makes.
-pub(super) fn labels_of(namespace: &str) -> Labels {
-    Labels::from([(LABEL.to_owned(), namespace.to_owned())])
-}
-
-/// Whether a playground made the namespace, or the queue or exchange in it, that has these labels. The label names its namespace, so that
-/// what somebody exports from a playground and applies elsewhere is theirs.
-pub(crate) fn is_played(namespace: &str, labels: &Labels) -> bool {
-    labels.get(LABEL).is_some_and(|text| text == namespace)
 }

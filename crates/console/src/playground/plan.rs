@@ -7,8 +7,9 @@ use ticketrail_client::{
     QueueSettings, RetryBackoff, StreamPosition, Target,
 };
 
-use super::names::{DEAD, labels_of};
+use super::names::DEAD;
 use super::settings::{Overflow, Settings};
+use crate::live::playground_label::labels_of;
 
 /// Failures until a message is given up.
 pub(super) const MAX_DELIVERIES: u32 = 3;

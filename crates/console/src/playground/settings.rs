@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use ticketrail_client::ExchangeType;
 
-use crate::api::Refused;
+use crate::http::answer::Refused;
 
 /// Bounds of the controls: enough to see what happens, and nothing that hurts a cluster.
 const RATE_MAX: f64 = 1_000.0;

@@ -14,7 +14,6 @@ mod validated;
 
 pub use join_mode::{Bootstrap, JoinMode};
 pub(crate) use join_mode::{member_text, members};
-pub use mistake::{toml_mistake, toml_syntax_mistake};
 pub use names::setting_called;
 pub use overload::OverloadLimits;
 pub use raw::{RawConfig, RawConsole, RawLimits, RawLog, RawMetrics, RawStop};

@@ -28,14 +28,9 @@ pub(super) async fn all(shop: &Shop) {
     a_button_is_for_one_queue(shop).await;
     a_setting_changes_alone_and_not_in_a_preview(shop).await;
     exchanges_and_queues_show_their_own_bindings(shop).await;
-    // This console was given no format.
-    let export = shop
-        .console
-        .get("topology/export", &json!({ "namespace": "shop" }));
-    assert_eq!(export.json(501)["reason"], "NO_FILE_FORMAT");
 }
 
-/// On the console of `ticketrail console`, because the format of topology files is the program's.
+/// On the console of `ticketrail console`.
 #[tokio::test(flavor = "multi_thread")]
 async fn forms_publish_and_change_the_topology() {
     let folder = tempfile::tempdir().unwrap();

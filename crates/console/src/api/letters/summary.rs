@@ -9,11 +9,11 @@ use axum::{Extension, Json};
 use serde_json::{Value, json};
 use ticketrail_client::DeadLetterSummary;
 use ticketrail_client::proto::{DeadLetterGroup, FailureKind};
+use ticketrail_views::json::{message, text, time};
 
 use super::Look;
-use crate::Shared;
-use crate::api::{Answer, Refused};
-use crate::json::{message, text, time};
+use crate::http::answer::{Answer, Refused};
+use crate::shared::Shared;
 
 /// How many of the largest groups are returned.
 const GROUPS_MAX: usize = 50;

@@ -4,11 +4,11 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use ticketrail_client::proto::{self, FailureKind, Header};
 use ticketrail_client::{DeathReason, Message, MessageFilter};
+use ticketrail_views::json::message;
 
-use crate::api::Refused;
 use crate::api::messages::exact::Exact;
 use crate::api::messages::header;
-use crate::json::message;
+use crate::http::answer::Refused;
 
 /// Which letters, as a page chooses them.
 #[derive(Debug, Default, Deserialize)]

@@ -14,8 +14,9 @@ use ticketrail_client::proto::{
 
 use super::correction::Correction;
 use super::exact::{Exact, with_exact_ids};
-use crate::Shared;
-use crate::api::{Answer, QueueName, Refused, done};
+use crate::api::done;
+use crate::http::answer::{Answer, Refused};
+use crate::shared::{QueueName, Shared};
 
 pub(super) fn routes() -> Router {
     Router::new()

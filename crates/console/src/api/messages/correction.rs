@@ -6,12 +6,13 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use ticketrail_client::proto::{self, PeekedMessage};
 use ticketrail_client::{Client, HeaderValue, Message};
+use ticketrail_views::correction::changed;
+use ticketrail_views::text::line_ends;
 
 use super::exact::Exact;
 use super::{Body, find, header};
-use crate::api::{QueueName, Refused};
-use crate::letter::changed;
-use crate::line_ends;
+use crate::http::answer::Refused;
+use crate::shared::QueueName;
 
 /// A message of a queue, and its changes.
 #[derive(Deserialize)]

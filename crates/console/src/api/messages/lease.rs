@@ -12,8 +12,8 @@ use ticketrail_client::{Client, LeasesOf, MessageState};
 
 use super::changes::Placed;
 use super::find;
-use crate::Shared;
-use crate::api::{Answer, QueueName, Refused};
+use crate::http::answer::{Answer, Refused};
+use crate::shared::{QueueName, Shared};
 
 pub(super) fn routes() -> Router {
     Router::new().route("/api/message/end-lease", post(end))

@@ -10,13 +10,13 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use ticketrail_client::proto::MessageEvent;
 use ticketrail_client::{Client, Error, Reason};
+use ticketrail_views::json::{message, time};
 use tokio::time::timeout;
 
 use super::exact::{Exact, with_exact_ids};
 use super::{COPIES_MAX, beginning, by_id};
-use crate::Shared;
-use crate::api::Answer;
-use crate::json::{message, time};
+use crate::http::answer::Answer;
+use crate::shared::Shared;
 
 /// How long the queues of a namespace are looked through for an id.
 const LOOK_MAX: Duration = Duration::from_secs(5);

@@ -1,6 +1,6 @@
 //! The troubles of a consumer group: those of a work queue, and what retention takes from it.
 
-use ticketrail_client::overview::{GroupRow, QueueRow};
+use ticketrail_views::overview::{GroupRow, QueueRow};
 
 use super::queue::QueueMemory;
 use super::sentence::{Sentence, many};
@@ -73,7 +73,7 @@ fn retention_used(group: &GroupRow, stream: &QueueRow) -> f64 {
     let limits = &stream.settings;
     let behind = kept.end_offset.saturating_sub(group.oldest_pending_offset) as f64;
     let mean_bytes = kept.bytes as f64 / stream.stats.kept.max(1) as f64;
-    let max_age = crate::json::duration(limits.max_age.as_ref());
+    let max_age = ticketrail_views::json::duration(limits.max_age.as_ref());
     let shares = [
         max_age.map(|max| group.lag_time.div_duration_f64(max)),
         limits.max_messages.map(|max| behind / max as f64),

@@ -20,7 +20,9 @@ mod tls;
 use std::cmp::Reverse;
 
 use serde::{Deserialize, Serialize};
-use ticketrail_client::overview::QueueRow;
+use ticketrail_views::overview::QueueRow;
+
+use sentence::Sentence;
 
 pub(crate) use aside::Aside;
 pub(super) use exchange::Losses;
@@ -28,7 +30,6 @@ pub(super) use group::GroupMemory;
 pub(super) use nodes::of_nodes;
 pub(super) use queue::QueueMemory;
 pub(super) use quota::of_quotas;
-use sentence::Sentence;
 pub(super) use stream::StreamMemory;
 pub(super) use tls::of_tls;
 

@@ -1,7 +1,7 @@
 //! The troubles of the cluster and its nodes.
 
-use ticketrail_client::overview::{NodeRow, NodeState, Overview};
 use ticketrail_client::proto::{Openness, Right};
+use ticketrail_views::overview::{NodeRow, NodeState, Overview};
 
 use super::sentence::Sentence;
 use super::{Kind, Need, Subject, Weight};

@@ -1,8 +1,8 @@
 //! The troubles of one queue, and what must be remembered from look to look to find them.
 
 use ticketrail_client::OverflowPolicy;
-use ticketrail_client::overview::QueueRow;
 use ticketrail_client::proto::{FailingMessage, FailureKind};
+use ticketrail_views::overview::QueueRow;
 
 use super::drops::{Dropped, Drops};
 use super::growth::{Growth, Reading, Speed};

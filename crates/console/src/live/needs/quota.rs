@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use ticketrail_client::overview::QueueRow;
 use ticketrail_client::proto::Namespace;
+use ticketrail_views::overview::QueueRow;
 
 use super::sentence::{Sentence, count};
 use super::{Kind, Need, Subject, Weight};
@@ -45,7 +45,7 @@ pub(in crate::live) fn of_quotas(namespaces: &[Namespace], queues: &[QueueRow]) 
 }
 
 fn of_bytes(used: u64, max: u64, mean_bytes: u64) -> Option<(Weight, String)> {
-    crate::quota::warning(used, max, mean_bytes).map(|warning| match warning {
+    ticketrail_views::advice::quota::warning(used, max, mean_bytes).map(|warning| match warning {
         (true, words) => (Weight::Grave, words),
         (false, words) => (Weight::Notable, words),
     })

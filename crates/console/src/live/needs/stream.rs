@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use ticketrail_client::overview::QueueRow;
+use ticketrail_views::overview::QueueRow;
 
 use super::sentence::{Sentence, many};
 use super::{Aside, Kind, Need, Subject, Weight};
@@ -31,7 +31,7 @@ impl StreamMemory {
         let (per_second, free) = (self.growth(bytes, at)?, free_bytes? as f64);
         let limits = &row.settings;
         let mean_bytes = bytes as f64 / row.stats.kept.max(1) as f64;
-        let max_age = crate::json::duration(limits.max_age.as_ref());
+        let max_age = ticketrail_views::json::duration(limits.max_age.as_ref());
         let still_to_come = [
             Some(per_second * HORIZON_S),
             max_age.map(|max| per_second * max.as_secs_f64()),

@@ -5,10 +5,10 @@ use std::time::{Duration, UNIX_EPOCH};
 use prost_types::Timestamp;
 use serde_json::{Value, json};
 use ticketrail_client::Clock;
-use ticketrail_client::overview::{NodeRow, NodeState, Overview, QueueRow};
 use ticketrail_client::proto::{
     Exchange, FailingMessage, FailureKind, Failures, QueueConsumer, QueueConsumers,
 };
+use ticketrail_views::overview::{NodeRow, NodeState, Overview, QueueRow};
 
 use super::*;
 use crate::live::look::Table;

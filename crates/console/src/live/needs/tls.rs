@@ -1,8 +1,8 @@
 //! The troubles of certificates, and of TLS between nodes.
 
-use ticketrail_client::overview::Overview;
 use ticketrail_client::proto::NodeTls;
 use ticketrail_tls::NODE_GRACE;
+use ticketrail_views::overview::Overview;
 
 use super::sentence::Sentence;
 use super::{Kind, Need, Subject, Weight};
@@ -78,8 +78,8 @@ fn of_peers(tls: &NodeTls) -> Option<Sentence> {
 #[cfg(test)]
 mod tests {
     use prost_types::Timestamp;
-    use ticketrail_client::overview::NodeRow;
     use ticketrail_client::proto::{CertificateInUse, CertificateUse, PlainPeer};
+    use ticketrail_views::overview::NodeRow;
 
     use super::*;
 

@@ -1,0 +1,91 @@
+//! What the cluster last said of a login. It is asked every second, so that pages which only read a look end with their secret, too.
+
+use std::time::Duration;
+
+use ticketrail_client::proto::User;
+use ticketrail_client::{ANONYMOUS, CancellationToken, Client, Reason};
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+const ASK_EVERY: Duration = Duration::from_secs(1);
+/// The first requests wait for the first answer, but no longer than this.
+const FIRST_ANSWER_MAX: Duration = Duration::from_secs(2);
+/// The console's own login is tried again after a refusal, since its token file may get a new token. Each try is a refusal at a node.
+const REFUSED_PAUSE: Duration = Duration::from_secs(10);
+
+/// The status of a login, as the cluster last reported it.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(crate) struct Standing {
+    /// The first question has ended, with an answer or without.
+    pub(crate) is_asked: bool,
+    /// None until a node has said it. Releases up to 0.2.0 never do.
+    pub(crate) user: Option<User>,
+    /// The cluster refuses the login; or there is none, and `anonymous` has no right.
+    pub(crate) is_shut: bool,
+}
+
+impl Standing {
+    /// Follows the login that the console was started with, or `anonymous`. That may be shut out, and let in again.
+    pub(crate) fn of_own(client: &Client, ended: CancellationToken) -> watch::Receiver<Self> {
+        let (client, (told, standing)) = (client.clone(), watch::channel(Self::default()));
+        tokio::spawn(ended.run_until_cancelled_owned(async move {
+            // After a timeout it is asked again at once.
+            let _ = timeout(FIRST_ANSWER_MAX, ask(&client, &told)).await;
+            told.send_modify(|standing| standing.is_asked = true);
+            loop {
+                let is_refused = ask(&client, &told).await;
+                sleep(if is_refused { REFUSED_PAUSE } else { ASK_EVERY }).await;
+            }
+        }));
+        standing
+    }
+
+    /// Follows a user's login until `ended` is cancelled, and cancels that when the cluster refuses the login.
+    pub(crate) fn of_user(
+        client: &Client,
+        user: User,
+        ended: CancellationToken,
+    ) -> watch::Receiver<Self> {
+        let (told, standing) = watch::channel(Self {
+            is_asked: true,
+            user: Some(user),
+            is_shut: false,
+        });
+        let client = client.clone();
+        tokio::spawn(ended.clone().run_until_cancelled_owned(async move {
+            loop {
+                sleep(ASK_EVERY).await;
+                if ask(&client, &told).await {
+                    return ended.cancel();
+                }
+            }
+        }));
+        standing
+    }
+
+    /// Waits until it is shut, or until it is not. False if the login ends first.
+    pub(crate) async fn until_shut(standing: &mut watch::Receiver<Self>, is_shut: bool) -> bool {
+        let reached = standing.wait_for(|now| now.is_asked && now.is_shut == is_shut);
+        // The last value stays after the end.
+        reached.await.is_ok() && standing.has_changed().is_ok()
+    }
+}
+
+/// Says whether the login was refused. Without an answer the standing stays as it is.
+async fn ask(client: &Client, told: &watch::Sender<Standing>) -> bool {
+    match client.who_am_i().await {
+        Ok(answer) => {
+            let is_anonymous = (answer.user.as_ref()).is_some_and(|user| user.name == ANONYMOUS);
+            told.send_modify(|standing| {
+                standing.is_shut = is_anonymous && !answer.open;
+                standing.user = answer.user;
+            });
+            false
+        }
+        Err(error) if error.is(Reason::NotLoggedIn) => {
+            told.send_modify(|standing| standing.is_shut = true);
+            true
+        }
+        Err(_) => false,
+    }
+}

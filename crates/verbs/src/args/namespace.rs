@@ -1,0 +1,86 @@
+//! `namespace`
+
+use clap::{Args, Subcommand};
+
+use super::{LabelChanges, LabelOptions};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Namespace {
+    /// Create a namespace, unless it exists
+    #[command(alias = "declare")]
+    Create {
+        /// The name
+        name: String,
+        #[command(flatten)]
+        labels: LabelOptions,
+    },
+    /// List the namespaces
+    #[command(alias = "ls")]
+    List,
+    /// Show a namespace
+    Show {
+        /// The name
+        name: String,
+    },
+    /// Set, remove or show the labels of a namespace
+    #[command(
+        after_help = "Example:\n  ticketrail namespace label shop team=billing --remove on-call"
+    )]
+    Label {
+        /// The name
+        name: String,
+        #[command(flatten)]
+        changes: LabelChanges,
+    },
+    Quota(Quota),
+    /// Delete an empty namespace
+    #[command(alias = "rm")]
+    Delete {
+        /// The name
+        name: String,
+    },
+}
+
+/// Limit what a namespace may hold, or show its quota and how much of it is used
+///
+/// A limit that is not named stays as it is, and `none` removes one. A quota below what the namespace holds deletes nothing: it only
+/// refuses more.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Examples:\n  ticketrail namespace quota shop --max-queues 100 --max-bytes 10GiB\n  ticketrail namespace quota shop --max-bytes none"
+)]
+pub(crate) struct Quota {
+    /// The name
+    pub(crate) name: String,
+    /// The most queues, streams and consumer groups
+    #[arg(long, value_parser = parse_limit, value_name = "N")]
+    pub(crate) max_queues: Option<u64>,
+    /// The most bytes of messages, in all its queues and streams
+    #[arg(long, value_parser = parse_size_limit, value_name = "SIZE")]
+    pub(crate) max_bytes: Option<u64>,
+    /// The most exchanges and bindings
+    #[arg(long, value_parser = parse_limit, value_name = "N")]
+    pub(crate) max_routes: Option<u64>,
+}
+
+fn parse_limit(text: &str) -> Result<u64, String> {
+    limit(text, |text| {
+        let wrong = |_| format!("`{text}` is not a number: write 100, or none");
+        text.parse().map_err(wrong)
+    })
+}
+
+fn parse_size_limit(text: &str) -> Result<u64, String> {
+    limit(text, ticketrail_views::text::units::parse_bytes)
+}
+
+/// The API writes no limit as 0. Somebody who types 0 may mean that nothing is allowed.
+fn limit(text: &str, parse: impl FnOnce(&str) -> Result<u64, String>) -> Result<u64, String> {
+    if text == "none" {
+        return Ok(0);
+    }
+    match parse(text)? {
+        0 => Err("a limit is at least 1: write none to remove it".to_owned()),
+        limit => Ok(limit),
+    }
+}

@@ -1,0 +1,149 @@
+//! Running nodes: `dev` and `serve`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+/// Run a whole cluster on this machine, to try things out.
+///
+/// Each node is a separate process. Type `k 2` and Enter to kill node 2 (with SIGKILL), `r 2` to restart it, and `q` to stop
+/// everything. A later start with the same data folder continues with the same data.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct Dev {
+    /// The number of nodes
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]
+    pub(crate) nodes: u16,
+    /// The first port. Node i serves clients on this port + i - 1, other nodes on this port + 100 + i - 1, and metrics on this
+    /// port + 200 + i - 1. The console is on this port + 90
+    #[arg(long, default_value_t = 7400, value_parser = clap::value_parser!(u16).range(1024..=65_300))]
+    pub(crate) base_port: u16,
+    /// The folder for the data and the logs of the nodes
+    #[arg(long, value_name = "DIR", default_value = "./ticketrail-dev")]
+    pub(crate) data_dir: PathBuf,
+    /// Create the queues `demo.orders`, `demo.tasks` and `demo.orders.dead`, with light traffic
+    #[arg(long)]
+    pub(crate) demo: bool,
+    /// Require TLS and a login, as a cluster of `init --secure` does. The data folder gets ca.pem and admin.token
+    #[arg(long)]
+    pub(crate) secure: bool,
+}
+
+/// Run one node of a cluster.
+///
+/// Each setting can also come from the environment or from the file of --config. A flag overrides the environment, and the
+/// environment overrides the file.
+///
+/// The key in the file is the name of the flag with underscores, such as `node_id`. Some flags have their keys in sections:
+/// --tls-ca is `ca` in `[tls]`, --console-listen is `listen` in `[console]`, --metrics-listen is `listen` in `[metrics]`, and --log-format and --log-level are
+/// `format` and `filter` in `[log]`.
+#[derive(Debug, Clone, Args)]
+pub struct Serve {
+    /// The id of this node, from 1. Never use an id again after its data is lost
+    #[arg(long, env = "TICKETRAIL_NODE_ID", value_name = "N")]
+    pub node_id: Option<u64>,
+    /// The address to serve clients on
+    #[arg(long, env = "TICKETRAIL_LISTEN", value_name = "ADDR")]
+    pub listen: Option<String>,
+    /// The address to serve other nodes on. Until TLS is required, whoever reaches it counts as a node
+    #[arg(long, env = "TICKETRAIL_PEER_LISTEN", value_name = "ADDR")]
+    pub peer_listen: Option<String>,
+    /// The folder for the log and the state
+    #[arg(long, env = "TICKETRAIL_DATA_DIR", value_name = "DIR")]
+    pub data_dir: Option<PathBuf>,
+    /// The first members: 1=peer-host:port@client-host:port,2=... Give each of them the same list. Only the very first start uses
+    /// it
+    #[arg(long, env = "TICKETRAIL_BOOTSTRAP", value_name = "LIST")]
+    pub bootstrap: Option<String>,
+    /// Join a cluster through these members, given by their client addresses: host:port,... The node needs an empty disk and an
+    /// id that was never used. It becomes a voter when it has caught up
+    #[arg(
+        long,
+        env = "TICKETRAIL_JOIN",
+        value_name = "LIST",
+        conflicts_with = "bootstrap"
+    )]
+    pub join: Option<String>,
+    /// Join as a learner, which replicates but never votes. Needs --join, or `join` in the file
+    #[arg(long, env = "TICKETRAIL_LEARNER")]
+    pub learner: bool,
+    /// If the disk was rolled back to an older state, fetch the missing data from the other nodes
+    #[arg(long, env = "TICKETRAIL_CATCH_UP")]
+    pub catch_up: bool,
+    /// Do not wait for voters that are away to confirm that the disk is current. If the disk was rolled back, messages can be
+    /// lost. With `=false`, wait for them for ever [default: wait 30 s]
+    #[arg(long, env = "TICKETRAIL_TRUST_DISK", value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub trust_disk: Option<bool>,
+    /// Vote although the disk is known to be rolled back. Data that only absent nodes have is lost
+    #[arg(long, env = "TICKETRAIL_ACCEPT_LOSS")]
+    pub accept_loss: bool,
+    /// The address at which clients reach this node [default: as in --bootstrap, else --listen]
+    #[arg(long, env = "TICKETRAIL_ADVERTISE", value_name = "ADDR")]
+    pub advertise: Option<String>,
+    /// The address at which other nodes reach this node [default: as in --bootstrap, else --peer-listen]
+    #[arg(long, env = "TICKETRAIL_PEER_ADVERTISE", value_name = "ADDR")]
+    pub peer_advertise: Option<String>,
+    /// The id of the cluster: 32 hexadecimal digits, the same on all nodes. Only the very first start uses it. With an empty disk
+    /// and neither --bootstrap nor --join, the node waits until it is added [default: derived from --bootstrap, or fetched by
+    /// --join]
+    #[arg(long, env = "TICKETRAIL_CLUSTER_ID", value_name = "HEX")]
+    pub cluster_id: Option<String>,
+    /// How long the leader may be silent before an election, in milliseconds. Give all nodes at least ten times the longest round
+    /// trip between them [default: 450]
+    #[arg(long, env = "TICKETRAIL_ELECTION_TIMEOUT_MS", value_name = "MS")]
+    pub election_timeout_ms: Option<u64>,
+    /// For the tests of this program: the size of the log's segments
+    #[arg(long, env = "TICKETRAIL_TEST_SEGMENT_BYTES", hide = true)]
+    pub test_segment_bytes: Option<u64>,
+    /// Whether clients may fetch the protos by gRPC reflection [default: true]
+    #[arg(long, env = "TICKETRAIL_REFLECTION", value_name = "BOOL")]
+    pub reflection: Option<bool>,
+    /// A TOML file with these settings and further ones, in the sections `[tls]`, `[users]`, `[limits]`, `[storage]`, `[snapshots]`, `[stop]`,
+    /// `[metrics]`, `[console]`, `[log]` and `[tracing]`
+    #[arg(long, env = "TICKETRAIL_CONFIG", value_name = "FILE")]
+    pub config: Option<PathBuf>,
+    /// A PEM file with this node's certificate, which turns TLS on. The node notices when the file changes [default: off]
+    #[arg(
+        long,
+        env = "TICKETRAIL_TLS_CERTIFICATE",
+        value_name = "FILE",
+        hide_env_values = true
+    )]
+    pub tls_certificate: Option<String>,
+    /// A PEM file with its private key [default: the file of --tls-certificate]
+    #[arg(
+        long,
+        env = "TICKETRAIL_TLS_KEY",
+        value_name = "FILE",
+        hide_env_values = true
+    )]
+    pub tls_key: Option<String>,
+    /// A PEM file with the certificate authorities that issue the certificates of nodes
+    #[arg(
+        long,
+        env = "TICKETRAIL_TLS_CA",
+        value_name = "FILE",
+        hide_env_values = true
+    )]
+    pub tls_ca: Option<String>,
+    /// Refuse plain connections, until `ticketrail cluster tls` sets a policy
+    #[arg(long, env = "TICKETRAIL_TLS_REQUIRE")]
+    pub tls_require: bool,
+    /// The address to serve the console on. If other machines can reach it, visitors need the token that the log shows [default:
+    /// off]
+    #[arg(long, env = "TICKETRAIL_CONSOLE_LISTEN", value_name = "ADDR")]
+    pub console_listen: Option<String>,
+    /// The address to serve metrics and health on, over plain HTTP and, with a certificate, HTTPS [default: off]
+    #[arg(long, env = "TICKETRAIL_METRICS_LISTEN", value_name = "ADDR")]
+    pub metrics_listen: Option<String>,
+    /// The format of log lines [default: text]
+    #[arg(long, env = "TICKETRAIL_LOG_FORMAT", value_name = "FORMAT", value_parser = ["text", "json"])]
+    pub log_format: Option<String>,
+    /// The log filter: a level, or directives such as `info,ticketrail_raft=debug` [default: info,openraft=off]
+    #[arg(
+        long = "log-level",
+        alias = "log",
+        env = "TICKETRAIL_LOG",
+        value_name = "FILTER"
+    )]
+    pub log: Option<String>,
+}

@@ -1,0 +1,71 @@
+//! One run of a verb: its client and options, the rights of its user, and its questions at the terminal.
+
+pub(crate) mod command_line;
+pub(crate) mod consent;
+mod own_namespace;
+pub(crate) mod rights;
+pub(crate) mod secret;
+
+use std::time::Duration;
+
+use ticketrail_client::{Client, ClientOptions, Clock, Error};
+
+use crate::args::Global;
+use crate::contexts;
+use crate::failure::{Effect, Failure, Result};
+use crate::show::{Show, remark};
+
+/// What every verb that talks to a cluster has at hand.
+pub struct Context {
+    pub(crate) client: Client,
+    /// Where the output goes.
+    pub show: Show,
+    /// The global options, completed from the stored context.
+    pub global: Global,
+}
+
+impl Context {
+    pub(crate) fn new(global: Global) -> Result<Self> {
+        let global = contexts::settle(global)?;
+        let client = global.client_options().connect_lazy([&global.endpoints]);
+        let client = client.map_err(|error| contexts::named_in(error.into(), &global))?;
+        Ok(Self {
+            client,
+            show: Show::new(global.output),
+            global,
+        })
+    }
+
+    /// For a verb that asks no node. No context and no CA is read, so a wrong one does not stop it.
+    pub(crate) fn without_cluster(global: Global) -> Result<Self> {
+        Ok(Self {
+            client: Client::connect_lazy(crate::args::ENDPOINTS_DEFAULT)?,
+            show: Show::new(global.output),
+            global,
+        })
+    }
+
+    /// A client of one node alone, which is not waited for if it is not there.
+    pub(crate) fn client_of(&self, endpoint: &str, timeout: Duration) -> Result<Client, Error> {
+        let options = ClientOptions::new()
+            .tls_of(&self.client)
+            .login_of(&self.client);
+        let options = options.timeout(self.global.timeout.min(timeout));
+        options
+            .unreachable_max(Duration::ZERO)
+            .connect_lazy(endpoint)
+    }
+
+    /// Prints a remark unless the output is JSON. The commands in it get this one's cluster and namespace.
+    pub(crate) fn advise(&self, text: &str) {
+        if !self.show.is_json() {
+            remark(&command_line::in_same_place(text, &self.global));
+        }
+    }
+
+    /// The cluster's clock. No age is counted by that of this machine, which may be days off.
+    pub(crate) async fn clock(&self) -> Result<Clock> {
+        let clock = self.client.clock().await;
+        clock.map_err(|error| Failure::from(error).with_effect(Effect::Nothing))
+    }
+}

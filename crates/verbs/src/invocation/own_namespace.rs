@@ -1,0 +1,66 @@
+//! The namespace of a command that names none, for a user who has no permission in `default`.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use ticketrail_client::Reason;
+
+use super::Context;
+use super::rights::matches;
+use crate::args::By;
+use crate::contexts::ContextsFile;
+use crate::failure::Result;
+use crate::show;
+
+/// A cluster that takes longer is left to the command, which has its own way to wait or fail.
+const ANSWER_MAX: Duration = Duration::from_secs(3);
+
+impl Context {
+    /// Moves to the user's only namespace, or names its several ones. In `default` the command could only be refused.
+    pub(crate) async fn in_own_namespace(mut self) -> Result<Self> {
+        if !self.client.has_login() || self.names_namespace()? {
+            return Ok(self);
+        }
+        let user = match tokio::time::timeout(ANSWER_MAX, self.client.who_am_i()).await {
+            Ok(Ok(me)) => me.user.unwrap_or_default(),
+            // A wrong password must count only once.
+            Ok(Err(error)) if error.is(Reason::NotLoggedIn) => return Err(error.into()),
+            _ => return Ok(self),
+        };
+        let on_names = user
+            .permissions
+            .iter()
+            .filter(|one| !matches!(one.right().word(), "backup" | "audit"));
+        let own: BTreeSet<&str> = on_names.map(|one| one.namespace.as_str()).collect();
+        if own.is_empty() || own.iter().any(|pattern| matches(pattern, "default")) {
+            return Ok(self);
+        }
+        let names =
+            Vec::from_iter(own.iter().map(|name| format!("`{}`", show::name(name)))).join(", ");
+        let text = match own
+            .first()
+            .filter(|only| own.len() == 1 && !only.ends_with('*'))
+        {
+            Some(&only) => {
+                self.client = self.client.with_namespace(only);
+                only.clone_into(&mut self.global.namespace);
+                format!("using namespace {names}, the only one in which you have permissions")
+            }
+            None => format!(
+                "you have no permission in namespace `default`, only in {names}: choose one with --namespace"
+            ),
+        };
+        if !self.show.is_json() {
+            show::remark(&text);
+        }
+        Ok(self)
+    }
+
+    fn names_namespace(&self) -> Result<bool> {
+        Ok(match &self.global.context {
+            _ if self.global.given.namespace != By::Nobody => true,
+            Some(name) => ContextsFile::read()?.get(name)?.namespace.is_some(),
+            None => false,
+        })
+    }
+}

@@ -1,0 +1,31 @@
+//! The environment variables that describe the message of a command of `consume --exec`.
+
+const MESSAGE_ID: &str = "TICKETRAIL_MESSAGE_ID";
+
+pub(crate) const HEADER: &str = "TICKETRAIL_HEADER_";
+
+/// These variables are set for every message, if need be to empty, so that none is inherited from an enclosing `consume`.
+pub(crate) const OF_A_MESSAGE: [&str; 12] = [
+    MESSAGE_ID,
+    "TICKETRAIL_QUEUE",
+    "TICKETRAIL_GROUP",
+    "TICKETRAIL_OFFSET",
+    "TICKETRAIL_DELIVERY_COUNT",
+    "TICKETRAIL_EXCHANGE",
+    "TICKETRAIL_ROUTING_KEY",
+    "TICKETRAIL_REPLY_TO",
+    "TICKETRAIL_CORRELATION_ID",
+    "TICKETRAIL_CONTENT_TYPE",
+    "TICKETRAIL_GROUP_KEY",
+    "TICKETRAIL_DEDUPLICATION_ID",
+];
+
+/// Whether this process is the command of a `consume`, or was started by one.
+pub(crate) fn is_in_a_command() -> bool {
+    std::env::var_os(MESSAGE_ID).is_some()
+}
+
+/// Whether a variable is one of those that describe a command's message.
+pub fn is_of_a_message(name: &str) -> bool {
+    name.starts_with(HEADER) || OF_A_MESSAGE.contains(&name)
+}

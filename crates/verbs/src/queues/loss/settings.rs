@@ -1,0 +1,147 @@
+//! New settings that delete messages: a lower retention, or a shorter idle expiry.
+//!
+//! No other setting does. A work queue refuses a limit below what it holds, and a new time to live is only for new messages.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ticketrail_client::QueueSettings;
+use ticketrail_client::proto::{Group, Right};
+use ticketrail_views::advice::retention::{self, Count, Limits, Precision, lower};
+
+use super::{Contents, Loss, confirm, needs_forecast};
+use crate::args::Consent;
+use crate::failure::Result;
+use crate::invocation::Context;
+use crate::invocation::rights::may_here;
+use crate::queues::source::Source;
+use crate::show;
+
+/// The queues, streams and groups whose settings one command lowers.
+#[derive(Debug)]
+pub(crate) struct Change {
+    consent: Consent,
+    lowered: Vec<(Contents, Lowered)>,
+}
+
+#[derive(Debug)]
+enum Lowered {
+    Retention(Limits),
+    IdleExpiry(Duration),
+}
+
+impl Change {
+    /// Compares new settings with the present ones. A setting that is absent deletes nothing, whether it is kept or removed.
+    pub(crate) async fn to(
+        context: &Context,
+        wanted: &[(Source, &QueueSettings)],
+        consent: Consent,
+    ) -> Result<Self> {
+        let mut lowered = Vec::new();
+        for (source, new) in wanted {
+            let may_delete = new.max_age.or(new.idle_expiry).is_some()
+                || new.max_bytes.or(new.max_messages).is_some();
+            // A dry run of any change fails if the queue is missing.
+            if (may_delete || consent.dry_run)
+                && let Some(contents) = Contents::before(context, source, consent).await?
+                && let Some(what) = Lowered::of(&contents, new)
+            {
+                lowered.push((contents, what));
+            }
+        }
+        Ok(Self { consent, lowered })
+    }
+
+    /// As [`confirm`]. Counting may read messages, so a script is spared it.
+    pub(crate) async fn confirm(&self, context: &Context) -> Result<bool> {
+        match needs_forecast(self.consent) {
+            true => confirm(context, self.consent, &self.forecast(context).await?).await,
+            false => Ok(true),
+        }
+    }
+
+    /// What it would delete.
+    pub(crate) async fn forecast(&self, context: &Context) -> Result<Vec<Loss>> {
+        let mut losses = Vec::new();
+        for (contents, lowered) in &self.lowered {
+            losses.push(match lowered {
+                Lowered::Retention(limits) => {
+                    let (client, Contents { queue, groups, .. }) = (&context.client, contents);
+                    let may_peek = may_here(client, Right::Peek, &queue.name, "").await;
+                    let (cut, unfinished) =
+                        retention::forecast(client, queue, groups, limits, may_peek).await?;
+                    contents.loss(cut, unfinished)
+                }
+                Lowered::IdleExpiry(time) => when_unused(contents, *time),
+            });
+        }
+        Ok(losses)
+    }
+
+    /// What it has deleted, by the cluster's counters. It may have been carried out only in part.
+    pub(crate) async fn outcome(&self, context: &Context) -> Vec<Loss> {
+        let mut losses = Vec::new();
+        for (before, lowered) in &self.lowered {
+            let Ok(after) = Contents::of(context, &before.source).await else {
+                // One timeout is enough to wait for.
+                show::remark(
+                    "warning: the new settings may have deleted messages that could not be counted",
+                );
+                break;
+            };
+            if after.queue.settings != before.queue.settings {
+                losses.push(match lowered {
+                    Lowered::Retention(_) => cut_between(before, &after),
+                    Lowered::IdleExpiry(time) => when_unused(&after, *time),
+                });
+            }
+        }
+        losses
+    }
+}
+
+impl Lowered {
+    fn of(contents: &Contents, new: &QueueSettings) -> Option<Self> {
+        let old = contents.queue.settings.as_ref()?;
+        let time = |span: Option<prost_types::Duration>| show::duration(span.as_ref());
+        if contents.queue.stream.is_none() {
+            return lower(time(old.idle_expiry), time(new.idle_expiry)).map(Self::IdleExpiry);
+        }
+        Limits::lowered(old, new).map(Self::Retention)
+    }
+}
+
+fn when_unused(contents: &Contents, time: Duration) -> Loss {
+    Loss {
+        idle_expiry: Some(time),
+        ..contents.deleted()
+    }
+}
+
+fn cut_between(before: &Contents, after: &Contents) -> Loss {
+    let cut = |group: &Group| group.stats.map_or(0, |stats| stats.cut);
+    let earlier = before
+        .groups
+        .iter()
+        .map(|group| (group.incarnation, cut(group)));
+    let earlier: BTreeMap<u64, u64> = earlier.collect();
+    let first = after
+        .queue
+        .stream
+        .as_ref()
+        .map_or(0, |stream| stream.first_offset);
+    let groups = after.groups.iter().map(|group| {
+        let counted = cut(group).saturating_sub(*earlier.get(&group.incarnation).unwrap_or(&0));
+        // A group counts a leased message only when its delivery fails, and clears many retries in steps.
+        match first
+            .saturating_sub(group.oldest_pending_offset)
+            .min(group.lag)
+        {
+            0 => Count::exact(counted),
+            uncounted => Count(counted + uncounted, Precision::AtMost),
+        }
+    });
+    let messages = after.stats.cut.saturating_sub(before.stats.cut);
+    let groups = groups.map(|count| Count(count.0.min(messages), count.1));
+    after.loss(Count::exact(messages), groups)
+}

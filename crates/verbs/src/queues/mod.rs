@@ -1,0 +1,10 @@
+//! What several verbs on queues share: naming a queue or group, and telling what becomes of its messages.
+
+pub(crate) mod fate;
+pub(crate) mod labels;
+pub(crate) mod loss;
+pub(crate) mod parked;
+pub(crate) mod position;
+pub(crate) mod source;
+pub(crate) mod target;
+pub(crate) mod tuned;

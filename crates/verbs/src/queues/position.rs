@@ -1,0 +1,37 @@
+//! Converts a typed stream position to that of the API.
+
+use ticketrail_client::StreamPosition;
+use ticketrail_views::text::position::{Position, at};
+use ticketrail_views::text::times;
+
+use crate::failure::{Effect, Failure, Result};
+use crate::invocation::Context;
+
+/// Resolves a position by the cluster's clock. Calls on groups take no stream id, so a read checks it.
+pub(crate) async fn meant(
+    context: &Context,
+    stream: &str,
+    position: Position,
+) -> Result<StreamPosition> {
+    Ok(match position {
+        Position::Earliest => StreamPosition::Earliest,
+        Position::Latest => StreamPosition::Latest,
+        Position::Offset(offset) => StreamPosition::Offset(offset),
+        Position::Checked(position) => {
+            let reader = context.client.resume_stream(stream, position);
+            let read = reader.page_size(1).without_bodies().next_page().await;
+            read.map_err(|error| Failure::from(error).with_effect(Effect::Nothing))?;
+            StreamPosition::Offset(position.offset())
+        }
+        Position::Time(written) => at(written.meant_before(context.clock().await?.now())),
+        Position::Ago(age) => at(context.clock().await?.ago(age)),
+    })
+}
+
+/// The position's time in the local zone, if the position is a time.
+pub(crate) fn time_shown(position: StreamPosition) -> Option<String> {
+    match position {
+        StreamPosition::Time(time) => times::show_with_zone(&time.into()),
+        _ => None,
+    }
+}

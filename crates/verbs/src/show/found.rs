@@ -1,0 +1,45 @@
+//! The messages that a search found.
+
+use ticketrail_client::proto::MessageMatch;
+use ticketrail_views::json::message::part;
+
+use super::message::{shorten, state};
+use super::name;
+
+pub(crate) use ticketrail_views::json::message::match_json as json;
+
+const TITLES: [&str; 7] = [
+    "NAMESPACE",
+    "QUEUE",
+    "#ID",
+    "#OFFSET",
+    "STATE",
+    "FOUND IN",
+    "TEXT",
+];
+/// The cluster bounds an excerpt, and puts the match into its middle. So it is cut only if the text that was sought is very long.
+const EXCERPT_CHARS: usize = 200;
+
+pub(crate) fn table(matches: &[MessageMatch], with_namespaces: bool) -> String {
+    let rows = matches.iter().map(|found| row(found, with_namespaces));
+    super::table_of(&TITLES, &rows.collect::<Vec<_>>(), "NAMESPACE")
+}
+
+fn row(found: &MessageMatch, with_namespace: bool) -> [String; 7] {
+    let message = found.message.clone().unwrap_or_default();
+    [
+        match with_namespace {
+            true => name(&found.namespace),
+            false => String::new(),
+        },
+        name(&found.queue),
+        message.message_id.to_string(),
+        message.offset.to_string(),
+        match found.dead_letter {
+            true => format!("{}, dead letter", state(&message)),
+            false => state(&message).to_owned(),
+        },
+        part(found.part()).replace('_', " "),
+        shorten(&found.excerpt, EXCERPT_CHARS),
+    ]
+}

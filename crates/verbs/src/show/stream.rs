@@ -1,0 +1,83 @@
+//! Streams: their retention and their contents.
+
+use ticketrail_client::proto::StreamState;
+use ticketrail_client::{QueueSettings, QueueStats};
+use ticketrail_views::text::times::show_with_zone;
+use ticketrail_views::text::units::{plural, show_bytes, show_count, show_duration};
+
+use super::{duration, key, limits};
+
+/// Its retention in a few words: `keeps 7d, 10GiB`.
+pub(super) fn in_short(settings: &QueueSettings) -> String {
+    let mut parts = vec![match retention(settings, "") {
+        limits if limits.is_empty() => "keeps all".to_owned(),
+        limits => format!("keeps {limits}"),
+    }];
+    parts.extend(key::in_short(settings));
+    parts.join("; ")
+}
+
+/// The state of a stream in a few words: `stream, 2 groups`.
+pub(super) fn state(stream: &StreamState) -> String {
+    let groups = u64::from(stream.groups);
+    format!("stream, {} group{}", show_count(groups), plural(groups))
+}
+
+pub(super) fn pairs(
+    settings: &QueueSettings,
+    stream: &StreamState,
+    stats: &QueueStats,
+) -> Vec<(&'static str, String)> {
+    let keeps = match retention(settings, " message") {
+        limits if limits.is_empty() => "all messages, for ever".to_owned(),
+        limits => format!("at most {limits}; then the oldest are cut"),
+    };
+    let message = |offset: u64, time| {
+        let time = show_with_zone(time)?;
+        Some(format!("offset {} of {time}", show_count(offset)))
+    };
+    let first = stream.first_time.as_ref();
+    let last = stream.last_time.as_ref();
+    let ends = [
+        (
+            "oldest",
+            first.and_then(|time| message(stream.first_offset, time)),
+        ),
+        (
+            "newest",
+            last.and_then(|time| message(stream.end_offset.saturating_sub(1), time)),
+        ),
+    ];
+    let mut pairs = vec![("keeps", keeps)];
+    pairs.extend(key::settings_pairs(settings));
+    pairs.extend([
+        ("", String::new()),
+        ("kept", show_count(stats.kept)),
+        ("bytes", show_bytes(stream.bytes)),
+    ]);
+    pairs.extend(ends.map(|(what, text)| (what, text.unwrap_or_else(|| "-".to_owned()))));
+    pairs.extend([
+        ("next offset", show_count(stream.end_offset)),
+        ("delayed", show_count(stats.delayed)),
+    ]);
+    pairs.extend(key::stats_pairs(stats));
+    pairs.push(("", String::new()));
+    let ever = [
+        ("published", stats.published),
+        ("dead-lettered in", stats.dead_lettered_in),
+        ("moved in", stats.redriven_in),
+        ("cut", stats.cut),
+        ("purged", stats.purged),
+    ];
+    pairs.extend(ever.map(|(what, count)| (what, show_count(count))));
+    pairs
+}
+
+fn retention(settings: &QueueSettings, unit: &str) -> String {
+    let age = duration(settings.max_age.as_ref()).map(show_duration);
+    let all: Vec<String> = age
+        .into_iter()
+        .chain(limits::most(settings, unit))
+        .collect();
+    all.join(", ")
+}

@@ -1,0 +1,293 @@
+//! `ticketrail audit`: who changed what, and who was refused.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use prost_types::Timestamp;
+use serde_json::{Value, json};
+use ticketrail_client::Error;
+use ticketrail_client::proto::{AccessCount, AuditEntry, ListAuditEntriesRequest};
+use ticketrail_views::json::text;
+use ticketrail_views::text::units::show_count;
+use tokio::time::sleep;
+
+use crate::args::{Audit, By, Past};
+use crate::failure::Result;
+use crate::invocation::Context;
+use crate::invocation::rights::matches;
+use crate::show::access::{self, Total, order};
+use crate::show::{self, name, second, time_json};
+
+const FOLLOW_EVERY: Duration = Duration::from_secs(1);
+const PAGE_SIZE_MAX: u32 = 1_000;
+/// The maximum number of entries that the cluster keeps.
+const ENTRIES_MAX: u32 = 100_000;
+/// Room for the usual values, since those of later entries are not known when the titles are printed.
+const FOLLOW_WIDTHS: [usize; 7] = [20, 12, 21, 17, 12, 24, 0];
+
+pub(super) async fn run(context: &Context, args: &Audit) -> Result {
+    let global = &context.global;
+    let filter = ListAuditEntriesRequest {
+        user: args.user.clone().unwrap_or_default(),
+        // Filtering by a context's namespace would hide changes to users and nodes.
+        namespace: match global.given.namespace {
+            By::Flag => global.namespace.clone(),
+            By::Variable | By::Nobody => String::new(),
+        },
+        name: args.on.clone().unwrap_or_default(),
+        action: args.action.clone().unwrap_or_default(),
+        since: time(context, args.since).await?,
+        until: time(context, args.until).await?,
+        ..ListAuditEntriesRequest::default()
+    };
+    match args.refused {
+        true => refusals(context, args, &filter).await,
+        false => changes(context, args, filter).await,
+    }
+}
+
+async fn time(context: &Context, past: Option<Past>) -> Result<Option<Timestamp>> {
+    Ok(match past {
+        None => None,
+        Some(Past::Ago(age)) => Some(context.clock().await?.ago(age)),
+        Some(Past::At(time)) => Some(time.meant_before(context.clock().await?.now())),
+    })
+}
+
+async fn changes(context: &Context, args: &Audit, mut filter: ListAuditEntriesRequest) -> Result {
+    // One extra entry shows whether any are left out.
+    let (mut entries, kept_since) = newest(context, filter.clone(), args.limit + 1).await?;
+    let is_cut = entries.len() > args.limit as usize;
+    entries.truncate(args.limit as usize);
+    let mut columns = args.follow.then_some(Columns(FOLLOW_WIDTHS));
+    print(context, &entries, true, columns.as_mut())?;
+    if is_cut {
+        tell_cut(context, args);
+    } else if let Some(kept) = kept_since.filter(|kept| order(filter.since) < order(Some(*kept))) {
+        show::remark(&format!(
+            "entries before {} are no longer kept",
+            second(Some(&kept))
+        ));
+    }
+    if entries.is_empty() && !context.show.is_json() {
+        show::remark(match args.action {
+            Some(_) => "no entry fits; an action is the name of a call, such as PurgeQueue",
+            None => "no entry fits",
+        });
+    }
+    if !args.follow {
+        return Ok(());
+    }
+    let mut outage = Outage::default();
+    loop {
+        let needs_titles = entries.is_empty() && filter.after_number == 0;
+        let numbers = entries.iter().map(|entry| entry.number);
+        filter.after_number = numbers.fold(filter.after_number, u64::max);
+        sleep(FOLLOW_EVERY).await;
+        let found = outage.outlast(newest(context, filter.clone(), ENTRIES_MAX).await)?;
+        entries = found.map(|(entries, _)| entries).unwrap_or_default();
+        print(context, &entries, needs_titles, columns.as_mut())?;
+    }
+}
+
+/// A limited number of entries, newest first; and since when entries are kept, if older ones were dropped.
+async fn newest(
+    context: &Context,
+    mut request: ListAuditEntriesRequest,
+    most: u32,
+) -> Result<(Vec<AuditEntry>, Option<Timestamp>), Error> {
+    request.page_size = Some(most.min(PAGE_SIZE_MAX));
+    let mut entries = Vec::new();
+    loop {
+        let page = context.client.audit_page(request.clone()).await?;
+        entries.extend(page.entries);
+        if page.next_page_token.is_empty() || entries.len() >= most as usize {
+            return Ok((entries, page.kept_since));
+        }
+        request.page_token = page.next_page_token;
+    }
+}
+
+fn print(
+    context: &Context,
+    newest_first: &[AuditEntry],
+    with_titles: bool,
+    columns: Option<&mut Columns>,
+) -> Result {
+    let entries = newest_first.iter().rev();
+    if context.show.is_json() {
+        for entry in entries {
+            context.show.json(&object(entry))?;
+        }
+        return Ok(());
+    }
+    let or_dash = |value: &str| text(value).map_or_else(|| "-".to_owned(), name);
+    let rows = entries.map(|entry| {
+        [
+            second(entry.time.as_ref()),
+            or_dash(&entry.user),
+            or_dash(&entry.address),
+            or_dash(&entry.action),
+            or_dash(&entry.namespace),
+            match text(&entry.group) {
+                Some(group) => format!("{} (group {})", name(&entry.name), name(group)),
+                None => or_dash(&entry.name),
+            },
+            name(&entry.detail),
+        ]
+    });
+    let titles = [
+        "TIME",
+        "USER",
+        "FROM",
+        "ACTION",
+        "NAMESPACE",
+        "NAME",
+        "DETAIL",
+    ];
+    let rows: Vec<_> = rows.collect();
+    let table = match columns {
+        Some(columns) => columns.table(titles, &rows),
+        None => show::table_of(&titles, &rows, "DETAIL"),
+    };
+    print_table(context, &table, with_titles)
+}
+
+/// The widths of a table that is printed in parts. They only grow.
+struct Columns([usize; 7]);
+
+impl Columns {
+    fn table(&mut self, titles: [&str; 7], rows: &[[String; 7]]) -> String {
+        for row in rows {
+            for (width, cell) in self.0.iter_mut().zip(row) {
+                *width = cell.chars().count().max(*width);
+            }
+        }
+        let line = |row: &[String; 7]| {
+            let cells = row.iter().zip(self.0);
+            let cells: Vec<_> = cells
+                .map(|(cell, width)| format!("{cell:width$}"))
+                .collect();
+            cells.join("   ").trim_end().to_owned()
+        };
+        let titles = titles.map(str::to_owned);
+        let lines: Vec<_> = std::iter::once(&titles).chain(rows).map(line).collect();
+        lines.join("\n")
+    }
+}
+
+/// A table without rows is not printed.
+fn print_table(context: &Context, table: &str, with_titles: bool) -> Result {
+    match table.split_once('\n') {
+        Some((_, rows)) => Ok(context.show.line(if with_titles { table } else { rows })?),
+        None => Ok(()),
+    }
+}
+
+fn object(entry: &AuditEntry) -> Value {
+    json!({
+        "number": entry.number,
+        "time": time_json(entry.time.as_ref()),
+        "user": entry.user,
+        "address": entry.address,
+        "node_id": entry.node_id,
+        "action": entry.action,
+        "namespace": text(&entry.namespace),
+        "name": text(&entry.name),
+        "group": text(&entry.group),
+        "detail": text(&entry.detail),
+    })
+}
+
+fn tell_cut(context: &Context, args: &Audit) {
+    if !(args.follow && context.show.is_json()) {
+        let limit = show_count(args.limit.into());
+        show::remark(&format!(
+            "only the newest {limit} are shown: see more with --limit"
+        ));
+    }
+}
+
+async fn refusals(context: &Context, args: &Audit, filter: &ListAuditEntriesRequest) -> Result {
+    let mut activity = context.client.login_activity(&filter.user).await?;
+    let (mut told, mut told_silent) = (BTreeMap::new(), None);
+    let (mut is_first, mut has_titles, mut outage) = (true, false, Outage::default());
+    loop {
+        let mut totals = access::totals(&activity, |node| &node.refusals);
+        totals.retain(|total| fits(&total.count, filter));
+        // By its count: the time of a refusal differs by some milliseconds from answer to answer.
+        let last = |total: &Total| (access::subject(&total.count), total.count.count);
+        let before = std::mem::replace(&mut told, totals.iter().map(last).collect());
+        totals.retain(|total| before.get(&last(total).0) < Some(&last(total).1));
+        let left_out = if is_first {
+            totals.len().saturating_sub(args.limit as usize)
+        } else {
+            0
+        };
+        let totals = &totals[left_out..];
+        if context.show.is_json() {
+            for total in totals {
+                context.show.json(&access::json(total))?;
+            }
+        } else if is_first && totals.is_empty() {
+            let since = access::complete_since(&activity);
+            show::remark(&format!(
+                "no refusal fits; a node forgets them when it restarts, and the last start was at {since}"
+            ));
+        } else {
+            print_table(
+                context,
+                &access::table(totals, "REFUSED", true),
+                !has_titles,
+            )?;
+            has_titles |= !totals.is_empty();
+        }
+        if left_out > 0 {
+            tell_cut(context, args);
+        }
+        let silent = access::silent(&activity);
+        if let Some(text) = silent.as_ref().filter(|_| silent != told_silent) {
+            show::remark(text);
+        }
+        if !args.follow {
+            return Ok(());
+        }
+        (is_first, told_silent) = (false, silent);
+        sleep(FOLLOW_EVERY).await;
+        let again = outage.outlast(context.client.login_activity(&filter.user).await)?;
+        activity = again.unwrap_or(activity);
+    }
+}
+
+/// The nodes filter only by the user.
+fn fits(count: &AccessCount, filter: &ListAuditEntriesRequest) -> bool {
+    let wanted = count.wanted.clone().unwrap_or_default();
+    let is_within = |pattern: &str, name: &str| pattern.is_empty() || matches(pattern, name);
+    is_within(&filter.namespace, &wanted.namespace)
+        && is_within(&filter.name, &wanted.name)
+        && order(filter.since) <= order(count.last_at)
+        && (filter.until.is_none() || order(count.first_at) < order(filter.until))
+}
+
+/// Tracks an outage while following: a log collector must survive an election, which is reported once.
+#[derive(Default)]
+struct Outage {
+    is_told: bool,
+}
+
+impl Outage {
+    fn outlast<T>(&mut self, answer: Result<T, Error>) -> Result<Option<T>, Error> {
+        match answer {
+            Err(error) if error.is_retryable() || error.is_outcome_unknown() => {
+                if !std::mem::replace(&mut self.is_told, true) {
+                    show::remark(&format!("warning: no answer now, trying again: {error}"));
+                }
+                Ok(None)
+            }
+            answer => {
+                self.is_told = false;
+                answer.map(Some)
+            }
+        }
+    }
+}

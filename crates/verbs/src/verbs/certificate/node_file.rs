@@ -1,0 +1,226 @@
+//! A file with the certificate of a node: its settings, or PEM. Its certificates and keys are changed where they stand.
+
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+use ticketrail_tls::{Certificate, Certificates, KeyPair, Pem, Settings};
+use toml::de::DeTable;
+
+use super::blocks::{self, Kind};
+use super::ca_folder::unreadable;
+use super::{New, refused};
+use crate::failure::{Failure, Result};
+use crate::file_set::FileSet;
+
+/// The locations of the certificates and keys in a node's settings or PEM file.
+pub(super) struct NodeFile {
+    pub(super) path: PathBuf,
+    pub(super) is_settings: bool,
+    /// The certificate that the node presents to peers, and to clients unless there is `for_clients`.
+    pub(super) own: Pair,
+    pub(super) for_clients: Option<Pair>,
+    pub(super) ca: Option<Place>,
+}
+
+/// Where a certificate and its key are.
+pub(super) struct Pair {
+    pub(super) certificate: Place,
+    pub(super) key: Place,
+}
+
+/// Where a PEM text is.
+#[derive(Clone)]
+pub(super) struct Place {
+    pub(super) file: PathBuf,
+    /// The setting of `[tls]` that has the text. `None` if the whole file is the text.
+    setting: Option<&'static str>,
+}
+
+impl NodeFile {
+    pub(super) fn read(path: &Path, files: &FileSet) -> Result<Self> {
+        let has_tls = |text: String| text.lines().any(|line| line.starts_with("[tls]"));
+        let is_settings = path.extension().is_some_and(|end| end == "toml")
+            || path.is_file() && files.read(path).is_ok_and(has_tls);
+        if !is_settings {
+            let whole = Place::whole(path);
+            let (certificate, key) = (whole.clone(), whole);
+            return Ok(Self {
+                path: path.to_owned(),
+                is_settings,
+                own: Pair { certificate, key },
+                for_clients: None,
+                ca: None,
+            });
+        }
+        let text = files.read(path)?;
+        let place = |name: &'static str| -> Result<Option<Place>> {
+            let value = setting(path, &text, name)?;
+            // The same rule by which a node distinguishes PEM text from a path.
+            let is_text = |value: &str| value.contains("-----") || value.trim().contains('\n');
+            Ok(value.map(|(_, value)| match is_text(&value) {
+                true => Place {
+                    file: path.to_owned(),
+                    setting: Some(name),
+                },
+                false => Place::whole(Path::new(&value)),
+            }))
+        };
+        let pair = |certificate, key| -> Result<Option<Pair>> {
+            let (certificate, key) = (place(certificate)?, place(key)?);
+            Ok(certificate.map(|certificate| Pair {
+                key: key.unwrap_or_else(|| certificate.clone()),
+                certificate,
+            }))
+        };
+        let (own, for_clients) = match (
+            pair("node_certificate", "node_key")?,
+            pair("certificate", "key")?,
+        ) {
+            (Some(own), for_clients) => (own, for_clients),
+            (None, Some(own)) => (own, None),
+            (None, None) => {
+                let beside = path.with_extension("pem");
+                let instead = match beside.is_file() {
+                    true => format!("name `{}` instead, which is beside it", beside.display()),
+                    false => "name the file that has the node's certificate, or make one with `ticketrail certificate create`".to_owned(),
+                };
+                return Err(Failure::Refused(format!(
+                    "`{}` has no `certificate` under `[tls]`: {instead}",
+                    path.display()
+                )));
+            }
+        };
+        Ok(Self {
+            path: path.to_owned(),
+            is_settings,
+            own,
+            for_clients,
+            ca: place("ca")?,
+        })
+    }
+
+    /// All places of certificates and keys.
+    pub(super) fn places(&self) -> impl Iterator<Item = &Place> {
+        let pairs = self.for_clients.iter().chain([&self.own]);
+        let of_pairs = pairs.flat_map(|pair| [&pair.certificate, &pair.key]);
+        of_pairs.chain(&self.ca)
+    }
+}
+
+impl Pair {
+    /// The node's certificate, and its place among those of its chain.
+    pub(super) fn leaf(&self, files: &FileSet) -> Result<(usize, Certificate)> {
+        let mut chain = self.certificate.certificates(files)?;
+        // A lone certificate from `openssl req -x509` is marked as a CA.
+        let place = chain.iter().position(|one| !one.is_ca).unwrap_or(0);
+        Ok((place, chain.swap_remove(place)))
+    }
+
+    pub(super) fn replace(&self, new: &New, files: &mut FileSet) -> Result {
+        let key = self.key.pem(files)?;
+        if blocks::find(key.as_str(), Kind::Key).is_empty() {
+            return Err(Failure::Refused(format!(
+                "{} has no private key, and a new certificate comes with a new key: name the node's settings, which say where both are",
+                key.origin()
+            )));
+        }
+        let (place, _) = self.leaf(files)?;
+        self.certificate.change(files, |text| {
+            blocks::replaced(text, Kind::Certificate, place, &new.pem.certificate)
+        })?;
+        self.key.change(files, |text| {
+            blocks::replaced(text, Kind::Key, 0, &new.pem.key)
+        })?;
+        // Checks the certificate and key as the node will load them.
+        let settings = Settings {
+            for_clients: KeyPair {
+                certificate: self.certificate.pem(files)?,
+                key: self.key.pem(files)?,
+            },
+            for_nodes: None,
+            ca: None,
+            client_ca: None,
+            node_name: None,
+        };
+        Certificates::new(settings).map(drop).map_err(refused)
+    }
+}
+
+impl Place {
+    fn whole(file: &Path) -> Self {
+        Self {
+            file: file.to_owned(),
+            setting: None,
+        }
+    }
+
+    /// Its certificates; at least one.
+    pub(super) fn certificates(&self, files: &FileSet) -> Result<Vec<Certificate>> {
+        self.pem(files)?.certificates().map_err(refused)
+    }
+
+    /// Changes the text as it is written in the file. `change` returns `None` if it does not find its block.
+    pub(super) fn change(
+        &self,
+        files: &mut FileSet,
+        change: impl FnOnce(&str) -> Option<String>,
+    ) -> Result {
+        let mut text = files.read(&self.file)?;
+        let span = match self.setting {
+            Some(name) => setting(&self.file, &text, name)?.map(|(span, _)| span),
+            None => Some(0..text.len()),
+        };
+        let changed = span.and_then(|span| Some((change(text.get(span.clone())?)?, span)));
+        let Some((changed, span)) = changed else {
+            return Err(Failure::Refused(format!(
+                "{} cannot be changed in place: write its `-----BEGIN` and `-----END` lines without escapes",
+                self.origin()
+            )));
+        };
+        text.replace_range(span, &changed);
+        files.replace(&self.file, text)
+    }
+
+    fn pem(&self, files: &FileSet) -> Result<Pem> {
+        match (self.setting, files.replacement(&self.file)) {
+            (Some(name), _) => {
+                let value = setting(&self.file, &files.read(&self.file)?, name)?;
+                Ok(Pem::text(self.origin(), &value.unwrap_or_default().1))
+            }
+            (None, Some(text)) => Ok(Pem::text(self.origin(), text)),
+            (None, None) => Pem::file(&self.file).map_err(unreadable),
+        }
+    }
+
+    fn origin(&self) -> String {
+        let file = self.file.display();
+        match self.setting {
+            Some(name) => format!("`tls.{name}` in `{file}`"),
+            None => format!("`{file}`"),
+        }
+    }
+}
+
+/// Where a setting of `[tls]` stands in the text of a file, with its quotes; and its value.
+fn setting(path: &Path, text: &str, name: &str) -> Result<Option<(Range<usize>, String)>> {
+    let wrong = |at: usize, what: &str| {
+        let line = 1 + text.bytes().take(at).filter(|byte| *byte == b'\n').count();
+        Failure::Refused(format!("`{}`, line {line}: {what}", path.display()))
+    };
+    // The error's own text quotes the line, which may be one of a key.
+    let root = DeTable::parse(text).map_err(|error| {
+        let what = format!("this is not TOML ({})", error.message());
+        wrong(error.span().map_or(0, |span| span.start), &what)
+    })?;
+    let tls = root.get_ref().get("tls");
+    let Some(value) = tls.and_then(|tls| tls.get_ref().get(name)) else {
+        return Ok(None);
+    };
+    match value.get_ref().as_str() {
+        Some(string) => Ok(Some((value.span(), string.to_owned()))),
+        None => Err(wrong(
+            value.span().start,
+            &format!("`tls.{name}` must be a string: PEM text, or the path of a file"),
+        )),
+    }
+}

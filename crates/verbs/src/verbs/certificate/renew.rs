@@ -1,0 +1,242 @@
+//! `ticketrail certificate renew`: new certificates and keys in the files of nodes. `replace-ca` changes the same files.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use serde_json::json;
+use ticketrail_tls::{CLUSTER_NAME, Ca, Certificate, NODE_NAME, time_text};
+
+use super::super::host::{SETTINGS, SETTINGS_FOLDER, install, is_here};
+use super::node_file::{NodeFile, Pair};
+use super::{CaFolder, INSTALLED_CA, INSTALLED_NODE, New, to_json, warn_of_end, with_commands};
+use crate::args::{NodeFiles, Validity};
+use crate::failure::{Failure, Result};
+use crate::file_set::{FileSet, folder_of, in_folder, quoted_path};
+use crate::show::{self, Show};
+
+/// The file of a node whose certificate the operator's CA has issued.
+pub(super) struct Node {
+    pub(super) file: NodeFile,
+    /// The certificate that it presents to peers; after a renewal, the new one.
+    pub(super) certificate: Certificate,
+    /// The files that its settings name and that are changed.
+    changed: Vec<String>,
+}
+
+/// Which files of a node with a PEM file are to be installed. Settings have both.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Install {
+    Certificate,
+    Ca,
+    Both,
+}
+
+pub(super) fn run(show: Show, args: &NodeFiles) -> Result {
+    let mut files = FileSet::default();
+    let (folder, mut nodes) = read(args, &files)?;
+    for (place, node) in nodes.iter_mut().enumerate() {
+        let ca = folder.named(&node.certificate.issuer)?;
+        node.renew(ca, &folder, (args.validity, place), &mut files)?;
+    }
+    write(files, &mut nodes)?;
+    tell(show, &nodes, &folder, "renewed", Install::Certificate)?;
+    show::remark(
+        "a running node uses its new file within 3 seconds, without a restart; `ticketrail cluster tls` shows what each one uses",
+    );
+    Ok(())
+}
+
+/// Reads the CA and the files, and refuses those of another CA.
+pub(super) fn read(args: &NodeFiles, files: &FileSet) -> Result<(CaFolder, Vec<Node>)> {
+    let mut nodes = Vec::new();
+    for path in args.files.iter().filter(|path| !CaFolder::is_of_ca(path)) {
+        let file = NodeFile::read(path, files)?;
+        let (_, certificate) = file.own.leaf(files)?;
+        nodes.push(Node {
+            file,
+            certificate,
+            changed: Vec::new(),
+        });
+    }
+    let Some(first) = nodes.first() else {
+        return Err(Failure::Usage(
+            "these are files of the CA, which is not renewed but replaced, by `ticketrail certificate replace-ca`: name the files of the nodes"
+                .to_owned(),
+        ));
+    };
+    let beside = folder_of(&first.file.path);
+    let ca_dir = args.ca_dir.as_deref().unwrap_or(beside);
+    let Some(folder) = CaFolder::read(ca_dir)? else {
+        return Err(first.of_another_ca(&format!("and {}", CaFolder::absent(ca_dir))));
+    };
+    for node in &nodes {
+        if !folder.trusts(&node.certificate.issuer) {
+            return Err(node.of_another_ca(&folder.instead()));
+        }
+        if node.certificate.is_ca {
+            return Err(Failure::Refused(format!(
+                "`{}` has the certificate of a CA, not that of a node: leave it out",
+                node.file.path.display()
+            )));
+        }
+    }
+    Ok((folder, nodes))
+}
+
+/// Writes the files, and notes for each node which of those that its settings name were among them.
+pub(super) fn write(files: FileSet, nodes: &mut [Node]) -> Result {
+    for node in nodes {
+        for place in node.file.places() {
+            let name = quoted_path(&place.file);
+            if place.file != node.file.path
+                && files.replacement(&place.file).is_some()
+                && !node.changed.contains(&name)
+            {
+                node.changed.push(name);
+            }
+        }
+    }
+    files.write()
+}
+
+/// Says what was done to each file, and how it gets to its node.
+pub(super) fn tell(
+    show: Show,
+    nodes: &[Node],
+    folder: &CaFolder,
+    what: &str,
+    wanted: Install,
+) -> Result {
+    let mut replaces_settings = false;
+    for node in nodes {
+        let next = node.commands(folder, wanted);
+        replaces_settings |= node.file.is_settings && !next.is_empty();
+        let until = time_text(node.certificate.not_after);
+        let mut sentence = format!("{what}, valid until {until}");
+        if !node.changed.is_empty() {
+            sentence = format!("{sentence}; written to {}", node.changed.join(" and "));
+        }
+        let mut object = to_json(&node.file.path, &node.certificate);
+        object["next"] = json!(next);
+        show.done(&with_commands(&node.file.path, &sentence, &next), &object)?;
+    }
+    if replaces_settings {
+        show::remark(
+            "these commands replace all settings of a node: if you have changed some on its machine, change them in the file here first",
+        );
+    }
+    for key in nodes.iter().map(|node| &node.file.own.key.file) {
+        if fs::metadata(key).is_ok_and(|file| file.mode() & 0o004 != 0) {
+            let key = quoted_path(key);
+            show::remark(&format!(
+                "warning: {key} has a node's key, and every user may read it: chmod o-r {key}"
+            ));
+        }
+    }
+    for ca in folder.with_keys() {
+        warn_of_end(ca, nodes.iter().map(|node| &node.certificate));
+    }
+    for file in left_out(nodes, folder) {
+        show::remark(&format!(
+            "warning: {} has a certificate of this CA, too, and was not named: it is left as it is",
+            quoted_path(&file)
+        ));
+    }
+    Ok(())
+}
+
+/// The other files `ticketrail-N` beside the first node's that have a certificate of these CAs. A pattern finds only one kind.
+fn left_out(nodes: &[Node], folder: &CaFolder) -> Vec<PathBuf> {
+    let Some(beside) = nodes.first().map(|node| folder_of(&node.file.path)) else {
+        return Vec::new();
+    };
+    let real = |file: &NodeFile| fs::canonicalize(&file.own.certificate.file).ok();
+    let named: Vec<_> = nodes.iter().map(|node| real(&node.file)).collect();
+    let files = FileSet::default();
+    let other = |entry: fs::DirEntry| {
+        let name = entry.file_name().into_string().ok()?;
+        let (id, kind) = name.strip_prefix("ticketrail-")?.split_once('.')?;
+        if id.parse::<u64>().is_err() || !matches!(kind, "toml" | "pem") {
+            return None;
+        }
+        let file = NodeFile::read(&in_folder(beside, &name), &files).ok()?;
+        let (_, certificate) = file.own.leaf(&files).ok()?;
+        let is_left_out = folder.trusts(&certificate.issuer) && !named.contains(&real(&file));
+        is_left_out.then_some(file.path)
+    };
+    let entries = fs::read_dir(Path::new(".").join(beside)).into_iter();
+    let mut found: Vec<PathBuf> = entries.flatten().flatten().filter_map(other).collect();
+    found.sort();
+    found
+}
+
+impl Node {
+    /// Gives it certificates of this CA, with the subjects and names that it has.
+    pub(super) fn renew(
+        &mut self,
+        ca: &Ca,
+        folder: &CaFolder,
+        (validity, place): (Validity, usize),
+        files: &mut FileSet,
+    ) -> Result {
+        let renew = |pair: &Pair, old: &Certificate, files: &mut FileSet| -> Result<Certificate> {
+            let new = New::issue(ca, &old.subject, &old.names, validity, place)?;
+            pair.replace(&new, files)?;
+            Ok(new.certificate)
+        };
+        if let Some(pair) = &self.file.for_clients {
+            let is_own =
+                |issuer: &str| issuer == self.certificate.issuer || folder.named(issuer).is_ok();
+            // A certificate from certbot may exist only on the node's machine.
+            match pair.leaf(files) {
+                Ok((_, old)) if is_own(&old.issuer) => drop(renew(pair, &old, files)?),
+                _ => show::remark(&format!(
+                    "{}: `tls.certificate` is left as it is: it is of another CA, or cannot be read here",
+                    quoted_path(&self.file.path)
+                )),
+            }
+        }
+        self.certificate = renew(&self.file.own, &self.certificate, files)?;
+        Ok(())
+    }
+
+    /// The install commands. Empty if the files are already in place, or their destination is unknown.
+    fn commands(&self, folder: &CaFolder, wanted: Install) -> Vec<String> {
+        let path = &self.file.path;
+        let is_installed =
+            fs::canonicalize(path).is_ok_and(|real| real.starts_with(SETTINGS_FOLDER));
+        let Some(host) = self.host().filter(|host| !is_here(host)) else {
+            return Vec::new();
+        };
+        let command = |file: &Path, name| install(&quoted_path(file), &host, name);
+        let ca = command(&folder.bundle_file(), INSTALLED_CA);
+        match wanted {
+            _ if is_installed || !self.changed.is_empty() => Vec::new(),
+            _ if self.file.is_settings => vec![command(path, SETTINGS)],
+            Install::Certificate => vec![command(path, INSTALLED_NODE)],
+            Install::Ca => vec![ca],
+            // The CA first: a node that shows the new certificate then has it, too.
+            Install::Both => vec![ca, command(path, INSTALLED_NODE)],
+        }
+    }
+
+    fn host(&self) -> Option<String> {
+        let mut names = self.certificate.names.iter();
+        let host = names.find(|name| ![CLUSTER_NAME, NODE_NAME].contains(&name.as_str()))?;
+        Some(match host.contains(':') {
+            true => format!("[{host}]"),
+            false => host.clone(),
+        })
+    }
+
+    fn of_another_ca(&self, instead: &str) -> Failure {
+        Failure::Refused(format!(
+            "the certificate of `{}` was issued by `{}`, {instead}\n  \
+             if Ticketrail made that CA: name its folder with --ca-dir\n  \
+             if it is your company's: renew the certificate with that CA's own tools; a running node uses the new files without a restart",
+            self.file.path.display(),
+            self.certificate.issuer
+        ))
+    }
+}

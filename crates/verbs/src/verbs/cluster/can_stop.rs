@@ -1,0 +1,170 @@
+//! `cluster can-stop`: whether a node may be stopped now, for people and for the scripts that restart nodes one after the other.
+
+use std::time::{Duration, Instant};
+
+use serde_json::json;
+use ticketrail_client::proto::Node;
+use ticketrail_views::overview::Answers;
+use ticketrail_views::text::units::show_count;
+use tokio::time::sleep;
+
+use super::comes_back;
+use crate::failure::{Effect, Failure, Result};
+use crate::invocation::Context;
+use crate::show;
+
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// How long a node may take to read its files again. After that its last check counts.
+const CHECK_WAIT_MAX: Duration = Duration::from_secs(10);
+/// A node that has not contacted the leader for this long counts as down.
+const SILENCE_MAX: Duration = Duration::from_secs(2);
+/// A node that lags by more entries would not help at once.
+const LAG_MAX: u64 = 1_000;
+/// The maximum number of unapplied entries with which a node can serve clients.
+const BEHIND_MAX: u64 = 10_000;
+
+/// What becomes of the cluster without the node.
+#[derive(Debug, PartialEq, Eq)]
+enum Verdict {
+    /// The cluster stays available. `next`: it would also survive the loss of one more node.
+    Yes { next: bool },
+    /// The cluster would not stay available, for this reason.
+    No(String),
+    /// There is no such node; these are the existing ones.
+    NoSuchNode(Vec<u64>),
+}
+
+pub(super) async fn run(context: &Context, node: u64, wait: bool, ignore_files: bool) -> Result {
+    let began = Instant::now();
+    let until = began + context.global.timeout;
+    let mut told = None;
+    loop {
+        let waited = began.elapsed();
+        let answers = super::status::ask_members(context).await;
+        if answers.newest().is_none()
+            && let Some(error) = answers.first_error()
+            && (!wait || Instant::now() >= until)
+        {
+            return Err(Failure::from(error.clone()).with_effect(Effect::Nothing));
+        }
+        let mut verdict = verdict(&answers, node);
+        if let Verdict::Yes { .. } = verdict
+            && !ignore_files
+            && let Some(own) = answers.seen().find(|seen| seen.answering_node_id == node)
+        {
+            // A script copies the files, and asks at once.
+            if !comes_back::is_checked_within(own, waited) && waited < CHECK_WAIT_MAX {
+                sleep(LOOK_EVERY).await;
+                continue;
+            }
+            if let Some(why) = comes_back::why_not(own, answers.seen()) {
+                verdict = Verdict::No(format!(
+                    "its files would cut it off at a restart (--ignore-files skips this check): {why}"
+                ));
+            }
+        }
+        match verdict {
+            Verdict::Yes { next } => return yes(context, node, next),
+            Verdict::NoSuchNode(members) => {
+                let members: Vec<String> = members.iter().map(u64::to_string).collect();
+                let members = members.join(", ");
+                return Err(Failure::Refused(format!(
+                    "node {node} is no member of this cluster; its members are {members}"
+                )));
+            }
+            Verdict::No(why) if !wait || Instant::now() >= until => return no(context, node, why),
+            Verdict::No(why) => {
+                if told.as_ref() != Some(&why) {
+                    show::remark(&format!("node {node} must stay: {why}"));
+                    told = Some(why);
+                }
+            }
+        }
+        sleep(LOOK_EVERY).await;
+    }
+}
+
+fn yes(context: &Context, node: u64, next: bool) -> Result {
+    let after = match next {
+        true => "",
+        false => "; until it is back, no other may fail",
+    };
+    let sentence = format!("node {node} can be stopped: the others go on without it{after}");
+    let object = json!({ "node_id": node, "can_stop": true, "bears_another_loss": next });
+    Ok(context.show.done(&sentence, &object)?)
+}
+
+fn no(context: &Context, node: u64, why: String) -> Result {
+    if context.show.is_json() {
+        let object = json!({ "node_id": node, "can_stop": false, "why": why });
+        context.show.json(&object)?;
+    }
+    Err(Failure::Unwell(format!("node {node} must stay: {why}")))
+}
+
+fn verdict(answers: &Answers, node: u64) -> Verdict {
+    let leaders = answers
+        .seen()
+        .filter(|seen| seen.leader_node_id == seen.answering_node_id);
+    let Some(leader) = leaders.max_by_key(|seen| seen.term) else {
+        return Verdict::No("no leader answers: see `ticketrail cluster status`".to_owned());
+    };
+    let Some(asked) = leader.nodes.iter().find(|member| member.node_id == node) else {
+        return Verdict::NoSuchNode(leader.nodes.iter().map(|member| member.node_id).collect());
+    };
+    if leader.changing_voters {
+        return Verdict::No("the voters are being changed; ask again in a moment".to_owned());
+    }
+    let voters: Vec<&Node> = leader.nodes.iter().filter(|member| member.voter).collect();
+    let others = voters.iter().filter(|member| member.node_id != node);
+    let missing: Vec<String> = others
+        .clone()
+        .filter_map(|member| why_missing(member, answers))
+        .collect();
+    let (needed, there) = (voters.len() / 2 + 1, others.count() - missing.len());
+    if !asked.voter || there >= needed {
+        return Verdict::Yes {
+            next: there > needed || (!asked.voter && there >= needed),
+        };
+    }
+    Verdict::No(match missing.as_slice() {
+        [] if voters.len() == 1 => "it is the only voter".to_owned(),
+        [] => format!("{needed} of {} voters must stay up", voters.len()),
+        some => some.join("; "),
+    })
+}
+
+/// Why a voter would not help now.
+fn why_missing(member: &Node, answers: &Answers) -> Option<String> {
+    let id = member.node_id;
+    let own = answers.seen().find(|seen| seen.answering_node_id == id);
+    let unwell = answers.why_not_well(id);
+    let unwell = unwell.map(|why| show::node::not_well(id, why));
+    let silence = show::duration(member.last_contact.as_ref());
+    if silence.is_none_or(|silence| silence >= SILENCE_MAX) {
+        let silent = format!("node {id} does not answer its leader");
+        return own.and(unwell).or(Some(silent));
+    }
+    if unwell.is_some() {
+        return unwell;
+    }
+    let lag = member.lag_entries.unwrap_or_default();
+    if member.fetching.is_some() || lag > LAG_MAX {
+        return Some(format!("node {id} is {} entries behind", show_count(lag)));
+    }
+    let Some(own) = own else {
+        // Only the node knows whether it reaches its leader.
+        let address = &member.client_address;
+        return Some(format!(
+            "node {id} cannot be asked at `{address}` whether it is well; if it is reached elsewhere, name that in --endpoints"
+        ));
+    };
+    // Releases up to 0.2.0 do not report that they are unhealthy.
+    let behind = own.commit_index.saturating_sub(own.applied_index);
+    (behind > BEHIND_MAX).then(|| {
+        format!(
+            "node {id} has {} entries to apply before it serves clients",
+            show_count(behind)
+        )
+    })
+}

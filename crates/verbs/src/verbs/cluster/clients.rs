@@ -1,0 +1,211 @@
+//! `cluster clients`: which clients are connected, to which node, and what they use.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use serde_json::{Value, json};
+use ticketrail_client::Error;
+use ticketrail_client::proto::{Client, ClientConsumer, ClientDestination, ListClientsResponse};
+use ticketrail_views::text::units::{plural, show_count};
+
+use crate::failure::Result;
+use crate::invocation::Context;
+use crate::show::user::ANONYMOUS;
+use crate::show::{self, about, duration, hex, name};
+
+/// How long one node may take.
+const NODE_TIMEOUT: Duration = Duration::from_secs(2);
+
+const TITLES: [&str; 9] = [
+    "#NODE",
+    "CLIENT",
+    "USER",
+    "TLS",
+    "#FOR",
+    "PROGRAM",
+    "#CALLS",
+    "PUBLISHES",
+    "CONSUMES",
+];
+
+pub(super) async fn run(
+    context: &Context,
+    queue: Option<&str>,
+    publishes_to: Option<&str>,
+) -> Result {
+    let seen = super::status::ask_members(context).await;
+    let up = seen.iter().filter(|one| one.answer.is_ok());
+    let asked = up.map(|one| list(context, &one.endpoint));
+    let answers = join_all(asked).await;
+    if let (true, Some(error)) = (answers.is_empty(), seen.first_error()) {
+        return Err(error.clone().into());
+    }
+    let has_tls = seen.seen().any(|seen| seen.tls.is_some());
+    let (mut rows, mut others) = (Vec::new(), 0);
+    for answer in answers {
+        let ListClientsResponse {
+            node_id,
+            clients,
+            client_count,
+            plain_clients: _,
+        } = answer?;
+        others += u64::from(client_count).saturating_sub(clients.len() as u64);
+        let wanted = clients.into_iter().filter(|client| {
+            queue.is_none_or(|queue| client.consumers.iter().any(|one| one.queue == queue))
+        });
+        let wanted = wanted.filter(|client| {
+            let mut all = client.destinations.iter();
+            publishes_to.is_none_or(|to| all.any(|one| one.queue == to || one.exchange == to))
+        });
+        rows.extend(wanted.map(|client| (node_id, client)));
+    }
+    if context.show.is_json() {
+        for (node, client) in &rows {
+            let mut object = object(*node, client);
+            if has_tls {
+                object["encrypted"] = client.encrypted.into();
+            }
+            context.show.json(&object)?;
+        }
+        return Ok(());
+    }
+    if !rows.is_empty() {
+        let namespace = &context.global.namespace;
+        let has_users = rows
+            .iter()
+            .any(|(_, client)| !["", ANONYMOUS].contains(&&*client.user));
+        let rows = rows
+            .iter()
+            .map(|(node, client)| cells(*node, client, namespace, has_tls, has_users));
+        let rows: Vec<_> = rows.collect();
+        context
+            .show
+            .line(&show::table_with_optional(&TITLES, &rows, &["USER", "TLS"]))?;
+    }
+    let count = rows.len() as u64;
+    let more = match others {
+        0 => String::new(),
+        others => format!(", and {} more that no node lists", show_count(others)),
+    };
+    let of = match (queue, publishes_to) {
+        (Some(queue), _) => format!(" consuming from `{}`", name(queue)),
+        (None, Some(to)) => format!(" publishing to `{}`", name(to)),
+        (None, None) => String::new(),
+    };
+    show::remark(&format!(
+        "{} connection{}{of}{more}",
+        show_count(count),
+        plural(count)
+    ));
+    Ok(())
+}
+
+pub(super) async fn list(context: &Context, endpoint: &str) -> Result<ListClientsResponse, Error> {
+    context.client_of(endpoint, NODE_TIMEOUT)?.clients().await
+}
+
+/// `namespace`: that of this command, which need not be named. `has_tls`: some node has a certificate. `has_users`: some
+/// client has logged in.
+fn cells(
+    node: u64,
+    client: &Client,
+    namespace: &str,
+    has_tls: bool,
+    has_users: bool,
+) -> [String; 9] {
+    let consumes: Vec<String> = client.consumers.iter().map(consumer).collect();
+    let destinations = client.destinations.iter();
+    let publishes: Vec<String> = destinations
+        .map(|one| destination(one, namespace))
+        .collect();
+    let or_dash = |text: String| {
+        if text.is_empty() {
+            "-".to_owned()
+        } else {
+            text
+        }
+    };
+    [
+        node.to_string(),
+        client.address.clone(),
+        match has_users {
+            true => or_dash(name(&client.user)),
+            false => String::new(),
+        },
+        match (has_tls, client.encrypted) {
+            (false, _) => String::new(),
+            (true, true) => "yes".to_owned(),
+            (true, false) => "plain".to_owned(),
+        },
+        about(client.connected_for.as_ref()),
+        or_dash(name(&client.program)),
+        show_count(client.calls),
+        match client.publishes && publishes.is_empty() {
+            // It has sent no message yet, or its node is of an older release.
+            true => "yes".to_owned(),
+            false => or_dash(publishes.join(", ")),
+        },
+        or_dash(consumes.join(", ")),
+    ]
+}
+
+fn consumer(consumer: &ClientConsumer) -> String {
+    let role = consumer.active.map(|is_active| match is_active {
+        true => "active".to_owned(),
+        false => "stands by".to_owned(),
+    });
+    let held = (consumer.messages > 0).then(|| format!("{} held", show_count(consumer.messages)));
+    let group = (!consumer.group.is_empty()).then(|| format!("group {}", name(&consumer.group)));
+    let remarks: Vec<String> = group.into_iter().chain(role).chain(held).collect();
+    match remarks.is_empty() {
+        true => name(&consumer.queue),
+        false => format!("{} ({})", name(&consumer.queue), remarks.join(", ")),
+    }
+}
+
+fn destination(destination: &ClientDestination, namespace: &str) -> String {
+    let mut text = match destination.exchange.as_str() {
+        "" => name(&destination.queue),
+        exchange => format!("exchange {}", name(exchange)),
+    };
+    if destination.namespace != namespace {
+        text = format!("{text} in {}", name(&destination.namespace));
+    }
+    format!("{text} ({} sent)", show_count(destination.messages))
+}
+
+fn object(node: u64, client: &Client) -> Value {
+    let connected_for = duration(client.connected_for.as_ref());
+    let consumers = client.consumers.iter().map(|one| {
+        json!({
+            "namespace": one.namespace,
+            "queue": one.queue,
+            "group": Some(&one.group).filter(|group| !group.is_empty()),
+            "session_id": hex(&one.session_id),
+            "prefetch": one.prefetch,
+            "messages": one.messages,
+            "active": one.active,
+        })
+    });
+    let destinations = client.destinations.iter().map(|one| {
+        let named = |name: &str| (!name.is_empty()).then(|| name.to_owned());
+        json!({
+            "namespace": one.namespace,
+            "queue": named(&one.queue),
+            "exchange": named(&one.exchange),
+            "messages": one.messages,
+            "idle_for_seconds": duration(one.idle_for.as_ref()).map(|time| time.as_secs_f64()),
+        })
+    });
+    json!({
+        "node_id": node,
+        "address": client.address,
+        "user": (!client.user.is_empty()).then_some(&client.user),
+        "connected_for_seconds": connected_for.map(|time| time.as_secs_f64()),
+        "program": client.program,
+        "calls": client.calls,
+        "publishes": client.publishes,
+        "destinations": destinations.collect::<Vec<_>>(),
+        "consumers": consumers.collect::<Vec<_>>(),
+    })
+}

@@ -1,0 +1,44 @@
+//! `ticketrail cluster`: look at the nodes, change who belongs to them.
+
+mod can_stop;
+mod clients;
+mod comes_back;
+mod members;
+mod openness;
+mod status;
+mod tls;
+mod upgrade;
+
+use crate::args::Cluster;
+use crate::failure::Result;
+use crate::invocation::Context;
+
+pub use status::by_role;
+pub(super) use status::{ask_members, refused_json};
+
+pub(super) async fn run(context: &Context, verb: Cluster) -> Result {
+    match verb {
+        Cluster::Status { watch: false } => status::show(context).await,
+        Cluster::Status { watch: true } => status::watch(context).await,
+        Cluster::CanStop {
+            node,
+            wait,
+            ignore_files,
+        } => can_stop::run(context, node, wait, ignore_files).await,
+        Cluster::Clients {
+            queue,
+            publishes_to,
+        } => clients::run(context, queue.as_deref(), publishes_to.as_deref()).await,
+        Cluster::Tls { change } => tls::run(context, change).await,
+        Cluster::Add {
+            node,
+            peer,
+            client,
+            wait,
+        } => members::add(context, node, &client, &peer, wait).await,
+        Cluster::Promote { node, wait } => members::promote(context, node, wait).await,
+        Cluster::Demote { node } => members::demote(context, node).await,
+        Cluster::Remove { node } => members::remove(context, node).await,
+        Cluster::Transfer { node } => members::transfer(context, node).await,
+    }
+}

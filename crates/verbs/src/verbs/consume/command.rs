@@ -1,0 +1,289 @@
+//! Commands in sessions of their own, which have a time limit.
+//!
+//! Ctrl-C goes to the terminal's foreground processes. A command is not among them, so one that has started can finish. Its
+//! session also lets us stop everything that it started.
+
+use std::collections::BTreeSet;
+use std::process::{ExitStatus, Stdio};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+use std::{fmt, io};
+
+use ticketrail_client::CancellationToken;
+use ticketrail_views::text::units::show_duration;
+use tokio::io::AsyncWriteExt;
+use tokio::process::{Child, Command};
+use tokio::time::{sleep, timeout};
+
+use super::relay::Relay;
+use crate::process::child::stop_with_parent;
+
+/// How long a command may take to end by itself when its time is over.
+const END_MAX: Duration = Duration::from_secs(5);
+/// How often to check meanwhile whether it has exited.
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+/// The open files of this process for one command: its three streams, both ends of them while it starts, and the process itself.
+const FILES_PER_COMMAND: libc::rlim_t = 8;
+/// The open files for everything else.
+const FILES_BESIDES: libc::rlim_t = 64;
+
+/// How a command ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Ended {
+    Code(i32),
+    BySignal,
+    /// It exceeded this time limit, and was stopped.
+    After(Duration),
+    /// It ended with 0, but its standard output could not be passed on.
+    OutputLost,
+}
+
+/// A command that has ended.
+#[derive(Debug)]
+pub(super) struct Ran {
+    pub(super) ended: Ended,
+    last_line: Option<String>,
+}
+
+impl Ran {
+    /// Why the command failed: its last line of output, unless this process knows better.
+    pub(super) fn reason(&self) -> String {
+        match (self.ended, &self.last_line) {
+            (Ended::Code(_) | Ended::BySignal, Some(line)) => line.clone(),
+            (ended, _) => format!("the command {ended}"),
+        }
+    }
+}
+
+/// The commands that run, by their process groups.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Commands(Arc<Mutex<BTreeSet<libc::pid_t>>>);
+
+impl Commands {
+    /// Runs a command with this input and a time limit.
+    pub(super) async fn run(
+        &self,
+        mut command: Command,
+        input: &[u8],
+        limit: Duration,
+    ) -> io::Result<Ran> {
+        let mut relay = Relay::attach(&mut command)?;
+        command.stdin(Stdio::piped()).kill_on_drop(true);
+        in_own_session(&mut command);
+        stop_with_parent(&mut command);
+        let child = command.spawn()?;
+        drop(command);
+        let has_ended = CancellationToken::new();
+        let ending = async {
+            let _at_the_end = has_ended.clone().drop_guard();
+            self.wait_for(child, input, limit).await
+        };
+        // A reader that blocks the output holds the message no longer than a command that hangs.
+        let passing = relay.pass_on_until(has_ended.cancelled());
+        let passing = timeout(limit.saturating_add(2 * END_MAX), passing);
+        let (ended, passed) = tokio::join!(ending, passing);
+        let ended = match ended? {
+            Ended::Code(0) if passed.is_err() || relay.is_output_lost() => Ended::OutputLost,
+            ended => ended,
+        };
+        let last_line = (ended != Ended::Code(0))
+            .then(|| relay.last_line())
+            .flatten();
+        Ok(Ran { ended, last_line })
+    }
+
+    async fn wait_for(&self, mut child: Child, input: &[u8], limit: Duration) -> io::Result<Ended> {
+        let group = self.add(&child);
+        match timeout(limit, end_of(&mut child, input)).await {
+            Ok(status) => Ok(status?.code().map_or(Ended::BySignal, Ended::Code)),
+            Err(_) => {
+                group.end(&mut child).await?;
+                Ok(Ended::After(limit))
+            }
+        }
+    }
+
+    /// Kills all running commands and the processes that they started.
+    pub(super) fn kill(&self) {
+        for group in self.lock().iter() {
+            signal(*group, libc::SIGKILL);
+        }
+    }
+
+    fn add(&self, child: &Child) -> Group<'_> {
+        let id = child.id().and_then(|id| libc::pid_t::try_from(id).ok());
+        let id = id.expect("a process that was not waited for has a number");
+        self.lock().insert(id);
+        Group { id, commands: self }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeSet<libc::pid_t>> {
+        self.0
+            .lock()
+            .expect("nothing panics while it holds this lock")
+    }
+}
+
+/// Raises the open-file limit as far as this many concurrent commands need, and no further: they inherit it.
+pub(super) fn allow_files_for(commands: u16) {
+    let wanted = FILES_BESIDES + FILES_PER_COMMAND * libc::rlim_t::from(commands);
+    let mut limit = libc::rlimit {
+        rlim_cur: libc::RLIM_INFINITY,
+        rlim_max: libc::RLIM_INFINITY,
+    };
+    // SAFETY: both calls use a value of ours that lives through them. If one fails, the limit is as it was.
+    unsafe {
+        libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit);
+        if limit.rlim_cur < wanted {
+            limit.rlim_cur = wanted.min(limit.rlim_max);
+            libc::setrlimit(libc::RLIMIT_NOFILE, &raw const limit);
+        }
+    }
+}
+
+/// Starts a command as the first process of a session, and of a process group of the same number.
+///
+/// The command then has no terminal, so a password prompt fails at once. In the background of our terminal it would be
+/// stopped, and hang.
+pub(super) fn in_own_session(command: &mut Command) {
+    // SAFETY: setsid is async-signal-safe and touches no memory of the parent.
+    unsafe {
+        command.pre_exec(|| match libc::setsid() {
+            -1 => Err(io::Error::last_os_error()),
+            _ => Ok(()),
+        });
+    }
+}
+
+/// Gives a command its input, of which it need not read anything, and waits for its end.
+async fn end_of(child: &mut Child, input: &[u8]) -> io::Result<ExitStatus> {
+    let stdin = child.stdin.take();
+    let feeding = async move {
+        if let Some(mut stdin) = stdin {
+            // The command may exit without reading all of its input.
+            let _ = stdin.write_all(input).await;
+        }
+        std::future::pending::<io::Result<ExitStatus>>().await
+    };
+    tokio::select! {
+        status = child.wait() => status,
+        status = feeding => status,
+    }
+}
+
+/// A command that runs, and all that it started.
+struct Group<'a> {
+    id: libc::pid_t,
+    commands: &'a Commands,
+}
+
+impl Group<'_> {
+    /// Asks all processes of the group to exit, and kills those that remain after a while.
+    async fn end(&self, child: &mut Child) -> io::Result<()> {
+        signal(self.id, libc::SIGTERM);
+        let all_ended = async {
+            child.wait().await?;
+            // What the shell started may take longer than the shell.
+            while signal(self.id, 0) {
+                sleep(LOOK_EVERY).await;
+            }
+            io::Result::Ok(())
+        };
+        if let Ok(ended) = timeout(END_MAX, all_ended).await {
+            return ended;
+        }
+        signal(self.id, libc::SIGKILL);
+        child.wait().await.map(drop)
+    }
+}
+
+impl Drop for Group<'_> {
+    fn drop(&mut self) {
+        self.commands.lock().remove(&self.id);
+    }
+}
+
+/// Sends a signal to a process group; 0 only probes. Returns whether the group has any process.
+fn signal(group: libc::pid_t, number: libc::c_int) -> bool {
+    // SAFETY: it touches no memory. The group has the number of a process that we started, which no other process gets
+    // while anybody is left in the group.
+    unsafe { libc::kill(-group, number) == 0 }
+}
+
+impl fmt::Display for Ended {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Code(code) => write!(f, "ended with {code}"),
+            Self::BySignal => write!(f, "was killed"),
+            Self::OutputLost => write!(f, "ended with 0, but its output could not be written"),
+            Self::After(limit) => {
+                let limit = show_duration(*limit);
+                write!(f, "did not end within {limit} (--job-timeout)")
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    async fn run(line: &str, input: &[u8], limit: Duration) -> Ended {
+        ran(line, input, limit).await.ended
+    }
+
+    async fn ran(line: &str, input: &[u8], limit: Duration) -> Ran {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", line]);
+        let commands = Commands::default();
+        let ran = commands.run(shell, input, limit).await.unwrap();
+        assert!(commands.lock().is_empty());
+        ran
+    }
+
+    #[tokio::test]
+    async fn it_is_told_how_a_command_ended() {
+        let limit = 60 * SECOND;
+        assert_eq!(run("grep -q x", b"x", limit).await, Ended::Code(0));
+        assert_eq!(run("grep -q x", b"y", limit).await, Ended::Code(1));
+        assert_eq!(run("kill -KILL $$", b"", limit).await, Ended::BySignal);
+        // More than a pipe holds, and nobody reads it.
+        let input = vec![b'x'; 1 << 20];
+        assert_eq!(run("exit 3", &input, limit).await, Ended::Code(3));
+    }
+
+    #[tokio::test]
+    async fn a_command_has_no_terminal_that_could_stop_it() {
+        let begins_a_session = "read -r _ _ _ _ _ session _ </proc/$$/stat; test $session = $$";
+        let ended = run(begins_a_session, b"", 60 * SECOND).await;
+        assert_eq!(ended, Ended::Code(0));
+        let ended = run(": </dev/tty", b"", 60 * SECOND).await;
+        assert!(
+            !matches!(ended, Ended::Code(0) | Ended::After(_)),
+            "{ended}"
+        );
+    }
+
+    #[tokio::test]
+    async fn its_last_words_are_the_reason_unless_it_hung() {
+        let reason = async |line, limit| ran(line, b"", limit).await.reason();
+        let limit = 60 * SECOND;
+        assert_eq!(reason("echo no gas >&2; exit 1", limit).await, "no gas");
+        assert_eq!(reason("exit 3", limit).await, "the command ended with 3");
+        let hung = "the command did not end within 100ms (--job-timeout)";
+        assert_eq!(
+            reason("echo begun >&2; sleep 1000", SECOND / 10).await,
+            hung
+        );
+    }
+
+    #[tokio::test]
+    async fn a_command_that_hangs_is_ended() {
+        let limit = SECOND / 10;
+        assert_eq!(run("sleep 1000", b"", limit).await, Ended::After(limit));
+        let text = "did not end within 1s (--job-timeout)";
+        assert_eq!(Ended::After(SECOND).to_string(), text);
+    }
+}

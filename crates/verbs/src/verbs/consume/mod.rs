@@ -1,0 +1,204 @@
+//! `ticketrail consume`: print messages as they come, or hand them to a command.
+
+mod acknowledge;
+mod command;
+mod exclusive;
+mod exec;
+mod key_order;
+mod last_line;
+mod pace;
+mod relay;
+mod variables;
+mod view;
+
+use std::time::Duration;
+
+use ticketrail_client::proto::{Queue, Right};
+use ticketrail_client::{CancellationToken, Consumer, Leased, Settling};
+use ticketrail_views::text::units::{plural, show_count};
+
+use super::receive::is_settled;
+use crate::args::Consume;
+use crate::failure::{Failure, Result};
+use crate::invocation::Context;
+use crate::invocation::rights::may_here;
+use crate::process::signals;
+use crate::queues::fate::Fates;
+use crate::queues::source::Source;
+use crate::show::{duration, message, remark};
+use command::Commands;
+use exec::Work;
+use key_order::KeyOrder;
+
+/// The largest prefetch that is chosen here.
+const PREFETCH_MAX: u32 = 10_000;
+/// The lease duration that is assumed if the queue's own cannot be fetched.
+const LEASE: Duration = Duration::from_secs(30);
+
+pub(super) async fn run(context: &Context, mut args: Consume) -> Result {
+    // Viewing would keep the messages for other consumers, and an exclusive queue has none.
+    args.ack |= args.exclusive && args.exec.is_none();
+    let commands = Commands::default();
+    let running = commands.clone();
+    let stop = signals::watch(move || running.kill());
+    let Some(started) = stop.run_until_cancelled(start(context, &args)).await else {
+        return all_counted(&args, 0);
+    };
+    let consumer = started?;
+    let mut lost = None;
+    if args.exclusive {
+        args.queue = consumer.queue().name();
+        lost = Some(exclusive::watch(context, consumer.queue(), &stop));
+    }
+    let done = consume(context, &args, consumer, commands, &stop).await;
+    if lost.is_some_and(|lost| lost.is_cancelled()) {
+        return Err(exclusive::lost(&args.queue));
+    }
+    let done = done?;
+    if args.idle.is_some() && !args.exclusive && !stop.is_cancelled() {
+        tell_delayed(context, &source(&args)).await;
+    }
+    all_counted(&args, done)
+}
+
+async fn start(context: &Context, args: &Consume) -> Result<Consumer> {
+    let usual_name = || format!("ticketrail consume ({})", std::process::id());
+    let mut consumer = context
+        .client
+        .consumer(&args.queue)
+        .group(source(args).group)
+        .exclusive(args.exclusive)
+        .prefetch(prefetch(args))
+        .auto_extend(true)
+        .name(args.name.clone().unwrap_or_else(usual_name))
+        .wait_for_ready(false)
+        .give_up_after(context.global.timeout);
+    if let Some(bytes) = args.prefetch_bytes {
+        consumer = consumer.prefetch_bytes(bytes);
+    }
+    if let Some(messages) = args.key_prefetch {
+        consumer = consumer.key_prefetch(messages);
+    }
+    if let Some(priority) = args.consumer_priority {
+        consumer = consumer.priority(priority);
+    }
+    let started = consumer.start().await;
+    started.map_err(|error| exclusive::refused(&args.queue, error))
+}
+
+/// Returns how many messages were handled.
+async fn consume(
+    context: &Context,
+    args: &Consume,
+    consumer: Consumer,
+    commands: Commands,
+    stop: &CancellationToken,
+) -> Result<u64> {
+    // If the lookup fails, default settings are assumed: they only affect what is reported.
+    let source = source(args);
+    // A user who may publish may have an exclusive queue, without a permission on its name.
+    let queue =
+        match !args.exclusive || may_here(&context.client, Right::Watch, &args.queue, "").await {
+            true => source.get(&context.client).await.unwrap_or_default(),
+            false => Queue::default(),
+        };
+    if queue.paused {
+        remark(&super::queue::paused(&source));
+    }
+    super::queue::tell_blocked(context, &source, &queue).await;
+    match (&args.exec, args.ack) {
+        (Some(command), _) => {
+            let settings = queue.settings.unwrap_or_default();
+            let lease = duration(settings.lease_duration.as_ref()).unwrap_or(LEASE);
+            let keys = KeyOrder::new((args.key_prefetch > Some(1)).then_some(lease));
+            let fates = Fates::new(&context.client, &source, settings);
+            let work = Work::new(&context.global, args, command, commands, fates, keys);
+            work.run(consumer, stop).await
+        }
+        (None, true) => acknowledge::run(context, args, prefetch(args), consumer, stop).await,
+        (None, false) => view::run(context, args, prefetch(args), consumer, stop).await,
+    }
+}
+
+/// A signal is the usual end of a consumer, but a failure if it has handled fewer messages than --count asks for.
+fn all_counted(args: &Consume, done: u64) -> Result {
+    match (args.count, signals::first()) {
+        (Some(count), Some(by)) if done < count => Err(Failure::Stopped {
+            by,
+            text: format!(
+                "stopped after {} of {} message{}",
+                show_count(done),
+                show_count(count),
+                plural(count)
+            ),
+        }),
+        _ => Ok(()),
+    }
+}
+
+/// Reports the delayed messages, because an idle exit looks as if all work was done.
+async fn tell_delayed(context: &Context, source: &Source) {
+    // The command has succeeded, so a failure of this lookup is ignored.
+    let stats = source.calls(&context.client).stats().await;
+    let stats = stats.unwrap_or_default();
+    if let Some(text) = super::queue::keys::all_wait(context, source, &stats) {
+        remark(&text);
+    }
+    let delayed = stats.delayed;
+    if delayed > 0 {
+        remark(&format!(
+            "{} message{} of {source} will be ready after a while",
+            show_count(delayed),
+            plural(delayed)
+        ));
+    }
+}
+
+fn source(args: &Consume) -> Source {
+    Source::given(&args.queue, &args.in_group)
+}
+
+fn prefetch(args: &Consume) -> u32 {
+    let wanted = match (&args.exec, args.ack) {
+        (Some(_), _) => u32::from(args.jobs) * args.key_prefetch.unwrap_or(1),
+        (None, true) => acknowledge::PREFETCH,
+        (None, false) => return view::held_max(args),
+    };
+    let count = args
+        .count
+        .map_or(wanted, |count| u32::try_from(count).unwrap_or(u32::MAX));
+    args.prefetch
+        .unwrap_or_else(|| wanted.min(count).clamp(1, PREFETCH_MAX))
+}
+
+/// A message as it is printed.
+fn printed(context: &Context, args: &Consume, delivery: &Leased) -> Vec<u8> {
+    message::printed(delivery, (context.show, args.raw), message::delivery_line)
+}
+
+/// Whether the output is exactly one body and nothing else.
+fn is_only(args: &Consume) -> bool {
+    args.raw && args.count == Some(1)
+}
+
+/// Releases messages without counting their deliveries, and returns their number.
+async fn give_back(held: impl Iterator<Item = Leased>) -> u64 {
+    let releases: Vec<Settling> = held.map(Leased::release).collect();
+    let mut given_back = 0;
+    for release in releases {
+        given_back += u64::from(release.await.is_ok_and(is_settled));
+    }
+    given_back
+}
+
+/// Fails if any settlement came too late.
+fn all_in_time(lost: u64) -> Result {
+    match lost {
+        0 => Ok(()),
+        lost => Err(Failure::Refused(format!(
+            "{} message{} could not be settled: the lease had ended, and they may be delivered again",
+            show_count(lost),
+            plural(lost)
+        ))),
+    }
+}

@@ -1,0 +1,142 @@
+//! A command's environment variables: its parent's connection settings, and everything about its message but the body.
+
+use std::ffi::OsString;
+
+use ticketrail_client::{Delivery, Login};
+use tokio::process::Command;
+
+use crate::args::{By, Global, Origin};
+use crate::contexts::LOGIN_VARIABLES;
+use crate::process::variables::{HEADER, OF_A_MESSAGE, is_of_a_message};
+use crate::queues::source::Source;
+use crate::show::message::header_text;
+
+const PASSWORD_FILE: &str = "TICKETRAIL_PASSWORD_FILE";
+
+/// Gives a command its variables. `with_secret`: it may have a token or a password itself.
+pub(super) fn set(
+    command: &mut Command,
+    global: &Global,
+    with_secret: bool,
+    source: &Source,
+    delivery: &Delivery,
+) {
+    for (name, _) in std::env::vars_os() {
+        if name.to_str().is_some_and(is_of_a_message) {
+            command.env_remove(name);
+        }
+    }
+    command
+        .env("TICKETRAIL_ENDPOINTS", &global.endpoints)
+        .env("TICKETRAIL_NAMESPACE", &global.namespace);
+    let has_password_file = std::env::var_os(PASSWORD_FILE).is_some_and(|path| !path.is_empty());
+    let login = HandedOn::of(global, with_secret, has_password_file);
+    if !login.keeps_variables {
+        for name in LOGIN_VARIABLES {
+            command.env_remove(name);
+        }
+    }
+    command.envs(login.variable);
+    let context = global.context.clone().filter(|_| login.names_context);
+    for (name, value) in [
+        ("TICKETRAIL_CONTEXT", &context),
+        ("TICKETRAIL_CA", &global.ca),
+        ("TICKETRAIL_SERVER_NAME", &global.server_name),
+    ] {
+        match value {
+            Some(value) => command.env(name, value),
+            None => command.env_remove(name),
+        };
+    }
+    let message = delivery.message();
+    let properties = message.properties().cloned().unwrap_or_default();
+    let values: [String; OF_A_MESSAGE.len()] = [
+        delivery.message_id().to_string(),
+        source.queue.clone(),
+        source.group.clone(),
+        delivery.offset().to_string(),
+        delivery.delivery_count().to_string(),
+        delivery.exchange().to_owned(),
+        delivery.routing_key().to_owned(),
+        properties.reply_to,
+        properties.correlation_id,
+        properties.content_type,
+        properties.group_key,
+        properties.deduplication_id,
+    ];
+    let own = OF_A_MESSAGE.map(str::to_owned).into_iter().zip(values);
+    let headers = message.headers();
+    let headers = headers.map(|(key, value)| (header_name(key), header_text(&value)));
+    // The environment cannot hold a zero byte; it stays in the message.
+    command.envs(own.chain(headers).filter(|(_, text)| !text.contains('\0')));
+}
+
+/// What a command gets of its parent's login. Commands log their environment, and so do the programs that they start.
+struct HandedOn {
+    /// Whether the command inherits the login variables of this process.
+    keeps_variables: bool,
+    variable: Option<(&'static str, OsString)>,
+    names_context: bool,
+}
+
+impl HandedOn {
+    fn of(global: &Global, with_secret: bool, has_password_file: bool) -> Self {
+        let chosen = &global.login;
+        let mut handed = Self {
+            keeps_variables: false,
+            variable: None,
+            // Apart from the login, the other variables say all that the context said, also to programs that know no contexts.
+            names_context: follows_context(global),
+        };
+        match (&chosen.login, chosen.origin) {
+            (None, _) => {}
+            (Some(Login::TokenFile(path)), _) => {
+                // The command may change its folder.
+                let path = std::path::absolute(path).unwrap_or_else(|_| path.clone());
+                handed.variable = Some(("TICKETRAIL_TOKEN_FILE", path.into()));
+            }
+            (Some(Login::Token(token)), _) if with_secret => {
+                handed.variable = Some(("TICKETRAIL_TOKEN", token.into()));
+            }
+            (Some(_), Origin::Context) => handed.names_context = chosen.keeps_namespace,
+            (Some(Login::Certificate { .. }), _) => handed.keeps_variables = true,
+            (Some(Login::Password { .. }), _) if with_secret || has_password_file => {
+                handed.keeps_variables = true;
+            }
+            // With the context, the command would act as another user than its parent.
+            (Some(_), _) => handed.names_context = false,
+        }
+        handed
+    }
+}
+
+/// Whether a command is to read the context again, whose CA may be replaced meanwhile. A named context wins over the variables, so
+/// it is handed on only if no option has changed what it says.
+fn follows_context(global: &Global) -> bool {
+    let given = global.given;
+    let options = [
+        given.endpoints,
+        given.ca,
+        given.server_name,
+        given.namespace,
+    ];
+    global.ca.is_some() && options == [By::Nobody; 4]
+}
+
+fn header_name(key: &str) -> String {
+    let upper = key.chars().map(|c| match c.is_ascii_alphanumeric() {
+        true => c.to_ascii_uppercase(),
+        false => '_',
+    });
+    format!("{HEADER}{}", upper.collect::<String>())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn header_names_fit_the_environment() {
+        assert_eq!(header_name("trace-id.v2"), "TICKETRAIL_HEADER_TRACE_ID_V2");
+    }
+}

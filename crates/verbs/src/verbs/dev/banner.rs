@@ -1,0 +1,141 @@
+//! What `dev` shows when its cluster is up.
+
+use std::collections::BTreeMap;
+
+use ticketrail_client::parse_endpoints;
+use ticketrail_client::proto::{GetClusterResponse, NodeRole};
+use ticketrail_views::text::units::plural;
+
+use super::plan::Plan;
+use crate::contexts;
+use crate::show::{self, quoted};
+
+pub(super) const KEYS: &str =
+    "k 2 kills node 2, r 2 starts it again, s shows the nodes, q quits; each with Enter";
+
+/// `console`: where its pages are, or why there are none.
+pub(super) fn text(
+    plan: &Plan,
+    seen: &GetClusterResponse,
+    pids: &BTreeMap<u64, u32>,
+    console: &str,
+) -> String {
+    let program = program();
+    let count = *plan.ids().end();
+    let mut lines = vec![
+        format!(
+            "Ticketrail {}: {count} node{} on this machine, data and logs in {}",
+            env!("CARGO_PKG_VERSION"),
+            plural(count),
+            plan.data_dir().display()
+        ),
+        String::new(),
+        table(plan, seen, pids),
+        String::new(),
+        console.to_owned(),
+        String::new(),
+    ];
+    let is_elsewhere = |endpoints: &str| parse_endpoints(endpoints).ok() != Some(plan.endpoints());
+    let context = contexts::current().filter(|(_, endpoints)| is_elsewhere(endpoints));
+    let context = context.map(|(name, _)| name);
+    let endpoints = (!plan.is_default() || context.is_some()).then(|| plan.endpoints_short());
+    let exports = plan.secure().into_iter().flat_map(|files| {
+        [
+            ("TICKETRAIL_CA", files.ca()),
+            ("TICKETRAIL_TOKEN_FILE", files.token()),
+        ]
+    });
+    let exports: Vec<_> = exports.collect();
+    let mut variables = contexts::overriding_variables();
+    variables.retain(|name| exports.iter().all(|(exported, _)| exported != name));
+    lines.extend(way_here(
+        context.as_deref(),
+        &variables,
+        endpoints.as_deref(),
+    ));
+    for (name, file) in exports {
+        // The other terminal may be in another folder.
+        let file = std::path::absolute(&file).unwrap_or(file);
+        lines.push(format!(
+            "  export {name}={}",
+            quoted(&file.display().to_string())
+        ));
+    }
+    for line in [
+        "queue create hello",
+        "publish hello 'first message'",
+        "receive hello --ack",
+        "cluster status",
+    ] {
+        lines.push(format!("  {program} {line}"));
+    }
+    lines.extend([String::new(), format!("Here: {KEYS}.")]);
+    lines.join("\n")
+}
+
+/// What to type first, so that commands reach this cluster and no other. `context` is current and leads elsewhere.
+fn way_here(context: Option<&str>, variables: &[&str], endpoints: Option<&str>) -> Vec<String> {
+    let mut lines = Vec::from_iter(context.map(|name| {
+        format!("Warning: commands go to the current context `{name}`, not here, unless you set the variable below.")
+    }));
+    lines.push("Try in another terminal:".to_owned());
+    let unwanted = variables
+        .iter()
+        .filter(|name| **name != "TICKETRAIL_ENDPOINTS");
+    lines.extend(unwanted.map(|name| format!("  unset {name}")));
+    lines.extend(endpoints.map(|list| format!("  export TICKETRAIL_ENDPOINTS={list}")));
+    lines
+}
+
+pub(super) fn table(plan: &Plan, seen: &GetClusterResponse, pids: &BTreeMap<u64, u32>) -> String {
+    let mut table = show::table(&["NODE", "ROLE", "#PID", "CLIENTS", "PEERS", "METRICS", "LOG"]);
+    for id in plan.ids() {
+        let role = seen
+            .nodes
+            .iter()
+            .find(|node| node.node_id == id)
+            .map(|node| node.role());
+        let role = match role {
+            _ if !pids.contains_key(&id) => "down",
+            _ if seen.leader_node_id == id => "leader",
+            Some(NodeRole::Candidate) => "candidate",
+            Some(NodeRole::Learner) => "learner",
+            _ => "follower",
+        };
+        table.add_row([
+            id.to_string(),
+            role.to_owned(),
+            pids.get(&id).map_or_else(|| "-".to_owned(), u32::to_string),
+            plan.endpoint(id),
+            plan.peer_address(id),
+            plan.metrics_address(id),
+            plan.log_file(id).display().to_string(),
+        ]);
+    }
+    show::lines(&table)
+}
+
+/// How this program was called, so that the lines can be pasted.
+fn program() -> String {
+    let called = std::env::args().next().unwrap_or_default();
+    if called.contains('/') {
+        called
+    } else {
+        "ticketrail".to_owned()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_would_lead_commands_elsewhere_is_undone_first() {
+        let heading = "Try in another terminal:";
+        assert_eq!(way_here(None, &["TICKETRAIL_ENDPOINTS"], None), [heading]);
+        let lines = way_here(Some("prod"), &["TICKETRAIL_CA"], Some("a:1"));
+        assert!(lines[0].contains("context `prod`"), "{lines:?}");
+        let typed = ["  unset TICKETRAIL_CA", "  export TICKETRAIL_ENDPOINTS=a:1"];
+        assert_eq!(lines[2..], typed);
+    }
+}

@@ -1,0 +1,155 @@
+//! One node process and the task that owns it.
+
+use std::fs::OpenOptions;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+use std::process::{ExitStatus, Stdio};
+
+use tokio::process::{Child, Command};
+use tokio::sync::mpsc;
+
+use super::plan::Plan;
+use crate::failure::{Failure, Result};
+use crate::process::child::stop_with_parent;
+
+/// On Linux the file that a process was started from, whatever has become of its name.
+const RUNNING_PROGRAM: &str = "/proc/self/exe";
+
+/// A running node.
+#[derive(Debug)]
+pub(super) struct Process {
+    pub(super) pid: u32,
+    orders: mpsc::Sender<Order>,
+}
+
+/// What the owner of the process is asked to do.
+#[derive(Debug)]
+enum Order {
+    Terminate,
+    Kill,
+}
+
+/// A node is gone.
+#[derive(Debug)]
+pub(super) struct Exit {
+    pub(super) id: u64,
+    /// `was killed by signal 9`.
+    pub(super) how: String,
+    /// It ended with an error of its own, which its log has.
+    pub(super) failed: bool,
+}
+
+impl Process {
+    /// Asks it to stop.
+    pub(super) async fn terminate(&self) {
+        // If the owner is gone, so is the process.
+        let _ = self.orders.send(Order::Terminate).await;
+    }
+
+    /// Kills it at once.
+    pub(super) async fn kill(&self) {
+        let _ = self.orders.send(Order::Kill).await;
+    }
+}
+
+/// Starts a node as a process of its own, running this very program.
+pub(super) fn start(plan: &Plan, id: u64, exits: mpsc::Sender<Exit>) -> Result<Process> {
+    let path = plan.log_file(id);
+    let local = |error: std::io::Error| Failure::local(path.display(), error);
+    let log = OpenOptions::new()
+        .create(true)
+        .append(true)
+        .open(&path)
+        .map_err(local)?;
+    let mut command = this_program()?;
+    command
+        .arg("serve")
+        .args(["--node-id", &id.to_string()])
+        .args(["--listen", &plan.client_address(id)])
+        .args(["--peer-listen", &plan.peer_address(id)])
+        .args(["--metrics-listen", &plan.metrics_address(id)])
+        .arg("--data-dir")
+        .arg(plan.node_dir(id))
+        .args(["--bootstrap", &plan.bootstrap()])
+        .args(["--cluster-id", plan.cluster_id()])
+        .env_remove("TICKETRAIL_CONFIG")
+        .env_remove("TICKETRAIL_TLS_CERTIFICATE")
+        .env_remove("TICKETRAIL_TLS_KEY")
+        .env_remove("TICKETRAIL_TLS_CA")
+        .env_remove("TICKETRAIL_TLS_REQUIRE")
+        .stdin(Stdio::null())
+        .stdout(log.try_clone().map_err(local)?)
+        .stderr(log)
+        // Ctrl-C at the terminal is for us; we stop the nodes in our own time.
+        .process_group(0)
+        .kill_on_drop(true);
+    if let Some(files) = plan.secure() {
+        command.arg("--config").arg(files.settings(id));
+    }
+    stop_with_parent(&mut command);
+    let child = command
+        .spawn()
+        .map_err(|error| Failure::local("its process", error))?;
+    let pid = child.id().unwrap_or_default();
+    let (orders, inbox) = mpsc::channel(4);
+    tokio::spawn(own(id, child, inbox, exits));
+    Ok(Process { pid, orders })
+}
+
+/// The program that runs here, also when an installation has replaced or removed its file since.
+fn this_program() -> Result<Command> {
+    let path = std::env::current_exe().map_err(|error| Failure::local("this program", error))?;
+    let file = |path: &Path| path.metadata().ok().map(|file| (file.dev(), file.ino()));
+    let running = file(Path::new(RUNNING_PROGRAM));
+    // Prefer the real path: otherwise `ps` shows the process as `exe`.
+    if running.is_none() || running == file(&path) {
+        return Ok(Command::new(path));
+    }
+    let mut command = Command::new(RUNNING_PROGRAM);
+    command.arg0(std::env::args_os().next().unwrap_or_default());
+    Ok(command)
+}
+
+/// Waits for the process. Only this task signals it, because the pid is valid only until the process is reaped.
+async fn own(
+    id: u64,
+    mut child: Child,
+    mut inbox: mpsc::Receiver<Order>,
+    exits: mpsc::Sender<Exit>,
+) {
+    let status = loop {
+        tokio::select! {
+            status = child.wait() => break status,
+            Some(order) = inbox.recv() => match order {
+                Order::Terminate => terminate(&child),
+                // The process may have just died by itself; the wait reports that.
+                Order::Kill => drop(child.start_kill()),
+            },
+        }
+    };
+    let code = status.as_ref().ok().and_then(ExitStatus::code);
+    let failed = code.is_some_and(|code| code != 0);
+    let how = match status {
+        Ok(status) => describe(status),
+        Err(error) => format!("cannot be waited for: {error}"),
+    };
+    // During shutdown the receiver is gone.
+    let _ = exits.send(Exit { id, how, failed }).await;
+}
+
+fn describe(status: ExitStatus) -> String {
+    use std::os::unix::process::ExitStatusExt;
+    match (status.code(), status.signal()) {
+        (Some(code), _) => format!("ended with exit code {code}"),
+        (None, Some(signal)) => format!("was killed by signal {signal}"),
+        (None, None) => "ended".to_owned(),
+    }
+}
+
+fn terminate(child: &Child) {
+    let Some(pid) = child.id().and_then(|pid| libc::pid_t::try_from(pid).ok()) else {
+        return;
+    };
+    // SAFETY: kill has no memory effects; the pid is that of our own child, which was not waited for.
+    unsafe { libc::kill(pid, libc::SIGTERM) };
+}

@@ -1,0 +1,317 @@
+//! Which nodes there are, where they listen, and where their files are.
+
+use std::fs;
+use std::io::{ErrorKind, Read, Seek, SeekFrom};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+use ticketrail_client::{ClientOptions, Login};
+
+use crate::args::Dev;
+use crate::failure::{Failure, Result};
+use crate::server::NewToken;
+use crate::verbs::init::local::SecureFiles;
+
+/// The offset from a client port to its peer port.
+const PEER_PORTS: u16 = 100;
+/// The offset from a client port to its metrics port.
+const METRICS_PORTS: u16 = 200;
+/// The offset from the first client port to the console's port.
+const CONSOLE_PORT: u16 = 90;
+/// How much of a log is shown when a node does not start.
+const TAIL_BYTES: u64 = 4 * 1024;
+const TAIL_LINES: usize = 12;
+
+#[derive(Debug)]
+pub(super) struct Plan {
+    nodes: u16,
+    base_port: u16,
+    data_dir: PathBuf,
+    cluster_id: String,
+    /// Only with --secure.
+    secure: Option<SecureFiles>,
+}
+
+impl Plan {
+    /// Plans a new cluster, or goes on with the one in the data directory; checks that the ports are free.
+    pub(super) fn make(args: &Dev, new_token: NewToken) -> Result<Self> {
+        let mut plan = Self {
+            nodes: args.nodes,
+            base_port: args.base_port,
+            data_dir: args.data_dir.clone(),
+            cluster_id: String::new(),
+            secure: None,
+        };
+        let remembered = plan.remembered_id(args.secure)?;
+        for id in plan.ids() {
+            plan.check_port(plan.client_port(id))?;
+            plan.check_port(plan.peer_port(id))?;
+            plan.check_port(plan.metrics_port(id))?;
+        }
+        // Done only after the checks, so that the same folder can be retried with other ports.
+        plan.cluster_id = match remembered {
+            Some(id) => id,
+            None => plan.new_id(args.secure)?,
+        };
+        if args.secure {
+            plan.secure = Some(SecureFiles::in_folder(
+                &plan.data_dir,
+                plan.nodes.into(),
+                new_token,
+            )?);
+        }
+        Ok(plan)
+    }
+
+    pub(super) fn ids(&self) -> std::ops::RangeInclusive<u64> {
+        1..=u64::from(self.nodes)
+    }
+
+    pub(super) fn has(&self, id: u64) -> bool {
+        self.ids().contains(&id)
+    }
+
+    pub(super) fn data_dir(&self) -> &Path {
+        &self.data_dir
+    }
+
+    pub(super) fn node_dir(&self, id: u64) -> PathBuf {
+        self.data_dir.join(format!("node-{id}"))
+    }
+
+    pub(super) fn log_file(&self, id: u64) -> PathBuf {
+        self.data_dir.join(format!("node-{id}.log"))
+    }
+
+    pub(super) fn client_address(&self, id: u64) -> String {
+        format!("127.0.0.1:{}", self.client_port(id))
+    }
+
+    pub(super) fn peer_address(&self, id: u64) -> String {
+        format!("127.0.0.1:{}", self.peer_port(id))
+    }
+
+    pub(super) fn metrics_address(&self, id: u64) -> String {
+        format!("127.0.0.1:{}", self.metrics_port(id))
+    }
+
+    pub(super) fn console_address(&self) -> SocketAddr {
+        (Ipv4Addr::LOCALHOST, self.base_port + CONSOLE_PORT).into()
+    }
+
+    pub(super) fn secure(&self) -> Option<&SecureFiles> {
+        self.secure.as_ref()
+    }
+
+    /// The options of a client without a login.
+    pub(super) fn options(&self) -> ClientOptions {
+        match &self.secure {
+            Some(files) => ClientOptions::new().ca_file(files.ca()),
+            None => ClientOptions::new(),
+        }
+    }
+
+    /// The options of a client that may do everything.
+    pub(super) fn admin_options(&self) -> ClientOptions {
+        match self.secure.as_ref().map(SecureFiles::token) {
+            Some(token) if token.exists() => self.options().login(Login::TokenFile(token)),
+            _ => self.options(),
+        }
+    }
+
+    fn scheme(&self) -> &'static str {
+        self.secure.as_ref().map_or("http", |_| "https")
+    }
+
+    pub(super) fn endpoint(&self, id: u64) -> String {
+        format!("{}://{}", self.scheme(), self.client_address(id))
+    }
+
+    pub(super) fn endpoints(&self) -> Vec<String> {
+        self.ids().map(|id| self.endpoint(id)).collect()
+    }
+
+    /// The endpoints as people write them.
+    pub(super) fn endpoints_short(&self) -> String {
+        let ports: Vec<_> = self
+            .ids()
+            .map(|id| self.client_port(id).to_string())
+            .collect();
+        format!("{}://127.0.0.1:{}", self.scheme(), ports.join(","))
+    }
+
+    /// Whether commands find this cluster at the default endpoints.
+    pub(super) fn is_default(&self) -> bool {
+        self.nodes == 3 && self.base_port == 7400 && self.secure.is_none()
+    }
+
+    pub(super) fn bootstrap(&self) -> String {
+        let member = |id| format!("{id}={}@{}", self.peer_address(id), self.client_address(id));
+        self.ids().map(member).collect::<Vec<_>>().join(",")
+    }
+
+    pub(super) fn cluster_id(&self) -> &str {
+        &self.cluster_id
+    }
+
+    /// The last lines of a node's log.
+    pub(super) fn log_tail(&self, id: u64) -> String {
+        let read = || -> std::io::Result<String> {
+            let mut file = fs::File::open(self.log_file(id))?;
+            let length = file.metadata()?.len();
+            file.seek(SeekFrom::Start(length.saturating_sub(TAIL_BYTES)))?;
+            let mut bytes = Vec::new();
+            file.read_to_end(&mut bytes)?;
+            Ok(String::from_utf8_lossy(&bytes).into_owned())
+        };
+        let text = read().unwrap_or_else(|error| error.to_string());
+        let lines: Vec<_> = text.lines().map(|line| format!("  {line}")).collect();
+        lines[lines.len().saturating_sub(TAIL_LINES)..].join("\n")
+    }
+
+    fn metrics_port(&self, id: u64) -> u16 {
+        self.client_port(id) + METRICS_PORTS
+    }
+
+    fn client_port(&self, id: u64) -> u16 {
+        // At most nine nodes: see the arguments.
+        self.base_port + u16::try_from(id - 1).unwrap_or(0)
+    }
+
+    fn peer_port(&self, id: u64) -> u16 {
+        self.client_port(id) + PEER_PORTS
+    }
+
+    fn check_port(&self, port: u16) -> Result {
+        match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
+            Ok(_) => Ok(()),
+            Err(error) if error.kind() == ErrorKind::AddrInUse => Err(Failure::Local(format!(
+                "port {port} is taken: does `ticketrail dev` run already? choose others with --base-port \
+                 (and another --data-dir)"
+            ))),
+            Err(error) => Err(Failure::local(format!("port {port}"), error)),
+        }
+    }
+
+    fn memory(&self) -> PathBuf {
+        self.data_dir.join("dev.json")
+    }
+
+    /// The identity of the cluster in the data directory, where there is one.
+    fn remembered_id(&self, is_secure: bool) -> Result<Option<String>> {
+        let path = self.memory();
+        let local = |error: &dyn std::fmt::Display| Failure::local(path.display(), error);
+        match fs::read_to_string(&path) {
+            Ok(text) => {
+                let value: Value = serde_json::from_str(&text).map_err(|error| local(&error))?;
+                self.check_same(&value, is_secure)?;
+                let id = value["cluster_id"].as_str();
+                id.map(|id| Some(id.to_owned()))
+                    .ok_or_else(|| local(&"it has no `cluster_id`"))
+            }
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(local(&error)),
+        }
+    }
+
+    /// A random identity, so that two clusters never take each other's nodes for their own, even on the same ports.
+    fn new_id(&self, is_secure: bool) -> Result<String> {
+        let path = self.memory();
+        let id = format!("{:032x}", rand::random_range(1..=u128::MAX));
+        let value = json!({ "cluster_id": id, "nodes": self.nodes, "base_port": self.base_port, "secure": is_secure });
+        fs::write(&path, format!("{value}\n"))
+            .map_err(|error| Failure::local(path.display(), error))?;
+        Ok(id)
+    }
+
+    fn check_same(&self, value: &Value, is_secure: bool) -> Result {
+        let (nodes, base_port) = (&value["nodes"], &value["base_port"]);
+        let was_secure = value["secure"] == true;
+        if *nodes == self.nodes && *base_port == self.base_port && was_secure == is_secure {
+            return Ok(());
+        }
+        let secure = match (was_secure, is_secure) {
+            (true, _) => " --secure",
+            (false, true) => " without --secure",
+            (false, false) => "",
+        };
+        Err(Failure::Usage(format!(
+            "{} holds a cluster of --nodes {nodes} --base-port {base_port}{secure}: say the same, or choose another \
+             --data-dir",
+            self.data_dir.display()
+        )))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn make(args: &Dev) -> Result<Plan> {
+        Plan::make(args, Default::default)
+    }
+
+    fn args(data_dir: &Path, nodes: u16, base_port: u16) -> Dev {
+        Dev {
+            nodes,
+            base_port,
+            data_dir: data_dir.to_owned(),
+            demo: false,
+            secure: false,
+        }
+    }
+
+    /// A base port from `first` on that is free for five nodes. Each test has a range of its own, below the ports that the system
+    /// gives to connections.
+    fn free_port(first: u16) -> u16 {
+        let is_free = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok();
+        let of_node = |port| [port, port + PEER_PORTS, port + METRICS_PORTS];
+        let fits = |base: &u16| (*base..base + 5).flat_map(of_node).all(is_free);
+        (first..first + PEER_PORTS).find(fits).unwrap()
+    }
+
+    #[test]
+    fn a_second_start_goes_on_with_the_same_cluster_and_no_other() {
+        let folder = tempfile::tempdir().unwrap();
+        let port = free_port(6_100);
+        let first = make(&args(folder.path(), 3, port)).unwrap();
+        let second = make(&args(folder.path(), 3, port)).unwrap();
+        assert_eq!(first.cluster_id(), second.cluster_id());
+        assert_eq!(first.cluster_id().len(), 32);
+        let other = make(&args(folder.path(), 5, port)).unwrap_err();
+        assert!(other.lines()[0].contains("--nodes 3"), "{other:?}");
+        let secure = Dev {
+            secure: true,
+            ..args(folder.path(), 3, port)
+        };
+        let other = make(&secure).unwrap_err();
+        assert!(other.lines()[0].contains("without --secure"), "{other:?}");
+    }
+
+    #[test]
+    fn a_port_that_is_taken_is_named() {
+        let folder = tempfile::tempdir().unwrap();
+        let port = free_port(6_500);
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).unwrap();
+        let failure = make(&args(folder.path(), 1, port)).unwrap_err();
+        assert!(failure.lines()[0].contains(&format!("port {port} is taken")));
+        drop(listener);
+        // The folder is free for another choice of ports.
+        make(&args(folder.path(), 2, port)).unwrap();
+    }
+
+    #[test]
+    fn nodes_have_their_own_ports_and_one_list_of_members() {
+        let plan = Plan {
+            nodes: 2,
+            base_port: 7400,
+            data_dir: PathBuf::from("d"),
+            cluster_id: String::new(),
+            secure: None,
+        };
+        let expected = "1=127.0.0.1:7500@127.0.0.1:7400,2=127.0.0.1:7501@127.0.0.1:7401";
+        assert_eq!(plan.bootstrap(), expected);
+        assert_eq!(plan.endpoints_short(), "http://127.0.0.1:7400,7401");
+    }
+}

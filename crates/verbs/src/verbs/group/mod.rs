@@ -1,0 +1,266 @@
+//! `ticketrail group ...`
+
+mod seek;
+
+use serde_json::{Value, json};
+use ticketrail_client::proto::Group as GroupInfo;
+use ticketrail_client::{Error, Reason};
+use ticketrail_views::settings::{self, QueueChanges, QueueOptions};
+use ticketrail_views::text::position::Position;
+use ticketrail_views::text::units::{plural, show_count};
+
+use super::queue::{self, Workers};
+use crate::args::{Consent, Group};
+use crate::failure::{Effect, Failure, Result};
+use crate::invocation::Context;
+use crate::queues::loss::{self, Change, Contents, tell_cut};
+use crate::queues::source::Source;
+use crate::queues::target::Target;
+use crate::queues::{parked, position, tuned};
+use crate::show::group::none_yet;
+use crate::show::{self, quoted};
+
+pub(super) async fn run(context: &Context, verb: Group) -> Result {
+    match &verb {
+        Group::Create {
+            group,
+            from,
+            settings,
+        } => create(context, &group.into(), *from, settings).await,
+        Group::List { stream } => list(context, stream.as_deref()).await,
+        Group::Show(group) => show(context, &group.into()).await,
+        Group::Update {
+            group,
+            changes,
+            consent,
+        } => update(context, &group.into(), changes, *consent).await,
+        Group::Seek(args) => seek::run(context, args).await,
+        Group::Pause(group) => set_paused(context, &group.into(), true).await,
+        Group::Resume(group) => set_paused(context, &group.into(), false).await,
+        Group::Delete { group, consent } => delete(context, &group.into(), *consent).await,
+    }
+}
+
+async fn create(
+    context: &Context,
+    source: &Source,
+    from: Position,
+    options: &QueueOptions,
+) -> Result {
+    refuse_retention(source, options)?;
+    let settings = settings::declared(options)?;
+    let start = position::meant(context, &source.queue, from).await?;
+    let client = &context.client;
+    let created = client.create_group(&source.queue, &source.group, start, settings);
+    let response = created
+        .await
+        .map_err(|error| match error.is(Reason::AlreadyExists) {
+            true => Failure::from(error).hint(format!(
+                "see it with `{}`, change it with `{}`",
+                source.command("show"),
+                source.command("update")
+            )),
+            false => error.into(),
+        })?;
+    let group = response.group.unwrap_or_default();
+    let offset = show_count(group.next_offset);
+    let sentence = match (response.already_existed, position::time_shown(start)) {
+        (true, _) => {
+            format!(
+                "{source} exists already, with {}; it stays at offset {offset}",
+                tuned::in_words(&response.tuned)
+            )
+        }
+        (false, Some(time)) => {
+            format!("{source} created, at offset {offset}, for the messages since {time}")
+        }
+        (false, None) => format!("{source} created, at offset {offset}"),
+    };
+    let mut object = show::group::json(&group);
+    object["already_existed"] = response.already_existed.into();
+    object["tuned"] = tuned::json(&response.tuned);
+    context.show.done(&sentence, &object)?;
+    tuned::advise(context, source, &response.tuned);
+    look_at_target(context, &group).await;
+    queue::keys::explain_hold(context, options, group.settings.as_ref());
+    Ok(())
+}
+
+/// Refuses retention options on a group. The cluster would, too, but under other names.
+fn refuse_retention(source: &Source, options: &QueueOptions) -> Result {
+    match options.retention.first_given() {
+        Some(option) => Err(Failure::Usage(format!(
+            "{option} is a setting of the stream, for all its groups: ticketrail queue update {}",
+            quoted(&source.queue)
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// Says so if the dead letters of a group cannot go where they should.
+async fn look_at_target(context: &Context, group: &GroupInfo) {
+    if let Some(until) = parked::until(context, &show::group::as_queue(group)).await {
+        let source = Source::from(group);
+        show::remark(&format!(
+            "dead letters stay in {source}, parked, until {until}"
+        ));
+    }
+}
+
+async fn list(context: &Context, stream: Option<&str>) -> Result {
+    let groups = context.client.list_groups(stream.unwrap_or_default());
+    let (groups, workers) = tokio::join!(groups, Workers::ask(context, None));
+    let groups = groups?;
+    if context.show.is_json() {
+        for group in &groups {
+            context.show.json(&object(group, &workers))?;
+        }
+        return Ok(());
+    }
+    if groups.is_empty() {
+        remark(context, &none_yet(stream));
+        return Ok(());
+    }
+    let receivers = |group: &GroupInfo| workers.receivers(group.incarnation);
+    let table = show::group::table(&groups, stream.is_none(), receivers);
+    context.show.line(&table)?;
+    workers.tell_gap();
+    tell_cut(&groups);
+    Ok(())
+}
+
+async fn show(context: &Context, source: &Source) -> Result {
+    let calls = source.calls(&context.client);
+    let (group, workers) = tokio::join!(calls.get(), Workers::ask(context, Some(source)));
+    let group = group?;
+    if context.show.is_json() {
+        return Ok(context.show.json(&object(&group, &workers))?);
+    }
+    let as_queue = show::group::as_queue(&group);
+    let until = parked::until(context, &as_queue).await;
+    let receivers = workers.receivers(group.incarnation);
+    let pairs = show::group::pairs(&group, receivers, until.as_deref());
+    context.show.line(&show::pairs(&pairs))?;
+    workers.show_of(context, group.incarnation).await?;
+    let stats = group.stats.unwrap_or_default();
+    if let Some(failing) = &group.first_failing {
+        let (name, id) = (source.typed(), failing.message_id);
+        remark(
+            context,
+            &format!(
+                "to skip the failing message in this group: ticketrail message delete {name} {id}"
+            ),
+        );
+    }
+    tell_cut(&[group]);
+    parked::tell(context, source, &as_queue, &stats).await;
+    if stats.consumers > 0 {
+        queue::tell_blocked(context, source, &as_queue).await;
+    }
+    Ok(())
+}
+
+fn object(group: &GroupInfo, workers: &Workers) -> Value {
+    let mut object = show::group::json(group);
+    let workers = workers.of_queue(group.incarnation);
+    object["workers"] = workers.as_ref().map(show::consumer::json).into();
+    object
+}
+
+async fn update(
+    context: &Context,
+    source: &Source,
+    changes: &QueueChanges,
+    consent: Consent,
+) -> Result {
+    refuse_retention(source, &changes.settings)?;
+    let settings::Update { settings, fields } =
+        queue::planned_update(context, source, changes).await?;
+    let change = Change::to(context, &[(source.clone(), &settings)], consent).await?;
+    if !change.confirm(context).await? {
+        return Ok(());
+    }
+    let has_new_target = Target::of(&settings).is_some();
+    let sentence = format!("{source} changed: {}", fields.join(", "));
+    let updated = source.calls(&context.client).update(settings, fields).await;
+    let group = updated
+        .map_err(queue::not_updated)?
+        .group
+        .unwrap_or_default();
+    let losses = change.outcome(context).await;
+    let mut object = show::group::json(&group);
+    object["losses"] = loss::json(&losses);
+    context.show.done(&sentence, &object)?;
+    loss::tell(context, &losses);
+    if has_new_target {
+        look_at_target(context, &group).await;
+    }
+    queue::keys::explain_hold(context, &changes.settings, group.settings.as_ref());
+    Ok(())
+}
+
+async fn set_paused(context: &Context, source: &Source, paused: bool) -> Result {
+    let calls = source.calls(&context.client);
+    let sentence = if paused {
+        calls.pause().await?;
+        queue::paused(source)
+    } else {
+        calls.resume().await?;
+        format!("{source} delivers messages again")
+    };
+    let object = json!({ "stream": source.queue, "group": source.group, "paused": paused });
+    Ok(context.show.done(&sentence, &object)?)
+}
+
+async fn delete(context: &Context, source: &Source, consent: Consent) -> Result {
+    let calls = source.calls(&context.client);
+    // Fetched first, because this is not available afterwards.
+    let group = calls.get().await.map_err(before_anything)?;
+    let losses = [Contents::from(&group).deleted()];
+    if !loss::confirm(context, consent, &losses).await? {
+        return Ok(());
+    }
+    calls.delete().await?;
+    let (offset, parked) = (
+        group.oldest_pending_offset,
+        group.stats.map_or(0, |stats| stats.parked),
+    );
+    let with = match parked {
+        0 => String::new(),
+        _ => format!(
+            ", and {} parked message{} with it",
+            show_count(parked),
+            plural(parked)
+        ),
+    };
+    let object = json!({
+        "stream": source.queue,
+        "group": source.group,
+        "deleted": true,
+        "deleted_parked": parked,
+        "oldest_pending_offset": offset,
+        "losses": loss::json(&losses),
+    });
+    context
+        .show
+        .done(&format!("{source} deleted{with}"), &object)?;
+    loss::tell(context, &losses);
+    let create = format!("{} --from {offset}", source.command("create"));
+    let advice = match offset == group.next_offset && parked == 0 {
+        true => format!("to go on where it was, add its settings to: {create}"),
+        false => format!(
+            "a new group would get every message from offset {offset} on, also those that this one had finished, and no earlier one: {create}"
+        ),
+    };
+    remark(context, &advice);
+    Ok(())
+}
+
+fn before_anything(error: Error) -> Failure {
+    Failure::from(error).with_effect(Effect::Nothing)
+}
+
+/// Prints a remark whose suggested commands target the same cluster and namespace.
+fn remark(context: &Context, text: &str) {
+    context.advise(text);
+}

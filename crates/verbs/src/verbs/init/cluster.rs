@@ -1,0 +1,125 @@
+//! The cluster that new nodes join.
+
+use super::super::certificate::InUse;
+use super::super::cluster::ask_members;
+use super::super::host::quoted_address;
+use super::{Node, PEERS_ABOVE, quoted_in_toml};
+use crate::failure::{Failure, Result};
+use crate::file_set::quoted_path;
+use crate::invocation::Context;
+use crate::show;
+
+/// The maximum number of members to join through. One that is up is enough.
+const THROUGH_MAX: usize = 5;
+
+/// What is known about the running cluster that new nodes join.
+pub(super) struct Cluster {
+    pub(super) members: Vec<Member>,
+    /// The lowest number that no node ever had there.
+    pub(super) next_id: u64,
+    pub(super) tls: InUse,
+    /// Its identity, if adding a node needs a login.
+    pub(super) closed_id: Option<String>,
+}
+
+/// A member of the cluster, whether it is up or not.
+pub(super) struct Member {
+    pub(super) id: u64,
+    /// Where clients reach it, `host:port`.
+    pub(super) address: String,
+    /// Where this program reaches it, `host:port`.
+    pub(super) endpoint: String,
+    pub(super) is_up: bool,
+}
+
+impl Cluster {
+    pub(super) async fn ask(context: &Context) -> Result<Self> {
+        let answers = ask_members(context).await;
+        let Some(newest) = answers.newest() else {
+            let error = answers.first_error().cloned();
+            return Err(error.map_or_else(
+                || Failure::Usage("--endpoints names no node".to_owned()),
+                |error| match error.reason() {
+                    "TLS_REQUIRED" => Failure::from(error)
+                        .hint("the new nodes need certificates, too: they get them with --secure"),
+                    _ => error.into(),
+                },
+            ));
+        };
+        if newest.next_node_id == 0 {
+            return Err(Failure::Refused(
+                "the nodes of this cluster are older than this program and do not tell which numbers are free: upgrade them first, or \
+                 start the new one with `ticketrail serve --node-id ID --join`"
+                    .to_owned(),
+            ));
+        }
+        let members = answers.nodes().into_iter().filter_map(|known| {
+            let address = known.node?.client_address.as_str();
+            let asked = known.endpoint.and_then(|asked| asked.split_once("://"));
+            Some(Member {
+                id: known.node_id,
+                address: address.to_owned(),
+                endpoint: asked.map_or(address, |(_, asked)| asked).to_owned(),
+                // A node with an empty disk that waits for its id answers, too.
+                is_up: known.own.is_some_and(|own| own.commit_index > 0),
+            })
+        });
+        let rights = newest.openness.as_ref().map(|told| &told.anonymous_rights);
+        let is_closed = rights.is_some_and(|rights| !rights.iter().any(|word| word == "admin"));
+        Ok(Self {
+            closed_id: is_closed.then(|| show::hex(&newest.cluster_id)),
+            members: members.collect(),
+            next_id: newest.next_node_id,
+            tls: InUse::of(&answers),
+        })
+    }
+
+    /// A node has no login but its certificate, so one without cannot add itself to a closed cluster.
+    pub(super) fn check_open(&self, nodes: &[Node]) -> Result {
+        let Some(cluster_id) = &self.closed_id else {
+            return Ok(());
+        };
+        let steps = nodes.iter().map(|node| {
+            let (id, data_dir) = (node.id, quoted_path(&node.data_dir));
+            let [client, peer] = [0, PEERS_ABOVE].map(|above| quoted_address(&node.at(above)));
+            format!(
+                "\n    ticketrail serve --node-id {id} --cluster-id {cluster_id} --data-dir {data_dir} --listen {client} --peer-listen {peer}\
+                 \n    ticketrail cluster add {id} --peer {peer} --client {client} --wait\
+                 \n    ticketrail cluster promote {id} --wait"
+            )
+        });
+        Err(Failure::Refused(format!(
+            "this cluster is closed (`anonymous` lacks `admin`), so a node without a certificate cannot join by itself; nothing was written\n  \
+             turn TLS on if it is off (docs/tls.md), and add --secure\n  \
+             or start each node with `cluster_id` in place of `join`, then add and promote it as an administrator:{}",
+            steps.collect::<String>()
+        )))
+    }
+
+    /// The members to join through, as the setting `join` has them.
+    pub(super) fn through(&self) -> String {
+        let up = self.members.iter().filter(|member| member.is_up);
+        let through: Vec<&str> = up
+            .map(|member| member.address.as_str())
+            .take(THROUGH_MAX)
+            .collect();
+        through.join(",")
+    }
+
+    /// Every member that is up can be reached with TLS.
+    pub(super) fn has_certificates(&self) -> bool {
+        let mut up = self.members.iter().filter(|member| member.is_up);
+        up.all(|member| self.tls.has(member.id))
+    }
+
+    /// The lines of settings with which a node joins this cluster.
+    pub(super) fn entrance(&self) -> String {
+        format!(
+            "\
+# Members to join through, for the very first start; later the cluster is known.
+join = {}
+",
+            quoted_in_toml(&self.through())
+        )
+    }
+}

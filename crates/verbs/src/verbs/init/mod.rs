@@ -1,0 +1,416 @@
+//! `ticketrail init`: a file of settings for each of some new nodes.
+
+mod cluster;
+mod first_admin;
+pub(super) mod local;
+mod secure;
+mod service;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use serde_json::json;
+
+use self::cluster::{Cluster, Member};
+use self::first_admin::FirstAdmin;
+use self::secure::Secure;
+use super::certificate::{Advised, time_for_programs, to_use_context};
+use super::host::{host_and_port, is_here, quoted_address};
+use crate::args::Init;
+use crate::failure::{Failure, Result};
+use crate::file_set::{FileSet, Readers, in_folder, quoted_path};
+use crate::invocation::Context;
+use crate::server::Server;
+use crate::show;
+
+/// The port offsets are the same as in `ticketrail dev`.
+const PEERS_ABOVE: u16 = 100;
+const METRICS_ABOVE: u16 = 200;
+const PORT_MAX: u16 = u16::MAX - METRICS_ABOVE;
+/// More voters make each confirm slower; whoever wants more adds them by `--join`.
+const NODES_MAX: usize = 9;
+
+/// One of the nodes.
+struct Node {
+    id: u64,
+    host: String,
+    port: u16,
+    /// The node that was at this address before.
+    replaces: Option<u64>,
+    /// Another node is on its machine already.
+    shares_machine: bool,
+    data_dir: PathBuf,
+    file: PathBuf,
+}
+
+impl Node {
+    fn at(&self, above: u16) -> String {
+        format!("{}:{}", self.host, self.port + above)
+    }
+
+    fn is_here(&self) -> bool {
+        is_here(&self.host)
+    }
+}
+
+fn machine(host: &str) -> &str {
+    if is_here(host) { "localhost" } else { host }
+}
+
+pub(super) async fn run(context: &Context, args: &Init, server: Server) -> Result {
+    let show = context.show;
+    let cluster = match args.join {
+        true => Some(Cluster::ask(context).await?),
+        false => None,
+    };
+    let nodes = nodes(args, cluster.as_ref())?;
+    let entrance = match &cluster {
+        Some(cluster) => cluster.entrance(),
+        None => first_members(&nodes),
+    };
+    let mut files = FileSet::default();
+    let secure = match (args.secure, &cluster) {
+        (true, _) => Some(Secure::new(args, &nodes, cluster.as_ref(), &mut files).await?),
+        (false, Some(cluster)) => {
+            secure::check_plain_join(cluster)?;
+            cluster.check_open(&nodes)?;
+            None
+        }
+        (false, None) => None,
+    };
+    let admin = (args.secure && !args.join)
+        .then(|| FirstAdmin::create(&args.to, server.new_token, &mut files));
+    for (place, node) in nodes.iter().enumerate() {
+        let mut plain = text(node, &entrance);
+        plain.extend(admin.as_ref().map(FirstAdmin::text));
+        let (text, readers) = match &secure {
+            Some(secure) => (plain + &secure.text(place, node), Readers::Owner),
+            None => (plain, Readers::Anybody),
+        };
+        (server.check_config)(&text)?;
+        files.create(&node.file, text, readers);
+    }
+    files.write()?;
+    if let Some(secure) = &secure {
+        secure.folder.tell_if_new();
+    }
+    if let Some(admin) = &admin {
+        admin.tell();
+    }
+    for (place, node) in nodes.iter().enumerate() {
+        let file = quoted_path(&node.file);
+        let next = next(node, &file, args.secure);
+        let lines = next.iter().map(|line| format!("\n  {line}"));
+        let instead = node.replaces.map(|lost| {
+            format!(", instead of node {lost}, which does not answer: only if its disk is lost")
+        });
+        let sentence = format!(
+            "{file}: node {} on {}{}{}",
+            node.id,
+            node.host,
+            instead.unwrap_or_default(),
+            lines.collect::<String>()
+        );
+        let mut object = json!({
+            "node_id": node.id,
+            "file": node.file,
+            "listen": node.at(0),
+            "replaces_node_id": node.replaces,
+            "next": next,
+        });
+        if let Some(secure) = &secure {
+            object["ca_file"] = json!(secure.folder.bundle_file().display().to_string());
+            object["expires_at"] = time_for_programs(secure.expires_at(place));
+        }
+        if let Some(admin) = &admin {
+            object["token_file"] = json!(admin.token_file.display().to_string());
+        }
+        show.done(&sentence, &object)?;
+    }
+    let advised = match args.join {
+        true => Advised::Running(context.global.context.as_deref()),
+        false => Advised::New(admin.as_ref().map(|admin| admin.token_file.as_path())),
+    };
+    tell_the_rest(&nodes, cluster.as_ref(), secure.as_ref(), advised);
+    Ok(())
+}
+
+/// Prints how to reach the nodes, and warnings about the setup.
+fn tell_the_rest(
+    nodes: &[Node],
+    cluster: Option<&Cluster>,
+    secure: Option<&Secure>,
+    advised: Advised<'_>,
+) {
+    let members = cluster.iter().flat_map(|cluster| &cluster.members);
+    let stays = |member: &&Member| nodes.iter().all(|node| node.replaces != Some(member.id));
+    let new = nodes.iter().map(|node| node.at(0));
+    let endpoints: Vec<String> = members
+        .filter(stays)
+        .map(|member| member.address.clone())
+        .chain(new)
+        .collect();
+    let to_reach = match secure.filter(|_| cluster.is_none_or(Cluster::has_certificates)) {
+        Some(secure) => to_use_context(&endpoints, &secure.folder, advised),
+        None => format!(
+            "  export TICKETRAIL_ENDPOINTS={}",
+            quoted_address(&endpoints.join(","))
+        ),
+    };
+    show::remark(&format!(
+        "then, from anywhere that reaches them:\n{to_reach}\n  ticketrail health --wait"
+    ));
+    for node in nodes
+        .iter()
+        .filter(|node| node.shares_machine && !node.is_here())
+    {
+        show::remark(&format!(
+            "warning: node {} is not the only one on {}, and the package has one service: its commands would replace the other node's \
+             settings. Give it a file and a copy of the service under other names",
+            node.id, node.host
+        ));
+    }
+    let count = endpoints.len();
+    if count.is_multiple_of(2) {
+        show::remark(&format!(
+            "warning: {count} nodes tolerate no more losses than {}; an odd number is better",
+            count - 1
+        ));
+    }
+    match secure {
+        Some(secure) => secure.warn_of_end(),
+        None => show::remark(secure::plain_warning(cluster.map(|cluster| &cluster.tls))),
+    }
+}
+
+/// The lines of the settings for the first members of a new cluster.
+fn first_members(nodes: &[Node]) -> String {
+    let members = nodes.iter().map(|node| {
+        let (peer, client) = (node.at(PEERS_ABOVE), node.at(0));
+        format!("{}={peer}@{client}", node.id)
+    });
+    let members = members.collect::<Vec<_>>().join(",");
+    // Random: these machines may have served another cluster before.
+    let cluster_id = format!("{:032x}", rand::random::<u128>().max(1));
+    format!(
+        "\
+# The first members, and the identity of their cluster: alike on each of them, and used by the very first start only.
+bootstrap = {}
+cluster_id = {}
+",
+        quoted_in_toml(&members),
+        quoted_in_toml(&cluster_id),
+    )
+}
+
+fn quoted_in_toml(text: &str) -> String {
+    toml::Value::String(text.to_owned()).to_string()
+}
+
+/// What to do with a file. The commands are those of the package; without it, one starts the node.
+fn next(node: &Node, file: &str, has_key: bool) -> Vec<String> {
+    let start = match node.is_here() {
+        true => vec![format!("ticketrail serve --config {file}")],
+        false => service::commands(node, file, has_key),
+    };
+    // The old node is removed only once the new one is a voter.
+    let then = node.replaces.map(|lost| {
+        format!(
+            "ticketrail cluster promote {} --wait --timeout 24h && ticketrail cluster remove {lost}",
+            node.id
+        )
+    });
+    start.into_iter().chain(then).collect()
+}
+
+fn nodes(args: &Init, cluster: Option<&Cluster>) -> Result<Vec<Node>> {
+    let usage = |text: String| Failure::Usage(format!("--nodes: {text}"));
+    if args.nodes.len() > NODES_MAX {
+        return Err(usage(format!(
+            "{} are too many to begin with: name up to {NODES_MAX}, and add the others with `ticketrail serve --join`",
+            args.nodes.len()
+        )));
+    }
+    // Nodes on one machine need a folder each.
+    let mut on_host: BTreeMap<&str, usize> = BTreeMap::new();
+    let members = cluster.map_or(&[][..], |cluster| &cluster.members);
+    for member in members.iter().filter(|member| member.is_up) {
+        let (host, _) = member.address.rsplit_once(':').unwrap_or_default();
+        *on_host.entry(machine(host)).or_default() += 1;
+    }
+    let first_id = cluster.map_or(1, |cluster| cluster.next_id);
+    let mut nodes: Vec<Node> = Vec::new();
+    for (place, written) in args.nodes.iter().enumerate() {
+        let written = written.trim();
+        let address = host_and_port(written).filter(|(_, port)| *port <= PORT_MAX);
+        let (host, port) = address.ok_or_else(|| {
+            usage(format!(
+                "`{written}` must be HOST or HOST:PORT, with a port up to {PORT_MAX}, and an IPv6 address in brackets: [fd00::1]"
+            ))
+        })?;
+        if let Some(same) = nodes
+            .iter()
+            .find(|node| node.host == host && node.port == port)
+        {
+            return Err(usage(format!(
+                "`{written}` is node {} already: name each machine once, or give nodes on one machine other ports",
+                same.id
+            )));
+        }
+        let address = format!("{host}:{port}");
+        let there = members.iter().find(|member| member.address == address);
+        if let Some(up) = there.filter(|member| member.is_up) {
+            return Err(usage(format!(
+                "`{written}` is node {} of this cluster, and answers: name other machines, or other ports",
+                up.id
+            )));
+        }
+        let count = on_host.entry(machine(host)).or_default();
+        *count += 1;
+        let id = first_id + place as u64;
+        let data_dir = match *count {
+            1 => args.data_dir.clone(),
+            _ => PathBuf::from(format!("{}-{id}", args.data_dir.display())),
+        };
+        nodes.push(Node {
+            id,
+            host: host.to_owned(),
+            port,
+            replaces: there.map(|lost| lost.id),
+            shares_machine: *count > 1,
+            data_dir,
+            file: in_folder(&args.to, &format!("ticketrail-{id}.toml")),
+        });
+    }
+    Ok(nodes)
+}
+
+fn text(node: &Node, entrance: &str) -> String {
+    format!(
+        "\
+# Settings of one node: `ticketrail serve --config FILE`. A change counts from the next start on.
+
+# Number of this node. Never used again once its disk is gone.
+node_id = {id}
+
+# Where clients are served.
+listen = {listen}
+
+# Where the other nodes are served. Keep it away from clients: peers are trusted.
+peer_listen = {peers}
+
+# Folder of everything that this node keeps. Keep it out of automatic snapshots (btrfs): they take space, and are no backup.
+# The package's service can write only to /var/lib/ticketrail; another folder needs the drop-in that `ticketrail init --data-dir` prints.
+data_dir = {data_dir}
+
+{entrance}
+[metrics]
+# Where /metrics, /healthz and /readyz are served. Tells names of queues: keep it away from clients.
+listen = {metrics}
+",
+        id = node.id,
+        listen = quoted_in_toml(&node.at(0)),
+        peers = quoted_in_toml(&node.at(PEERS_ABOVE)),
+        data_dir = quoted_in_toml(&node.data_dir.display().to_string()),
+        metrics = quoted_in_toml(&node.at(METRICS_ABOVE)),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::super::certificate::InUse;
+    use super::*;
+
+    fn beside(members: &[&str], nodes: &[&str]) -> Result<Vec<Node>, String> {
+        let args = Init {
+            nodes: nodes.iter().map(|&node| node.to_owned()).collect(),
+            to: PathBuf::from("."),
+            data_dir: PathBuf::from("/data"),
+            join: !members.is_empty(),
+            secure: false,
+            ca_dir: None,
+        };
+        let member = |(id, &address): (u64, &&str)| Member {
+            id,
+            address: address.trim_start_matches("lost ").to_owned(),
+            endpoint: String::new(),
+            is_up: !address.starts_with("lost "),
+        };
+        let cluster = Cluster {
+            closed_id: None,
+            members: (1..).zip(members).map(member).collect(),
+            next_id: members.len() as u64 + 1,
+            tls: InUse::default(),
+        };
+        super::nodes(&args, args.join.then_some(&cluster))
+            .map_err(|failure| failure.lines().remove(0))
+    }
+
+    fn of(nodes: &[&str]) -> Result<Vec<Node>, String> {
+        beside(&[], nodes)
+    }
+
+    #[test]
+    fn each_machine_is_a_node() {
+        let nodes = of(&["10.0.0.1", " b", "b:7410", "[::1]:7420"]).unwrap();
+        let told = nodes
+            .iter()
+            .map(|node| (node.at(0), node.at(METRICS_ABOVE)));
+        let expected = [
+            ("10.0.0.1:7400", "10.0.0.1:7600"),
+            ("b:7400", "b:7600"),
+            ("b:7410", "b:7610"),
+            ("[::1]:7420", "[::1]:7620"),
+        ];
+        let expected = expected.map(|(a, b)| (a.to_owned(), b.to_owned()));
+        assert_eq!(told.collect::<Vec<_>>(), expected);
+        assert_eq!(nodes[1].data_dir, Path::new("/data"));
+        assert_eq!(nodes[2].data_dir, Path::new("/data-3"));
+        let here = of(&["127.0.0.1", "127.0.0.2"]).unwrap();
+        assert_ne!(here[0].data_dir, here[1].data_dir);
+    }
+
+    #[test]
+    fn who_joins_has_the_next_number_and_a_folder_of_its_own() {
+        let members = ["127.0.0.1:7400", "b:7400"];
+        let nodes = beside(&members, &["127.0.0.2", "b:7410", "c"]).unwrap();
+        let told = nodes.iter().map(|node| (node.id, node.data_dir.to_str()));
+        let expected = [(3, "/data-3"), (4, "/data-4"), (5, "/data")];
+        assert_eq!(
+            told.collect::<Vec<_>>(),
+            expected.map(|(id, folder)| (id, Some(folder)))
+        );
+        let refused = beside(&members, &["b"]).map(drop).unwrap_err();
+        assert!(refused.contains("node 2 of this cluster"), "{refused}");
+    }
+
+    #[test]
+    fn a_lost_disk_is_replaced_where_it_was() {
+        let nodes = beside(&["a:7400", "lost b:7400"], &["b"]).unwrap();
+        assert_eq!((nodes[0].id, nodes[0].replaces), (3, Some(2)));
+        assert_eq!(nodes[0].data_dir, Path::new("/data"));
+        let next = next(&nodes[0], "file", false);
+        assert_eq!(
+            next[4..],
+            ["ticketrail cluster promote 3 --wait --timeout 24h && ticketrail cluster remove 2"]
+        );
+    }
+
+    #[test]
+    fn what_is_no_machine_is_named() {
+        for wrong in [
+            "", "a:b", "a:0", "a:65500", "a b", "http://a", "::1", "[::1",
+        ] {
+            let refused = of(&["x", wrong]).map(drop).unwrap_err();
+            assert!(
+                refused.contains(&format!("`{wrong}` must be HOST")),
+                "{refused}"
+            );
+        }
+        let twice = of(&["a", "a:7400"]).map(drop).unwrap_err();
+        assert!(twice.contains("node 1 already"), "{twice}");
+        assert!(of(&["a"; 10]).is_err());
+    }
+}

@@ -1,0 +1,166 @@
+//! `ticketrail namespace ...`
+
+use serde_json::{Value, json};
+use ticketrail_client::{Labelled, Labels, proto};
+use ticketrail_views::text::units::{show_bytes, show_count};
+
+use crate::args::{Namespace, Quota};
+use crate::failure::Result;
+use crate::invocation::Context;
+use crate::queues::labels;
+use crate::show;
+
+pub(super) async fn run(context: &Context, verb: Namespace) -> Result {
+    match verb {
+        Namespace::Create { name, labels } => {
+            create(context, name, labels::given(&labels.labels)?).await
+        }
+        Namespace::Show { name } => show(context, &name).await,
+        Namespace::Label { name, changes } => {
+            let its = context.client.with_namespace(name);
+            labels::run(context, &its, Labelled::Namespace, &changes).await
+        }
+        Namespace::Quota(args) => quota(context, args).await,
+        Namespace::List => list(context).await,
+        Namespace::Delete { name } => delete(context, name).await,
+    }
+}
+
+async fn create(context: &Context, name: String, labels: Labels) -> Result {
+    let also = labels::also_set(&labels);
+    let response = context
+        .client
+        .create_namespace_with_labels(&name, labels)
+        .await?;
+    let sentence = match response.already_existed {
+        true => format!("namespace `{name}` exists already{also}"),
+        false => format!("namespace `{name}` created"),
+    };
+    let labels = response.namespace.unwrap_or_default().labels;
+    let object =
+        json!({ "namespace": name, "labels": labels, "already_existed": response.already_existed });
+    Ok(context.show.done(&sentence, &object)?)
+}
+
+async fn list(context: &Context) -> Result {
+    let namespaces = context.client.list_namespaces().await?;
+    let mut rows = Vec::new();
+    for namespace in namespaces {
+        tell_quota(context, &namespace);
+        if context.show.is_json() {
+            context.show.json(&object(&namespace))?;
+        } else {
+            rows.push([
+                show::name(&namespace.name),
+                show::labels::in_short(&namespace.labels),
+            ]);
+        }
+    }
+    if !context.show.is_json() {
+        context
+            .show
+            .line(&show::table_of(&["NAME", "LABELS"], &rows, "LABELS"))?;
+    }
+    Ok(())
+}
+
+async fn show(context: &Context, name: &str) -> Result {
+    let namespace = context.client.get_namespace(name).await?;
+    let mut pairs = vec![("name", show::name(&namespace.name))];
+    let created = show::time(namespace.created_at.as_ref());
+    pairs.extend(created.map(|created| ("created", created)));
+    let limited = limits(&namespace).filter(|(.., limit)| limit != "none");
+    pairs.extend(limited.map(|(what, used, limit)| (what, format!("{used} of {limit}"))));
+    pairs.extend(show::labels::pairs(&namespace.labels));
+    Ok(context
+        .show
+        .done(&show::pairs(&pairs), &object(&namespace))?)
+}
+
+fn object(namespace: &proto::Namespace) -> Value {
+    let created_at = show::time(namespace.created_at.as_ref());
+    let mut object =
+        json!({ "name": namespace.name, "created_at": created_at, "labels": namespace.labels });
+    if let Some(quota) = namespace.quota {
+        let used = namespace.quota_use.unwrap_or_default();
+        let limit = |limit: u64| (limit > 0).then_some(limit);
+        object["quota"] = json!({
+            "max_queues": limit(quota.max_queues), "max_bytes": limit(quota.max_bytes), "max_routes": limit(quota.max_routes),
+            "queues": used.queues, "bytes": used.bytes, "routes": used.routes,
+        });
+    }
+    object
+}
+
+async fn quota(context: &Context, args: Quota) -> Result {
+    let namespace = match (args.max_queues, args.max_bytes, args.max_routes) {
+        (None, None, None) => context.client.get_namespace(&args.name).await?,
+        (max_queues, max_bytes, max_routes) => {
+            let request = proto::SetQuotaRequest {
+                namespace: args.name,
+                max_queues,
+                max_bytes,
+                max_routes,
+            };
+            context.client.set_quota(request).await?
+        }
+    };
+    let mut table = show::table(&["QUOTA", "#USED", "#LIMIT"]);
+    table.add_rows(limits(&namespace).map(|(what, used, limit)| [what.to_owned(), used, limit]));
+    let text = match namespace.quota {
+        Some(_) => show::lines(&table),
+        None => format!("namespace `{}` has no quota", show::name(&namespace.name)),
+    };
+    context.show.done(&text, &object(&namespace))?;
+    tell_quota(context, &namespace);
+    Ok(())
+}
+
+/// A full quota looks like workers that hang, so the commands that show these name it.
+pub(super) async fn warn_of_quota(context: &Context) {
+    if let Ok(namespace) = context
+        .client
+        .get_namespace(&context.global.namespace)
+        .await
+    {
+        tell_quota(context, &namespace);
+    }
+}
+
+fn tell_quota(context: &Context, namespace: &proto::Namespace) {
+    let (used, quota) = (
+        namespace.quota_use.unwrap_or_default(),
+        namespace.quota.unwrap_or_default(),
+    );
+    if let Some((_, words)) =
+        ticketrail_views::advice::quota::warning(used.bytes, quota.max_bytes, 0)
+        && !context.show.is_json()
+    {
+        let name = show::name(&namespace.name);
+        show::remark(&format!("warning: namespace `{name}`{words}"));
+    }
+}
+
+/// For each part of a quota: its name, how much is used, and the limit.
+fn limits(namespace: &proto::Namespace) -> impl Iterator<Item = (&'static str, String, String)> {
+    let quota = namespace.quota.unwrap_or_default();
+    let used = namespace.quota_use.unwrap_or_default();
+    let part = |what, used, limit, shown: fn(u64) -> String| match limit {
+        0 => (what, shown(used), "none".to_owned()),
+        limit => (what, shown(used), shown(limit)),
+    };
+    [
+        part("queues", used.queues, quota.max_queues, show_count),
+        part("bytes", used.bytes, quota.max_bytes, show_bytes),
+        part("routes", used.routes, quota.max_routes, show_count),
+    ]
+    .into_iter()
+}
+
+async fn delete(context: &Context, name: String) -> Result {
+    context.client.delete_namespace(&name).await?;
+    let object = json!({ "namespace": name, "deleted": true });
+    Ok(context
+        .show
+        .done(&format!("namespace `{name}` deleted"), &object)?)
+}

@@ -1,0 +1,93 @@
+//! The messages of an input, and where each stands in it.
+
+use std::io;
+
+use bytes::Bytes;
+use ticketrail_views::text::units::show_count;
+use tokio::sync::mpsc;
+
+use super::go_on::{lacks_field, unreadable};
+use super::{keys, source, split};
+use crate::args::Publish;
+use crate::failure::Result;
+use crate::records::{Record, Records, Split};
+
+/// How many records wait between the reader and the producer.
+const RECORDS_AHEAD: usize = 1_024;
+
+/// Where a message begins in the input.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Place {
+    /// The message's number, from 1.
+    pub(super) number: u64,
+    pub(super) line: u64,
+}
+
+impl Place {
+    pub(super) fn in_words(self, args: &Publish) -> String {
+        let (number, line) = (show_count(self.number), show_count(self.line));
+        match split(args) {
+            Split::Whole => source(args),
+            Split::Lines => format!("line {line} of {}", source(args)),
+            _ => format!("message {number} of {} (line {line})", source(args)),
+        }
+    }
+}
+
+/// The messages of the input. They are read on a thread of its own, since files and pipes block.
+pub(super) struct Input<'a> {
+    args: &'a Publish,
+    records: mpsc::Receiver<io::Result<Record>>,
+    taken: u64,
+    unfinished: Option<Place>,
+}
+
+impl<'a> Input<'a> {
+    pub(super) fn new(args: &'a Publish, records: Records) -> Self {
+        let (sender, receiver) = mpsc::channel(RECORDS_AHEAD);
+        tokio::task::spawn_blocking(move || {
+            for record in records {
+                if sender.blocking_send(record).is_err() {
+                    return;
+                }
+            }
+        });
+        Self {
+            args,
+            records: receiver,
+            taken: 0,
+            unfinished: None,
+        }
+    }
+
+    /// How many messages were taken from it.
+    pub(super) fn taken(&self) -> u64 {
+        self.taken
+    }
+
+    /// The message at its end that was left out, since it is still being written.
+    pub(super) fn unfinished(&self) -> Option<Place> {
+        self.unfinished
+    }
+
+    pub(super) async fn next(&mut self) -> Result<Option<(Place, Bytes)>> {
+        let Some(read) = self.records.recv().await else {
+            return Ok(None);
+        };
+        let record = read.map_err(|error| unreadable(self.args, self.taken, &error))?;
+        let place = Place {
+            number: self.taken + 1,
+            line: record.line,
+        };
+        if record.is_unfinished {
+            self.unfinished = Some(place);
+            return Ok(None);
+        }
+        if place.number > self.args.skip {
+            let checked = keys::check(&self.args.keys, &record.body);
+            checked.map_err(|lack| lacks_field(self.args, place, &lack))?;
+        }
+        self.taken += 1;
+        Ok(Some((place, record.body)))
+    }
+}

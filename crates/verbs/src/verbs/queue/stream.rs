@@ -1,0 +1,77 @@
+//! What `ticketrail queue ...` does differently for a stream.
+
+use ticketrail_client::proto::Queue;
+use ticketrail_client::{QueueSettings, QueueStats};
+use ticketrail_views::settings::QueueOptions;
+use ticketrail_views::text::units::{plural, show_count};
+
+use super::workers::Workers;
+use crate::failure::{Failure, Result};
+use crate::invocation::Context;
+use crate::invocation::command_line::in_same_place;
+use crate::queues::loss::tell_cut;
+use crate::show::{self, quoted};
+
+/// `queue show` lists at most this many groups.
+const GROUPS_SHOWN_MAX: usize = 20;
+
+/// Refuses the limits of the other kind. The API has one name for both, so the cluster cannot tell a capacity from a retention.
+pub(super) fn check_limits(name: &str, options: &QueueOptions, is_stream: bool) -> Result {
+    let limits = &options.limits;
+    let text = match (is_stream, options.retention.first_given()) {
+        (false, Some(option)) => format!(
+            "{option} is for a stream, and `{name}` is a work queue: a new stream needs --kind stream"
+        ),
+        (true, _) if limits.max_bytes.is_some() || limits.max_messages.is_some() => {
+            "a stream is never full, it cuts its oldest messages: say --keep-bytes or --keep-messages".to_owned()
+        }
+        _ => return Ok(()),
+    };
+    Err(Failure::Usage(text))
+}
+
+/// Refuses a new stream that does not say what it keeps.
+pub(super) fn check_retention(settings: &QueueSettings) -> Result {
+    let has_limit =
+        settings.max_age.is_some() || settings.max_bytes.or(settings.max_messages).is_some();
+    if has_limit || settings.keep_forever {
+        return Ok(());
+    }
+    let text = "say what is kept (--keep-age, --keep-bytes, --keep-messages), or `--keep forever`";
+    Err(Failure::Usage(text.to_owned()))
+}
+
+/// Shows a stream with its first groups.
+pub(super) async fn show(context: &Context, queue: &Queue, stats: &QueueStats) -> Result {
+    let pairs = show::queue::pairs(queue, stats, 0, None);
+    context.show.line(&show::pairs(&pairs))?;
+    crate::verbs::namespace::warn_of_quota(context).await;
+    let page = context.client.list_groups_page(&queue.name, "");
+    let (page, workers) = tokio::join!(page, Workers::ask(context, None));
+    let mut groups = page?.groups;
+    let remark = |text: &str| show::remark(&in_same_place(text, &context.global));
+    if groups.is_empty() {
+        remark(&show::group::none_yet(Some(&queue.name)));
+        return Ok(());
+    }
+    let has_more = groups.len() > GROUPS_SHOWN_MAX;
+    groups.truncate(GROUPS_SHOWN_MAX);
+    let table = show::group::table(&groups, false, |group| workers.receivers(group.incarnation));
+    context.show.line(&format!("\n{table}"))?;
+    tell_cut(&groups);
+    if has_more {
+        remark(&format!(
+            "there are more groups: ticketrail group list {}",
+            quoted(&queue.name)
+        ));
+    }
+    Ok(())
+}
+
+/// The end of the sentence about a purge.
+pub(super) fn for_groups(groups: u32) -> String {
+    match u64::from(groups) {
+        0 => String::new(),
+        count => format!(", for its {} group{}", show_count(count), plural(count)),
+    }
+}

@@ -1,0 +1,335 @@
+//! Hints after a refusal, mainly names that are similar to one that does not exist.
+
+use ticketrail_client::Error;
+use ticketrail_client::proto::Right;
+use ticketrail_hints::nearest_name;
+
+use crate::args::{Global, Origin};
+use crate::contexts::login_variables;
+use crate::failure::{Failure, for_people};
+use crate::invocation::Context;
+use crate::invocation::rights::OwnRights;
+use crate::process::variables::is_in_a_command;
+use crate::show::{self, quoted};
+
+const CREATE_STREAM: &str =
+    "create a stream: ticketrail queue create NAME --kind stream --keep-age 7d";
+
+/// The maximum number of namespaces that are searched for a missing queue.
+const NAMESPACES_ASKED_MAX: usize = 20;
+
+/// The properties of a verb that determine the hint for a missing object.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct OfVerb {
+    /// Whether creating the missing object would help.
+    pub(super) may_create: bool,
+    /// The command for an exchange, NAME, that was given as a queue.
+    pub(super) with_exchange: &'static str,
+    /// The advice where the stream NAME was given without a group.
+    pub(super) with_group: &'static str,
+    /// Whether it works only on a stream.
+    pub(super) wants_stream: bool,
+}
+
+/// Adds to a refusal what may help: to one about an unknown name, which one may have been meant, or how to create it.
+pub(super) async fn explained(context: &Context, failure: Failure, verb: OfVerb) -> Failure {
+    let Failure::Cluster { error, .. } = &failure else {
+        return failure;
+    };
+    let may_create = verb.may_create;
+    let hint = match error.reason() {
+        "QUEUE_NOT_FOUND" => queue(context, error, "queue", verb).await,
+        // With an exchange, the routing key is not a queue name.
+        "UNROUTABLE" if has(error, "exchange") => None,
+        "UNROUTABLE" => queue(context, error, "routing_key", verb).await,
+        "EXCHANGE_NOT_FOUND" => exchange(context, error, may_create).await,
+        "NAMESPACE_NOT_FOUND" => namespace(context, error, may_create).await,
+        "PRODUCER_NOT_FOUND" => producer(context, error).await,
+        "GROUP_NOT_FOUND" => group(error, may_create),
+        "GROUP_REQUIRED" => group_required(error, verb.with_group),
+        "NOT_A_STREAM" => Some(CREATE_STREAM.to_owned()),
+        "USER_NOT_FOUND" => user(context, error, may_create).await,
+        "QUOTA_EXCEEDED" | "QUEUE_FULL" | "QUEUE_TOO_SMALL" => quota(error),
+        "NODE_NOT_FOUND" => members(context).await,
+        _ => None,
+    };
+    match hint {
+        Some(hint) => failure.hint(hint),
+        None => failure,
+    }
+}
+
+/// Whether the error has a name under this key.
+fn has(error: &Error, key: &str) -> bool {
+    error.metadata(key).is_some_and(|name| !name.is_empty())
+}
+
+/// The hint for a missing queue, whose name is under `key` in the error.
+async fn queue(context: &Context, error: &Error, key: &str, verb: OfVerb) -> Option<String> {
+    let wanted = error.metadata(key)?;
+    // The default exchange has no name, and a second failure would only hide the first.
+    if !wanted.is_empty() && context.client.get_exchange(wanted).await.is_ok() {
+        return Some(is_exchange(wanted, verb.with_exchange));
+    }
+    let default = context.client.with_namespace("default");
+    if is_elsewhere(context)
+        && may_watch_in_default(context, wanted).await
+        && default.get_queue(wanted).await.is_ok()
+    {
+        return Some(in_default("a queue", wanted));
+    }
+    if wanted.is_empty() {
+        return None;
+    }
+    let may_create = verb.may_create && !verb.wants_stream;
+    let here = missing_queue(context, wanted, for_people(error), may_create).await;
+    let stream = verb.may_create && verb.wants_stream;
+    let stream = stream.then(|| CREATE_STREAM.replace("NAME", &quoted(wanted)));
+    let hints = [in_other_namespace(context, wanted).await, here, stream];
+    hints
+        .into_iter()
+        .flatten()
+        .reduce(|one, other| format!("{one}\n  {other}"))
+}
+
+/// The hint for a missing group. The error itself has the nearest name.
+fn group(error: &Error, may_create: bool) -> Option<String> {
+    let (stream, group) = (
+        quoted(error.metadata("queue")?),
+        quoted(error.metadata("group")?),
+    );
+    let list = format!("see its groups: ticketrail group list {stream}");
+    Some(match may_create {
+        true => {
+            format!("{list}\n  create it: ticketrail group create {stream} {group} --from earliest")
+        }
+        false => list,
+    })
+}
+
+fn group_required(error: &Error, with_group: &str) -> Option<String> {
+    let stream = error.metadata("queue")?;
+    let name = quoted(stream);
+    let way = match error.metadata("groups") {
+        Some("0") => crate::show::group::none_yet(Some(stream)),
+        _ => with_group.replace("NAME", &name),
+    };
+    Some(format!(
+        "{way}\n  or only look: ticketrail stream read {name}"
+    ))
+}
+
+/// Looks for the queue in other namespaces, in case the user forgot to name one.
+async fn in_other_namespace(context: &Context, wanted: &str) -> Option<String> {
+    if is_elsewhere(context) {
+        return None;
+    }
+    let namespaces = context.client.list_namespaces().await.ok()?;
+    let rights = OwnRights::ask(&context.client).await;
+    for namespace in namespaces.iter().take(NAMESPACES_ASKED_MAX) {
+        let there = context.client.with_namespace(&namespace.name);
+        if namespace.name != "default"
+            && rights.may(Right::Watch, &namespace.name, wanted, "")
+            && there.get_queue(wanted).await.is_ok()
+        {
+            let (shown, typed) = (show::name(&namespace.name), quoted(&namespace.name));
+            return Some(format!(
+                "namespace `{shown}` has a queue of this name: for that one give --namespace {typed}"
+            ));
+        }
+    }
+    None
+}
+
+/// Whether the command works in another namespace than `default`.
+fn is_elsewhere(context: &Context) -> bool {
+    !matches!(context.global.namespace.as_str(), "" | "default")
+}
+
+async fn may_watch_in_default(context: &Context, name: &str) -> bool {
+    let rights = OwnRights::ask(&context.client).await;
+    rights.may(Right::Watch, "default", name, "")
+}
+
+/// The hint that the missing object is in `default`, where the commands of `consume --exec` worked up to release 0.2.0.
+fn in_default(what: &str, name: &str) -> String {
+    let why = match is_in_a_command() {
+        true => "; a command of `consume --exec` inherits the namespace of its parent",
+        false => "",
+    };
+    let name = show::name(name);
+    format!("namespace `default` has {what} `{name}`: for that one give --namespace default{why}")
+}
+
+fn is_exchange(name: &str, command: &str) -> String {
+    let command = command.replace("NAME", &quoted(name));
+    format!(
+        "`{}` is an exchange: ticketrail {command}",
+        show::name(name)
+    )
+}
+
+/// The hint for a queue name that does not exist. `told` is what the user has been told already.
+pub(super) async fn missing_queue(
+    context: &Context,
+    wanted: &str,
+    told: &str,
+    may_create: bool,
+) -> Option<String> {
+    // A second failure would only hide the first.
+    let queues = context.client.list_queues().await.unwrap_or_default();
+    let names = queues.iter().map(|queue| queue.name.as_str());
+    let nearest = nearest_name(wanted, names).filter(|name| !is_told(told, name));
+    hint("queue", wanted, nearest, may_create)
+}
+
+async fn exchange(context: &Context, error: &Error, may_create: bool) -> Option<String> {
+    let wanted = error.metadata("exchange")?;
+    let default = context.client.with_namespace("default");
+    if is_elsewhere(context)
+        && may_watch_in_default(context, wanted).await
+        && default.get_exchange(wanted).await.is_ok()
+    {
+        return Some(in_default("an exchange", wanted));
+    }
+    let exchanges = context.client.list_exchanges().await.unwrap_or_default();
+    let names = exchanges.iter().map(|one| one.name.as_str());
+    let nearest = nearest_name(wanted, names).filter(|name| !is_told(for_people(error), name));
+    hint("exchange", wanted, nearest, may_create)
+}
+
+async fn namespace(context: &Context, error: &Error, may_create: bool) -> Option<String> {
+    let wanted = error.metadata("namespace")?;
+    let namespaces = context.client.list_namespaces().await.unwrap_or_default();
+    let names = namespaces.iter().map(|one| one.name.as_str());
+    hint("namespace", wanted, nearest_name(wanted, names), may_create)
+}
+
+async fn producer(context: &Context, error: &Error) -> Option<String> {
+    let wanted = error.metadata("name")?;
+    // There may be a million producers, so only the first thousand are compared.
+    let page = context.client.list_producers_page("", "").await;
+    let producers = page.unwrap_or_default().producers;
+    let names = producers.iter().map(|producer| producer.name.as_str());
+    hint("producer", wanted, nearest_name(wanted, names), false)
+}
+
+async fn user(context: &Context, error: &Error, may_create: bool) -> Option<String> {
+    let wanted = error.metadata("user")?;
+    let users = context.client.users().await.unwrap_or_default();
+    let names = users.iter().map(|user| user.name.as_str());
+    let nearest = nearest_name(wanted, names).filter(|name| !is_told(for_people(error), name));
+    hint("user", wanted, nearest, may_create)
+}
+
+/// The hint for a namespace's quota; `None` for other limits.
+fn quota(error: &Error) -> Option<String> {
+    let option = error.metadata("quota")?.replace('_', "-");
+    let namespace = quoted(error.metadata("namespace")?);
+    Some(format!(
+        "see what it holds: ticketrail namespace quota {namespace}\n  an administrator raises the limit by the same command with --{option}"
+    ))
+}
+
+/// Whether the refusal itself says which name may have been meant.
+fn is_told(sentence: &str, nearest: &str) -> bool {
+    sentence.contains("did you mean") || sentence.contains(&format!("`{nearest}`"))
+}
+
+/// Lists all members, since similar-looking node ids are not related.
+async fn members(context: &Context) -> Option<String> {
+    let cluster = context.client.cluster().await.ok()?;
+    let nodes: Vec<_> = cluster
+        .nodes
+        .iter()
+        .map(|node| node.node_id.to_string())
+        .collect();
+    Some(format!("its members are {}", nodes.join(", ")))
+}
+
+fn hint(what: &str, wanted: &str, nearest: Option<&str>, may_create: bool) -> Option<String> {
+    let name = quoted(wanted);
+    let create = match what {
+        "exchange" => format!("create it: ticketrail exchange create {name} --type TYPE"),
+        _ => format!("create it: ticketrail {what} create {name}"),
+    };
+    // It may differ from the wanted one only in blanks.
+    let meant = nearest.map(|name| format!("did you mean `{}`?", show::name(name)));
+    match (meant, may_create) {
+        (Some(meant), true) => Some(format!("{meant} or {create}")),
+        (Some(meant), false) => Some(meant),
+        (None, true) => Some(create),
+        (None, false) => None,
+    }
+}
+
+/// Adds to an authentication failure which login was used.
+pub(super) fn with_origin(failure: Failure, global: &Global) -> Failure {
+    let Failure::Cluster { error, .. } = &failure else {
+        return failure;
+    };
+    let context = global.context.as_deref().unwrap_or_default();
+    let hint = match (error.reason(), global.login.origin) {
+        ("CONNECT_FAILED", Origin::AdminSocket) => {
+            "the admin socket is admin.sock in a running node's data folder; only the user who runs the node, and root, can open it".to_owned()
+        }
+        ("NOT_LOGGED_IN", Origin::Flag) => "the login was the token of --token-file".to_owned(),
+        ("NOT_LOGGED_IN", Origin::Variables) => {
+            format!("the login came from {}", login_variables().join(" and "))
+        }
+        ("NOT_LOGGED_IN", Origin::Context) => format!(
+            "the login was that of the context `{context}`, and may have ended: `ticketrail login` replaces it"
+        ),
+        ("NOT_LOGGED_IN", Origin::Withheld) => format!(
+            "the login of the context `{context}` was not sent: it goes only to that context's nodes, with its CA and server name"
+        ),
+        ("NOT_LOGGED_IN", Origin::Nowhere) if is_in_a_command() => {
+            "this command got no login from its parent: start that with `ticketrail consume --exec-login`, or with --token-file".to_owned()
+        }
+        ("NOT_LOGGED_IN", Origin::Nowhere) => {
+            "this command had no login: give --token-file FILE, or keep one in a context with `ticketrail login`".to_owned()
+        }
+        _ => return failure,
+    };
+    failure.hint(hint)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nobody_creates_what_was_to_be_removed() {
+        let hint = |nearest, may_create| hint("queue", "oders", nearest, may_create);
+        let create = "create it: ticketrail queue create oders";
+        let both = format!("did you mean `orders`? or {create}");
+        assert_eq!(hint(Some("orders"), true), Some(both));
+        assert_eq!(
+            hint(Some("orders"), false).as_deref(),
+            Some("did you mean `orders`?")
+        );
+        assert_eq!(hint(None, true).as_deref(), Some(create));
+        assert_eq!(hint(None, false), None);
+        let exchange = super::hint("exchange", "lgos", None, true).unwrap();
+        assert!(exchange.ends_with("create lgos --type TYPE"), "{exchange}");
+        let told = hint(Some("oders\u{a0}"), false).unwrap();
+        assert_eq!(told, r#"did you mean `"oders\u{a0}"`?"#);
+    }
+
+    #[test]
+    fn what_the_refusal_says_is_not_said_again() {
+        assert!(is_told("no queue `oders`: did you mean `order`?", "orders"));
+        assert!(is_told(
+            "no queue `oders`, the nearest is `orders`",
+            "orders"
+        ));
+        assert!(!is_told("no queue takes `oders`", "orders"));
+    }
+
+    #[test]
+    fn an_exchange_in_the_place_of_a_queue_comes_with_its_command() {
+        let told = is_exchange("my shop", "publish --exchange NAME KEY BODY");
+        let command = "ticketrail publish --exchange 'my shop' KEY BODY";
+        assert_eq!(told, format!("`my shop` is an exchange: {command}"));
+    }
+}

@@ -1,0 +1,393 @@
+//! `user allow`, `user disallow` and `user explain`.
+
+use serde_json::json;
+use ticketrail_client::proto::{Permission, Right, UpdateUserRequest};
+
+use super::patterns::{There, check_not_expanded, doubts, is_file};
+use super::{anonymous, before_any_change, named, remark};
+use crate::args::{By, Global, Permissions, Rights};
+use crate::failure::{Failure, Result};
+use crate::invocation::Context;
+use crate::invocation::command_line::in_same_place;
+use crate::invocation::rights::{overlaps, permission};
+use crate::show::user::{ANONYMOUS, grants};
+use crate::show::{self, quoted, user as shown};
+
+pub(super) async fn allow(context: &Context, args: &Permissions) -> Result {
+    let global = &context.global;
+    let wanted = to_allow(global, args)?;
+    let before = context
+        .client
+        .user(&args.name)
+        .await
+        .map_err(before_any_change)?;
+    let there = match args.patterns.is_empty() {
+        true => There::Unknown,
+        false => There::ask(context, &global.namespace).await,
+    };
+    check_not_expanded(&args.patterns, |one| is_file(one) && !there.has(one))?;
+    let request = UpdateUserRequest {
+        name: args.name.clone(),
+        allow: wanted.clone(),
+        ..UpdateUserRequest::default()
+    };
+    let updated = context.client.update_user(request).await?;
+    let (had, new): (Vec<_>, Vec<_>) = wanted
+        .into_iter()
+        .partition(|one| before.permissions.contains(one));
+    let user = named(&args.name);
+    let lines = [(&new, ""), (&had, " already")]
+        .into_iter()
+        .flat_map(|(these, end)| {
+            let user = &user;
+            grants(these)
+                .into_iter()
+                .map(move |grant| format!("{user} may {}{end}", grant.in_words()))
+        });
+    let mut object = shown::json(&updated.user.unwrap_or_default());
+    object["changed"] = updated.changed.into();
+    object["added"] = shown::permissions_json(&new);
+    context
+        .show
+        .done(&lines.collect::<Vec<_>>().join("\n"), &object)?;
+    for text in there
+        .remarks_on_typed(&global.namespace, &args.patterns)
+        .into_iter()
+        .chain(doubts(&new))
+    {
+        remark(context, &text);
+    }
+    if before.disabled {
+        remark(
+            context,
+            &format!(
+                "{user} is disabled: ticketrail user enable {}",
+                quoted(&args.name)
+            ),
+        );
+    }
+    Ok(())
+}
+
+fn to_allow(global: &Global, args: &Permissions) -> Result<Vec<Permission>> {
+    let usage = |text: &str| Err(Failure::Usage(text.to_owned()));
+    let Rights::These(rights) = &args.rights else {
+        return usage(
+            "name the rights, such as publish,consume,peek,configure,operate; or admin for everything in the cluster, users included",
+        );
+    };
+    check_group(args)?;
+    let has_names = !args.patterns.is_empty() || global.given.namespace == By::Flag;
+    if rights.contains(&Right::Admin) {
+        return match has_names || rights.len() > 1 {
+            true => usage(
+                "`admin` is every right in the whole cluster, so it takes no other right, no pattern and no --namespace; \
+                 for all rights on some names, give publish,consume,peek,configure,operate",
+            ),
+            false => Ok(vec![permission(Right::Admin, "", "", "")]),
+        };
+    }
+    if let Some(wide) = rights.iter().find(|right| right.is_cluster_wide()) {
+        return match has_names || !rights.iter().all(|right| right.is_cluster_wide()) {
+            true => usage(&format!(
+                "`{}` holds for the whole cluster: give it by a command of its own, with no pattern and no --namespace",
+                wide.word()
+            )),
+            false => Ok(each(rights, "*", &["*".to_owned()], args)),
+        };
+    }
+    if args.patterns.is_empty() {
+        return usage(
+            "name the queues and exchanges: a name, a beginning such as 'orders*', or '*' for all in the namespace",
+        );
+    }
+    Ok(each(rights, &global.namespace, &args.patterns, args))
+}
+
+fn check_group(args: &Permissions) -> Result {
+    let has_groups = |right: &Right| right.takes_groups();
+    let wrong = match (args.group.as_deref(), &args.rights) {
+        // A variable that is not set must not widen a right to all groups.
+        (Some(""), _) => {
+            "--group is empty: give a pattern, or leave it out for the queue and all its groups"
+        }
+        (Some(_), Rights::These(rights)) if !rights.iter().all(has_groups) => {
+            "--group limits only the rights consume and operate, with redrive and pause: give the others by a command of their own"
+        }
+        _ => return Ok(()),
+    };
+    Err(Failure::Usage(wrong.to_owned()))
+}
+
+/// Each right on each pattern.
+fn each(
+    rights: &[Right],
+    namespace: &str,
+    patterns: &[String],
+    args: &Permissions,
+) -> Vec<Permission> {
+    let group = args.group.as_deref().unwrap_or_default();
+    let on = |pattern| {
+        rights
+            .iter()
+            .map(move |right| permission(*right, namespace, pattern, group))
+    };
+    patterns.iter().map(String::as_str).flat_map(on).collect()
+}
+
+pub(super) async fn disallow(context: &Context, args: &Permissions) -> Result {
+    check_group(args)?;
+    let before = context
+        .client
+        .user(&args.name)
+        .await
+        .map_err(before_any_change)?;
+    let is_own = |name: &str| before.permissions.iter().any(|one| one.name == name);
+    check_not_expanded(&args.patterns, |one| is_file(one) && !is_own(one))?;
+    let global = &context.global;
+    let is_everywhere = args.patterns.is_empty() && global.given.namespace != By::Flag;
+    let taking = Taking::new(args, (!is_everywhere).then_some(&global.namespace));
+    let removed = before.permissions.iter().filter(|one| taking.removes(one));
+    let removed: Vec<Permission> = removed.cloned().collect();
+    let request = UpdateUserRequest {
+        name: args.name.clone(),
+        disallow: removed.clone(),
+        ..UpdateUserRequest::default()
+    };
+    let after = match removed.is_empty() {
+        true => before,
+        false => context
+            .client
+            .update_user(request)
+            .await?
+            .user
+            .unwrap_or_default(),
+    };
+    let user = named(&args.name);
+    let remaining = after.permissions.iter().filter(|one| taking.leaves(one));
+    let remaining: Vec<Permission> = remaining.cloned().collect();
+    let still = grants(&remaining).into_iter().map(|grant| {
+        let command = grant.command("disallow", &args.name, &global.namespace);
+        format!(
+            "{user} may still {}; to end that: {command}",
+            grant.in_words_beside(&global.namespace)
+        )
+    });
+    let still: Vec<String> = still.collect();
+    if removed.is_empty() && !still.is_empty() {
+        return Err(Failure::Refused(format!(
+            "nothing was removed: {user} has no permission that is written like this, and there are no rules that forbid\n  {}",
+            still.join("\n  ")
+        )));
+    }
+    let lines = grants(&removed).into_iter();
+    let lines = lines.map(|grant| {
+        format!(
+            "{user} may no longer {}",
+            grant.in_words_beside(&global.namespace)
+        )
+    });
+    let sentence = match removed.is_empty() {
+        true => format!(
+            "{user} has no such permission; see its rights: ticketrail user show {}",
+            quoted(&args.name)
+        ),
+        false => lines.collect::<Vec<_>>().join("\n"),
+    };
+    let mut object = shown::json(&after);
+    object["changed"] = (!removed.is_empty()).into();
+    object["removed"] = shown::permissions_json(&removed);
+    object["still_allowed_by"] = shown::permissions_json(&remaining);
+    context.show.done(&sentence, &object)?;
+    for text in &still {
+        remark(context, text);
+    }
+    if removed.is_empty() {
+        let anywhere = Taking::new(args, None);
+        let near = after
+            .permissions
+            .iter()
+            .filter(|one| !one.right().is_cluster_wide() && anywhere.removes(one));
+        for grant in grants(near) {
+            let command = grant.command("disallow", &args.name, &global.namespace);
+            let text = format!(
+                "{user} has it in another namespace, `{}`; to end that: {command}",
+                show::name(grant.namespace)
+            );
+            remark(context, &text);
+        }
+    }
+    if args.name == ANONYMOUS {
+        anonymous::tell_way_back(context, &removed);
+    }
+    Ok(())
+}
+
+/// The permissions that `disallow` is to remove.
+struct Taking<'a> {
+    args: &'a Permissions,
+    /// `None` means all namespaces.
+    namespace: Option<&'a str>,
+    /// What the user should be unable to do afterwards.
+    unwanted: Vec<Permission>,
+}
+
+impl<'a> Taking<'a> {
+    fn new(args: &'a Permissions, namespace: Option<&'a String>) -> Self {
+        let namespace = namespace.map(|name| {
+            if name.is_empty() {
+                "default"
+            } else {
+                name.as_str()
+            }
+        });
+        let rights = match &args.rights {
+            // Every right includes `watch`.
+            Rights::All => &[Right::Watch][..],
+            Rights::These(rights) => rights,
+        };
+        let every_name = ["*".to_owned()];
+        let patterns = if args.patterns.is_empty() {
+            &every_name[..]
+        } else {
+            &args.patterns
+        };
+        Self {
+            args,
+            namespace,
+            unwanted: each(rights, namespace.unwrap_or("*"), patterns, args),
+        }
+    }
+
+    fn removes(&self, own: &Permission) -> bool {
+        let Permissions {
+            rights,
+            patterns,
+            group,
+            ..
+        } = self.args;
+        let is_named = matches!(rights, Rights::These(rights) if rights.contains(&own.right()));
+        if own.right().is_cluster_wide() {
+            return is_named
+                || (*rights == Rights::All && self.namespace.is_none() && group.is_none());
+        }
+        (is_named || *rights == Rights::All)
+            && self
+                .namespace
+                .is_none_or(|namespace| namespace == own.namespace)
+            && (patterns.is_empty() || patterns.contains(&own.name))
+            && group.as_ref().is_none_or(|group| *group == own.group)
+    }
+
+    fn leaves(&self, own: &Permission) -> bool {
+        self.unwanted.iter().any(|unwanted| overlaps(own, unwanted))
+    }
+}
+
+pub(super) async fn explain(
+    context: &Context,
+    name: &str,
+    right: Right,
+    queue: Option<String>,
+    group: Option<String>,
+) -> Result {
+    if queue.is_none() && !right.is_cluster_wide() {
+        let text = format!("name the queue or exchange after `{}`", right.word());
+        return Err(Failure::Usage(text));
+    }
+    let here = &context.global.namespace;
+    let wanted = permission(
+        right,
+        here,
+        &queue.unwrap_or_default(),
+        &group.unwrap_or_default(),
+    );
+    let answer = context.client.explain_access(name, wanted.clone()).await?;
+    let nearest = answer.permission.as_ref();
+    let words = |one: &Permission, beside: &str| -> String {
+        grants([one])
+            .iter()
+            .map(|grant| grant.in_words_beside(beside))
+            .collect()
+    };
+    let there = nearest
+        .filter(|_| !answer.allowed)
+        .map_or(here, |one| &one.namespace);
+    let (user, what) = (named(name), words(&wanted, there));
+    let its = nearest.map(|one| words(one, here));
+    let sentence = if answer.allowed {
+        format!(
+            "yes: {user} may {what}\n  by its permission to {}",
+            its.unwrap_or_default()
+        )
+    } else if answer.disabled {
+        format!(
+            "no: {user} is disabled\n  to enable it: ticketrail user enable {}",
+            quoted(name)
+        )
+    } else {
+        let its = its.map_or_else(
+            || "it has no rights".to_owned(),
+            |its| format!("its nearest permission is to {its}"),
+        );
+        let mut needed = wanted.clone();
+        if !right.takes_groups() {
+            needed.group.clear();
+        }
+        let allow: String = grants([&needed])
+            .iter()
+            .map(|one| one.command("allow", name, here))
+            .collect();
+        format!("no: {user} may not {what}\n  {its}\n  to allow it: {allow}")
+    };
+    let object = json!({
+        "user": name,
+        "wanted": shown::permission_json(&wanted),
+        "allowed": answer.allowed,
+        "disabled": answer.disabled,
+        "permission": nearest.map(shown::permission_json),
+    });
+    Ok(context
+        .show
+        .done(&in_same_place(&sentence, &context.global), &object)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn disallow_removes_what_is_written_alike_and_tells_what_still_allows_it() {
+        let own = [
+            permission(Right::Admin, "", "", ""),
+            permission(Right::Publish, "default", "orders*", ""),
+            permission(Right::Publish, "shop", "orders*", ""),
+            permission(Right::Peek, "shop", "orders", ""),
+        ];
+        // `-` is removed, `+` stays and still allows some of it.
+        let taken = |rights: &Rights, pattern: Option<&str>, namespace: Option<&str>| {
+            let args = Permissions {
+                name: "billing".to_owned(),
+                rights: rights.clone(),
+                patterns: Vec::from_iter(pattern.map(str::to_owned)),
+                group: None,
+            };
+            let namespace = namespace.map(str::to_owned);
+            let taking = Taking::new(&args, namespace.as_ref());
+            let marks = own
+                .iter()
+                .map(|one| match (taking.removes(one), taking.leaves(one)) {
+                    (true, _) => '-',
+                    (false, true) => '+',
+                    (false, false) => '.',
+                });
+            marks.collect::<String>()
+        };
+        let publish = Rights::These(vec![Right::Publish]);
+        assert_eq!(taken(&publish, Some("orders*"), Some("default")), "+-..");
+        assert_eq!(taken(&publish, Some("orders"), Some("shop")), "+.+.");
+        assert_eq!(taken(&publish, None, None), "+--.");
+        assert_eq!(taken(&Rights::All, None, Some("shop")), "+.--");
+        assert_eq!(taken(&Rights::All, None, None), "----");
+    }
+}

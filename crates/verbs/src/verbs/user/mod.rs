@@ -1,0 +1,199 @@
+//! `ticketrail user ...`: who may log in, and what each may do.
+
+mod allow;
+mod anonymous;
+mod apply;
+mod file;
+mod patterns;
+mod secrets;
+
+use std::collections::BTreeMap;
+
+use serde_json::json;
+use ticketrail_client::proto::{SecretUse, UpdateUserRequest};
+
+use crate::args::User;
+use crate::failure::{Effect, Failure, Result};
+use crate::invocation::command_line::in_same_place;
+use crate::invocation::{Context, consent};
+use crate::show::user::ANONYMOUS;
+use crate::show::{self, access, quoted, time_json, user as shown};
+
+pub(super) async fn run(context: &Context, verb: User) -> Result {
+    let change = |name| UpdateUserRequest {
+        name,
+        ..UpdateUserRequest::default()
+    };
+    let set_disabled = |name, disabled| UpdateUserRequest {
+        disabled: Some(disabled),
+        ..change(name)
+    };
+    match verb {
+        User::Create(args) => secrets::create(context, args).await,
+        User::List => list(context).await,
+        User::Show { name } if name == ANONYMOUS => anonymous::show(context).await,
+        User::Show { name } => show(context, &name).await,
+        User::Allow(args) => allow::allow(context, &args).await,
+        User::Disallow(args) => allow::disallow(context, &args).await,
+        User::Explain {
+            name,
+            right,
+            queue,
+            group,
+        } => allow::explain(context, &name, right, queue, group).await,
+        User::Update { name, settings } => {
+            if settings.description.is_none() && settings.max_connections.is_none() {
+                let text = "nothing to change: give --description or --max-connections; rights are changed by `ticketrail user allow`";
+                return Err(Failure::Usage(text.to_owned()));
+            }
+            let request = UpdateUserRequest {
+                description: settings.description,
+                max_connections: settings.max_connections,
+                ..change(name)
+            };
+            update(context, request, ["updated", "is like that already"]).await
+        }
+        User::Disable { name } => {
+            update(
+                context,
+                set_disabled(name, true),
+                ["disabled", "is disabled already"],
+            )
+            .await
+        }
+        User::Enable { name } => {
+            update(
+                context,
+                set_disabled(name, false),
+                ["enabled", "is enabled already"],
+            )
+            .await
+        }
+        User::Delete { name, yes } => delete(context, &name, yes).await,
+        User::Rotate(args) => secrets::rotate(context, args).await,
+        User::Password { name } => secrets::password(context, name).await,
+        User::Certificate {
+            name,
+            certificate_name,
+        } => secrets::certificate(context, name, certificate_name).await,
+        User::EndSecret { name, id, after } => secrets::end(context, name, id, after).await,
+        User::Export => apply::export(context).await,
+        User::Apply { file, dry_run } => apply::apply(context, &file, dry_run).await,
+    }
+}
+
+/// How sentences name a user.
+fn named(user: &str) -> String {
+    format!("user `{}`", show::name(user))
+}
+
+/// A remark whose commands go to the same cluster.
+fn remark(context: &Context, text: &str) {
+    show::remark(&in_same_place(text, &context.global));
+}
+
+/// Converts the error of a read that precedes any change.
+fn before_any_change(error: ticketrail_client::Error) -> Failure {
+    Failure::from(error).with_effect(Effect::Nothing)
+}
+
+async fn list(context: &Context) -> Result {
+    let users = context.client.users().await?;
+    if !context.show.is_json() {
+        return Ok(context
+            .show
+            .line(&shown::list(&users, context.clock().await?))?);
+    }
+    for user in &users {
+        context.show.json(&shown::json(user))?;
+    }
+    Ok(())
+}
+
+async fn show(context: &Context, name: &str) -> Result {
+    let user = context.client.user(name).await?;
+    let activity = context.client.login_activity(name).await?;
+    let mut uses: Vec<&SecretUse> = activity
+        .nodes
+        .iter()
+        .flat_map(|node| &node.secret_uses)
+        .collect();
+    uses.sort_by_key(|one| access::order(one.last_at));
+    // A later use replaces an earlier one.
+    let uses: BTreeMap<&str, &SecretUse> =
+        uses.into_iter().map(|one| (&*one.secret_id, one)).collect();
+    if context.show.is_json() {
+        let mut object = shown::json(&user);
+        for (place, secret) in user.secrets.iter().enumerate() {
+            let (used, secret) = (uses.get(&*secret.id), &mut object["secrets"][place]);
+            secret["last_used_at"] = json!(time_json(used.and_then(|one| one.last_at.as_ref())));
+            secret["last_used_from"] = json!(used.map(|one| &one.host));
+        }
+        object["silent_node_ids"] = json!(activity.silent);
+        return Ok(context.show.json(&object)?);
+    }
+    let secrets = match user.secrets.is_empty() {
+        true => format!(
+            "no secret, so it cannot log in: ticketrail user rotate {}",
+            quoted(name)
+        ),
+        false => shown::secrets(&user, &uses, context.clock().await?),
+    };
+    let parts = [
+        show::pairs(&shown::pairs(&user)),
+        shown::permissions(&user),
+        secrets,
+    ];
+    context.show.line(&parts.join("\n\n"))?;
+    if user
+        .secrets
+        .iter()
+        .any(|secret| !uses.contains_key(&*secret.id))
+    {
+        let since = access::complete_since(&activity);
+        show::remark(&format!(
+            "a node forgets uses when it restarts; the last start was at {since}"
+        ));
+    }
+    access::silent(&activity).inspect(|text| show::remark(text));
+    Ok(())
+}
+
+/// `words`: for a user that has changed, and for one that has not.
+async fn update(context: &Context, request: UpdateUserRequest, words: [&str; 2]) -> Result {
+    let updated = context.client.update_user(request).await?;
+    let user = updated.user.unwrap_or_default();
+    let sentence = format!(
+        "{} {}",
+        named(&user.name),
+        words[usize::from(!updated.changed)]
+    );
+    let mut object = shown::json(&user);
+    object["changed"] = updated.changed.into();
+    Ok(context.show.done(&sentence, &object)?)
+}
+
+async fn delete(context: &Context, name: &str, yes: bool) -> Result {
+    let user = context.client.user(name).await.map_err(before_any_change)?;
+    let (what, sentence) = match name {
+        ANONYMOUS => (
+            "all rights of `anonymous`".to_owned(),
+            "`anonymous` has no rights any more: every call needs a login".to_owned(),
+        ),
+        _ => (
+            format!("{} with its rights and secrets", named(name)),
+            format!("{} deleted", named(name)),
+        ),
+    };
+    if !yes && !consent::to_delete(context, what).await? {
+        return Err(Failure::Refused("nothing was deleted".to_owned()));
+    }
+    context.client.delete_user(name).await?;
+    context
+        .show
+        .done(&sentence, &json!({ "name": name, "deleted": true }))?;
+    if name == ANONYMOUS {
+        anonymous::tell_way_back(context, &user.permissions);
+    }
+    Ok(())
+}

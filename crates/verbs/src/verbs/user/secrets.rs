@@ -1,0 +1,332 @@
+//! `user create`, and the verbs that add and end secrets.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use ticketrail_client::proto::new_secret::Kind;
+use ticketrail_client::proto::{
+    AddSecretRequest, CreateUserRequest, EndSecretRequest, SecretKind, User,
+};
+use ticketrail_client::{Login, Reason};
+use ticketrail_views::text::units::plural;
+
+use super::{before_any_change, named, remark};
+use crate::args::{CreateUser, Origin, Rotate};
+use crate::contexts::Token;
+use crate::failure::{Failure, Result};
+use crate::file_set::quoted_path;
+use crate::invocation::Context;
+use crate::invocation::secret::{self, TokenFile, new_secret, wire};
+use crate::show::user::ANONYMOUS;
+use crate::show::{self, name, quoted, second, user as shown};
+use crate::verbs::login;
+
+/// How long the earlier tokens still work if `rotate` fails before the new one is in its file.
+const HANDOVER: Duration = Duration::from_secs(60 * 60);
+
+pub(super) async fn create(context: &Context, args: CreateUser) -> Result {
+    let file = args
+        .write_token
+        .as_deref()
+        .map(TokenFile::new)
+        .transpose()?;
+    let (kind, with) = if args.password {
+        secret::check_private(&context.client)?;
+        // Checked first, so that the user does not type a password twice in vain.
+        match context.client.user(&args.name).await {
+            Err(error) if !error.is(Reason::UserNotFound) => return Err(before_any_change(error)),
+            Err(_) => {}
+            Ok(_) => {
+                return Err(Failure::Refused(format!(
+                    "{} exists already; to change its password: ticketrail user password {}",
+                    named(&args.name),
+                    quoted(&args.name)
+                )));
+            }
+        }
+        let password = secret::read_new(&format!("the password of `{}`", name(&args.name))).await?;
+        (
+            Some(Kind::Password(password)),
+            ", with a password".to_owned(),
+        )
+    } else if let Some(certificate) = args.certificate {
+        let with = format!(", for certificates with the name `{}`", name(&certificate));
+        (Some(Kind::CertificateName(certificate)), with)
+    } else if args.no_secret {
+        (None, ", without a secret".to_owned())
+    } else {
+        (Some(Kind::Token(true)), String::new())
+    };
+    let request = CreateUserRequest {
+        name: args.name,
+        description: args.settings.description.unwrap_or_default(),
+        permissions: Vec::new(),
+        secret: kind.map(|kind| new_secret(kind, args.valid_for)),
+        max_connections: args.settings.max_connections.unwrap_or_default(),
+    };
+    let created = context.client.create_user(request).await?;
+    let user = created.user.unwrap_or_default();
+    let object = with_secret(&user, user.secrets.first().map(|secret| &*secret.id));
+    let done = format!("{} created{with}", named(&user.name));
+    if created.token.is_empty() {
+        context.show.done(&done, &object)?;
+    } else {
+        let words = [
+            format!("{done}, with the token above"),
+            format!("{done}; its token is in"),
+        ];
+        if let Some(file) = &file {
+            file.write(&created.token)?;
+        }
+        hand_over(context, &created.token, file.as_ref(), words, object)?;
+    }
+    if !context.show.is_json() {
+        let user = quoted(&user.name);
+        remark(
+            context,
+            &format!("it may do nothing yet: ticketrail user allow {user} RIGHT PATTERN"),
+        );
+    }
+    Ok(())
+}
+
+pub(super) async fn rotate(context: &Context, args: Rotate) -> Result {
+    let file = args
+        .write_token
+        .as_deref()
+        .map(TokenFile::replacing)
+        .transpose()?;
+    // Programs read the file again when their token is refused, so the new token must be there before the old ones end.
+    let ends_soon = args
+        .end_old
+        .filter(|time| file.is_some() && *time < HANDOVER);
+    let request = AddSecretRequest {
+        user: args.name,
+        secret: Some(new_secret(Kind::Token(true), args.valid_for)),
+        end_others_after: ends_soon.and(Some(HANDOVER)).or(args.end_old).map(wire),
+    };
+    let added = context.client.add_secret(request).await?;
+    let mut user = added.user.unwrap_or_default();
+    let unfinished = |_: &Failure| {
+        if ends_soon.is_some() {
+            show::remark(
+                "warning: the earlier tokens may work for another hour; repeat the command",
+            );
+        }
+    };
+    if let Some(file) = &file {
+        file.write(&added.token).inspect_err(unfinished)?;
+    }
+    if let Some(after) = ends_soon {
+        user = end_earlier_tokens(context, user, after)
+            .await
+            .inspect_err(unfinished)?;
+    }
+    let done = format!("{} has a new token", named(&user.name));
+    let words = [format!("{done}, the one above"), format!("{done}, in")];
+    let object = with_secret(&user, Some(&added.secret_id));
+    hand_over(context, &added.token, file.as_ref(), words, object)?;
+    let tokens = user
+        .secrets
+        .iter()
+        .filter(|one| one.kind() == SecretKind::Token);
+    let ends_now = args.end_old.is_some_and(|time| time.is_zero());
+    for old in tokens.filter(|one| one.id != added.secret_id) {
+        let (id, user) = (&old.id, quoted(&user.name));
+        let text = match old.ends_at {
+            _ if ends_now => format!("the earlier token {id} has ended"),
+            Some(end) => format!("the earlier token {id} works until {}", second(Some(&end))),
+            None => format!(
+                "the earlier token {id} still works; to end it: ticketrail user end-secret {user} {id}"
+            ),
+        };
+        if !context.show.is_json() {
+            remark(context, &text);
+        }
+        if old.ends_at.is_some() && is_in_context(context, id) {
+            show::remark(
+                "warning: your context has that token; give it the new one: ticketrail login --token",
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Makes all tokens but the newest expire sooner. Returns the user with the new expiry times.
+async fn end_earlier_tokens(context: &Context, mut user: User, after: Duration) -> Result<User> {
+    let (own, clock) = (
+        context.client.who_am_i().await?.secret_id,
+        context.clock().await?,
+    );
+    let earlier = user.secrets.iter_mut().rev().skip(1).filter(|one| {
+        one.kind() == SecretKind::Token && one.ends_at.is_none_or(|end| clock.until(&end) > after)
+    });
+    let mut earlier: Vec<_> = earlier.collect();
+    // This command may have logged in with one of them.
+    earlier.sort_by_key(|one| one.id == own);
+    for old in earlier {
+        let request = EndSecretRequest {
+            user: user.name.clone(),
+            secret_id: old.id.clone(),
+            after: Some(wire(after)),
+        };
+        let listed = match context.client.end_secret(request).await {
+            // The token has ended meanwhile.
+            Err(error) if error.is(Reason::SecretNotFound) => continue,
+            changed => changed?.secrets,
+        };
+        if let Some(ended) = listed.into_iter().find(|one| one.id == old.id) {
+            *old = ended;
+        }
+    }
+    Ok(user)
+}
+
+/// Whether the context's token is this secret. A token contains its id.
+fn is_in_context(context: &Context, secret_id: &str) -> bool {
+    let chosen = &context.global.login;
+    chosen.origin == Origin::Context
+        && matches!(&chosen.login, Some(Login::Token(token)) if token.contains(secret_id))
+}
+
+/// Prints a token, or names the file that has it. `words`: what is said beside a printed one, and before the name of the file.
+fn hand_over(
+    context: &Context,
+    token: &str,
+    file: Option<&TokenFile>,
+    [printed, written]: [String; 2],
+    mut object: Value,
+) -> Result {
+    if let Some(file) = file {
+        object["token_file"] = file.path().display().to_string().into();
+        let sentence = format!("{written} {}", quoted_path(file.path()));
+        return Ok(context.show.done(&sentence, &object)?);
+    }
+    object["token"] = token.into();
+    // A reader that has gone would end the command quietly, with the token lost.
+    context.show.done(token, &object).map_err(|error| {
+        let what = "the cluster made a token, but it is lost: make another with `ticketrail user rotate`; standard output";
+        Failure::local(what, error)
+    })?;
+    if !context.show.is_json() {
+        show::remark(&format!("{printed}; it is not shown again"));
+    }
+    Ok(())
+}
+
+pub(super) async fn password(context: &Context, user: String) -> Result {
+    secret::check_private(&context.client)?;
+    let me = context.client.who_am_i().await.map_err(before_any_change)?;
+    let me = me.user.unwrap_or_default();
+    let has_password = matches!(context.global.login.login, Some(Login::Password { .. }));
+    let mut client = context.client.clone();
+    if me.name != user || shown::is_admin(&me) || context.global.is_admin_socket() {
+        // Checked first, so that the user does not type a password twice in vain.
+        client.user(&user).await.map_err(before_any_change)?;
+    } else if !has_password && user != ANONYMOUS {
+        // A token that was left on some machine must not be enough to take a user over.
+        let password = secret::read(&format!("the current password of `{}`", name(&user))).await?;
+        let user = user.clone();
+        client = client.with_login(Some(Login::Password { user, password }))?;
+    }
+    let password = secret::read_new(&format!("the new password of `{}`", name(&user))).await?;
+    let request = AddSecretRequest {
+        user,
+        secret: Some(new_secret(Kind::Password(password.clone()), None)),
+        end_others_after: Some(wire(Duration::ZERO)),
+    };
+    let added = client.add_secret(request).await?;
+    let user = added.user.unwrap_or_default();
+    let tokens = user
+        .secrets
+        .iter()
+        .filter(|one| one.kind() == SecretKind::Token);
+    let (others, sessions): (Vec<_>, Vec<_>) = tokens.partition(|one| one.session_of.is_empty());
+    if sessions.iter().any(|one| is_in_context(context, &one.id))
+        && login::renew_session(context, &user.name, password)
+            .await
+            .is_err()
+    {
+        show::remark("warning: your own session has ended, too: ticketrail login");
+    }
+    let ended = match sessions.len() as u64 {
+        0 => String::new(),
+        count => format!("; {count} session{} of the old one ended", plural(count)),
+    };
+    let sentence = format!("{} has a new password{ended}", named(&user.name));
+    context
+        .show
+        .done(&sentence, &with_secret(&user, Some(&added.secret_id)))?;
+    for token in others.iter().filter(|_| !context.show.is_json()) {
+        let (id, made, user) = (
+            &token.id,
+            second(token.created_at.as_ref()),
+            quoted(&user.name),
+        );
+        let text = format!(
+            "its token {id} of {made} still works; an administrator can end it: ticketrail user end-secret {user} {id}"
+        );
+        remark(context, &text);
+    }
+    Ok(())
+}
+
+pub(super) async fn certificate(context: &Context, user: String, certificate: String) -> Result {
+    let sentence = format!(
+        "certificates with the name `{}` log in as {}",
+        name(&certificate),
+        named(&user)
+    );
+    let request = AddSecretRequest {
+        user,
+        secret: Some(new_secret(Kind::CertificateName(certificate), None)),
+        end_others_after: None,
+    };
+    let added = context.client.add_secret(request).await?;
+    let object = with_secret(&added.user.unwrap_or_default(), Some(&added.secret_id));
+    Ok(context.show.done(&sentence, &object)?)
+}
+
+pub(super) async fn end(
+    context: &Context,
+    user: String,
+    id: String,
+    after: Option<Duration>,
+) -> Result {
+    // Whoever has found a token that leaked pastes it whole. No error may quote it.
+    let id = match Token::is_one(&id) {
+        true => id
+            .split('_')
+            .nth(1)
+            .unwrap_or_default()
+            .chars()
+            .take(16)
+            .collect(),
+        false => id,
+    };
+    let request = EndSecretRequest {
+        user,
+        secret_id: id.clone(),
+        after: after.map(wire),
+    };
+    let user = context.client.end_secret(request).await?;
+    let end = user
+        .secrets
+        .iter()
+        .find(|one| one.id == id)
+        .and_then(|one| one.ends_at);
+    let when = match end.filter(|_| after.is_some_and(|time| !time.is_zero())) {
+        Some(end) => format!("works until {}", second(Some(&end))),
+        None => "has ended".to_owned(),
+    };
+    let sentence = format!("secret {id} of {} {when}", named(&user.name));
+    Ok(context
+        .show
+        .done(&sentence, &with_secret(&user, Some(&id)))?)
+}
+
+fn with_secret(user: &User, secret_id: Option<&str>) -> Value {
+    let mut object = shown::json(user);
+    object["secret_id"] = json!(secret_id);
+    object
+}

@@ -1,0 +1,82 @@
+//! Bindings: what they take, and where it goes.
+
+use serde_json::{Value, json};
+use ticketrail_client::HeaderValue;
+use ticketrail_client::proto::binding::Destination;
+use ticketrail_client::proto::{Binding, HeaderMatch, HeadersMatch};
+
+use super::message::{header_json, header_text};
+
+/// Stands for the type of a header of which a binding takes any value.
+pub const ANY_VALUE: &str = "any";
+
+/// A binding: what it takes, and where that goes.
+pub fn json(binding: &Binding) -> Value {
+    let (queue, to_exchange) = match &binding.destination {
+        Some(Destination::Queue(queue)) => (Some(queue), None),
+        Some(Destination::ToExchange(exchange)) => (None, Some(exchange)),
+        None => (None, None),
+    };
+    let wanted = binding.headers.iter().map(|header| {
+        let value = value(header);
+        json!({
+            "key": header.key,
+            "any_value": value.is_none(),
+            "value": value.as_ref().map(header_json),
+        })
+    });
+    json!({
+        "exchange": binding.exchange,
+        "queue": queue,
+        "to_exchange": to_exchange,
+        "routing_key": binding.routing_key,
+        "headers": wanted.collect::<Vec<_>>(),
+        "match": match_word(binding),
+    })
+}
+
+/// Like `json`, with the binding's labels, for calls that return them.
+pub fn with_labels(binding: &Binding) -> Value {
+    let mut object = json(binding);
+    object["labels"] = json!(binding.labels);
+    object
+}
+
+/// A binding for a page: with its labels, and each header's value also as `text` with its `type`. A browser rounds large numbers, and
+/// must be able to name the very binding again.
+pub fn exact(binding: &Binding) -> Value {
+    let mut object = with_labels(binding);
+    for (place, header) in binding.headers.iter().enumerate() {
+        let value = value(header);
+        let told = &mut object["headers"][place];
+        told["type"] = value.as_ref().map_or(ANY_VALUE, type_word).into();
+        told["text"] = value.as_ref().map(header_text).unwrap_or_default().into();
+    }
+    object
+}
+
+/// The type of a header's value, as pages name it.
+pub fn type_word(value: &HeaderValue) -> &'static str {
+    match value {
+        HeaderValue::Text(_) => "text",
+        HeaderValue::Integer(_) => "integer",
+        HeaderValue::Real(_) => "real",
+        HeaderValue::Boolean(_) => "boolean",
+        HeaderValue::Bytes(_) => "bytes",
+        HeaderValue::Time(_) => "time",
+    }
+}
+
+/// The value that a header must have; none where any will do.
+pub fn value(header: &HeaderMatch) -> Option<HeaderValue> {
+    let value = header.value.clone()?.value?;
+    Some(value.into())
+}
+
+/// How many of its headers a message must have, as it is written.
+pub fn match_word(binding: &Binding) -> &'static str {
+    match binding.r#match() {
+        HeadersMatch::Unspecified | HeadersMatch::All => "all",
+        HeadersMatch::Any => "any",
+    }
+}

@@ -1,0 +1,495 @@
+//! Converts the options of `queue create` and `queue update` to API settings.
+
+use std::time::Duration;
+
+use ticketrail_client::{
+    DeadLetterTarget, DeduplicationMode, KeyFailurePolicy, OverflowPolicy, QueueKind,
+    QueueSettings, RejectPolicy, RetryBackoff, Target,
+};
+
+use super::{
+    BackoffOptions, Deduplication, Kind, OnKeyFailure, OnReject, Overflow, QueueChanges,
+    QueueOptions, RetryOptions, TargetOptions, Wait,
+};
+
+/// The cluster's default retry backoff. Parts that the user does not set keep these values.
+const BASE: Duration = Duration::from_secs(1);
+const FACTOR: f64 = 2.0;
+const WAIT_MAX: Duration = Duration::from_secs(60);
+const JITTER_PERCENT: u32 = 25;
+const IS_FIRST_AT_ONCE: bool = true;
+
+/// The setting that has parts.
+const BACKOFF: &str = "retry_backoff";
+
+/// The options turn the retry backoff off, and also set a part of it.
+#[derive(Debug, PartialEq, Eq)]
+pub struct BackoffConflict;
+
+/// What a queue is created with; what is not named is left to the cluster.
+pub fn declared(options: &QueueOptions) -> Result<QueueSettings, BackoffConflict> {
+    let retry_backoff = match said(options)? {
+        Said::Nothing | Said::Default => None,
+        Said::Parts => Some(completed(&options.retry)),
+        Said::All(backoff) => Some(backoff),
+    };
+    Ok(with_backoff(options, retry_backoff))
+}
+
+/// What an update changes.
+#[derive(Debug)]
+pub struct Update {
+    /// The new values.
+    pub settings: QueueSettings,
+    /// The names of the settings that get new values or return to their defaults.
+    pub fields: Vec<&'static str>,
+}
+
+impl Update {
+    /// The update that these options ask for.
+    pub fn new(changes: &QueueChanges) -> Result<Self, BackoffConflict> {
+        let options = &changes.settings;
+        let (retry_backoff, backoff_fields) = match said(options)? {
+            Said::Nothing if changes.no_backoff => (Some(no_wait()), vec![BACKOFF]),
+            Said::Nothing => (None, Vec::new()),
+            Said::Default => (None, vec![BACKOFF]),
+            Said::Parts => parts(&options.retry),
+            Said::All(backoff) => (Some(backoff), vec![BACKOFF]),
+        };
+        let (limits, keep) = (&options.limits, &options.retention);
+        let has_target = target(&options.target).is_some();
+        let has_window = options.keys.deduplication_window.is_some();
+        let fields = [
+            ("lease_duration", options.lease.is_some()),
+            ("max_deliveries", options.max_deliveries.is_some()),
+            ("dead_letter", has_target || changes.no_dead_letter),
+            ("on_reject", options.on_reject.is_some()),
+            ("on_key_failure", options.keys.on_key_failure.is_some()),
+            ("deduplication", options.keys.deduplication.is_some()),
+            ("deduplication_window", has_window),
+            ("message_ttl", limits.message_ttl.is_some()),
+            (
+                "max_messages",
+                limits.max_messages.or(keep.keep_messages).is_some(),
+            ),
+            ("max_bytes", limits.max_bytes.or(keep.keep_bytes).is_some()),
+            ("max_age", keep.keep_age.is_some()),
+            ("keep_forever", keep.keep.is_some()),
+            ("overflow", limits.overflow.is_some()),
+            ("messages_per_second", limits.rate.is_some()),
+            ("idle_expiry", limits.idle_expiry.is_some()),
+            (
+                "single_active_consumer",
+                options.single_active_consumer || changes.no_single_active_consumer,
+            ),
+        ];
+        let named = fields.into_iter().filter(|(_, is_named)| *is_named);
+        Ok(Self {
+            settings: with_backoff(options, retry_backoff),
+            fields: named
+                .map(|(field, _)| field)
+                .chain(backoff_fields)
+                .collect(),
+        })
+    }
+
+    /// Whether only some parts of the backoff change.
+    pub fn has_parts(&self) -> bool {
+        let mut fields = self.fields.iter();
+        fields.any(|field| field.starts_with(BACKOFF) && *field != BACKOFF)
+    }
+
+    /// Whether a capacity or a retention changes.
+    pub fn has_limits(&self) -> bool {
+        let limits = ["max_messages", "max_bytes", "max_age", "keep_forever"];
+        self.fields.iter().any(|field| limits.contains(field))
+    }
+
+    /// Completes the update for a queue without backoff, which has no existing parts to keep.
+    pub fn completed(mut self, changes: &QueueChanges) -> Self {
+        self.settings.retry_backoff = Some(completed(&changes.settings.retry));
+        self.fields.retain(|field| !field.starts_with(BACKOFF));
+        self.fields.push(BACKOFF);
+        self
+    }
+}
+
+/// Whether a failed message is ready again at once, every time.
+pub fn never_waits(settings: &QueueSettings) -> bool {
+    let backoff = settings.retry_backoff.as_ref();
+    let base = backoff.and_then(|backoff| backoff.base);
+    base.unwrap_or_default() == prost_types::Duration::default()
+}
+
+/// The options that express this backoff. Parts at their defaults are omitted, but at least one is always kept.
+pub fn retry_options(backoff: &RetryBackoff) -> RetryOptions {
+    let duration = |span: Option<prost_types::Duration>| {
+        span.map(|span| Duration::try_from(span).unwrap_or_default())
+    };
+    let base = duration(backoff.base).unwrap_or_default();
+    if base.is_zero() {
+        return RetryOptions {
+            retry_backoff: Some(Wait::Never),
+            ..RetryOptions::default()
+        };
+    }
+    let factor = backoff.factor.filter(|factor| *factor != FACTOR);
+    let max = duration(backoff.max).filter(|max| *max != WAIT_MAX.max(base));
+    let jitter = backoff.jitter_percent;
+    let is_first_at_once = backoff.first_at_once;
+    let mut options = RetryOptions {
+        retry_backoff: (base != BASE).then_some(Wait::For(base)),
+        retry_backoff_factor: factor,
+        retry_backoff_max: max,
+        retry_backoff_jitter: jitter.filter(|percent| *percent != JITTER_PERCENT),
+        retry_backoff_first_at_once: (is_first_at_once != IS_FIRST_AT_ONCE)
+            .then_some(is_first_at_once),
+    };
+    if !has_more(&options) {
+        options.retry_backoff = Some(Wait::For(base));
+    }
+    options
+}
+
+/// Whether any part other than the first delay is given.
+fn has_more(retry: &RetryOptions) -> bool {
+    retry.retry_backoff_factor.is_some()
+        || retry.retry_backoff_max.is_some()
+        || retry.retry_backoff_jitter.is_some()
+        || retry.retry_backoff_first_at_once.is_some()
+}
+
+/// What the options specify about the retry backoff.
+enum Said {
+    Nothing,
+    /// The cluster's default backoff.
+    Default,
+    /// Some parts of the backoff.
+    Parts,
+    All(RetryBackoff),
+}
+
+fn said(options: &QueueOptions) -> Result<Said, BackoffConflict> {
+    let retry = &options.retry;
+    let has_more = has_more(retry);
+    Ok(match (options.backoff.backoff, retry.retry_backoff) {
+        (Some(base), _) => Said::All(of_release_0_1(base, &options.backoff)),
+        (None, Some(Wait::Never)) if has_more => return Err(BackoffConflict),
+        (None, Some(Wait::Never)) => Said::All(no_wait()),
+        (None, Some(Wait::Default)) if has_more => Said::All(completed(retry)),
+        (None, Some(Wait::Default)) => Said::Default,
+        (None, Some(Wait::For(_))) => Said::Parts,
+        (None, None) if has_more => Said::Parts,
+        (None, None) => Said::Nothing,
+    })
+}
+
+fn no_wait() -> RetryBackoff {
+    RetryBackoff {
+        base: Some(prost_types::Duration::default()),
+        ..Default::default()
+    }
+}
+
+/// A backoff from the given parts, with defaults for the others.
+fn completed(retry: &RetryOptions) -> RetryBackoff {
+    let base = first_wait(retry).unwrap_or(BASE);
+    let max = retry.retry_backoff_max.unwrap_or(WAIT_MAX.max(base));
+    RetryBackoff {
+        base: Some(wire_duration(base)),
+        factor: Some(retry.retry_backoff_factor.unwrap_or(FACTOR)),
+        max: Some(wire_duration(max)),
+        jitter_percent: Some(retry.retry_backoff_jitter.unwrap_or(JITTER_PERCENT)),
+        first_at_once: retry
+            .retry_backoff_first_at_once
+            .unwrap_or(IS_FIRST_AT_ONCE),
+    }
+}
+
+/// The given parts of the backoff, with their field names.
+fn parts(retry: &RetryOptions) -> (Option<RetryBackoff>, Vec<&'static str>) {
+    let backoff = RetryBackoff {
+        base: first_wait(retry).map(wire_duration),
+        factor: retry.retry_backoff_factor,
+        max: retry.retry_backoff_max.map(wire_duration),
+        jitter_percent: retry.retry_backoff_jitter,
+        first_at_once: retry.retry_backoff_first_at_once.unwrap_or_default(),
+    };
+    let parts = [
+        ("retry_backoff.base", backoff.base.is_some()),
+        ("retry_backoff.factor", backoff.factor.is_some()),
+        ("retry_backoff.max", backoff.max.is_some()),
+        (
+            "retry_backoff.jitter_percent",
+            backoff.jitter_percent.is_some(),
+        ),
+        (
+            "retry_backoff.first_at_once",
+            retry.retry_backoff_first_at_once.is_some(),
+        ),
+    ];
+    let said = parts.into_iter().filter(|(_, is_said)| *is_said);
+    (Some(backoff), said.map(|(part, _)| part).collect())
+}
+
+fn first_wait(retry: &RetryOptions) -> Option<Duration> {
+    match retry.retry_backoff {
+        Some(Wait::For(base)) => Some(base),
+        Some(Wait::Never | Wait::Default) | None => None,
+    }
+}
+
+/// The backoff in the form of release 0.1.0: the cluster fills in that release's defaults.
+fn of_release_0_1(base: Duration, options: &BackoffOptions) -> RetryBackoff {
+    RetryBackoff {
+        base: Some(wire_duration(base)),
+        factor: options.backoff_factor,
+        max: options.backoff_max.map(wire_duration),
+        jitter_percent: options.backoff_jitter,
+        first_at_once: false,
+    }
+}
+
+fn with_backoff(options: &QueueOptions, retry_backoff: Option<RetryBackoff>) -> QueueSettings {
+    let on_reject = match options.on_reject {
+        None => RejectPolicy::Unspecified,
+        Some(OnReject::Drop) => RejectPolicy::Drop,
+        Some(OnReject::Park) => RejectPolicy::Park,
+    };
+    let on_key_failure = match options.keys.on_key_failure {
+        None => KeyFailurePolicy::Unspecified,
+        Some(OnKeyFailure::GoOn) => KeyFailurePolicy::GoOn,
+        Some(OnKeyFailure::Hold) => KeyFailurePolicy::Hold,
+    };
+    let deduplication = match options.keys.deduplication {
+        None => DeduplicationMode::Unspecified,
+        Some(Deduplication::Window) => DeduplicationMode::Window,
+        Some(Deduplication::UntilDone) => DeduplicationMode::UntilDone,
+    };
+    let limits = &options.limits;
+    let overflow = match limits.overflow {
+        None => OverflowPolicy::Unspecified,
+        Some(Overflow::RejectPublish) => OverflowPolicy::RejectPublish,
+        Some(Overflow::DropHead) => OverflowPolicy::DropHead,
+        Some(Overflow::DeadLetterHead) => OverflowPolicy::DeadLetterHead,
+    };
+    let message_ttl = limits.message_ttl.and_then(|ttl| ttl.0);
+    let idle_expiry = limits.idle_expiry.and_then(|idle| idle.0);
+    let keep = &options.retention;
+    let kind = match keep.kind {
+        None => QueueKind::Unspecified,
+        Some(Kind::Work) => QueueKind::Work,
+        Some(Kind::Stream) => QueueKind::Stream,
+    };
+    QueueSettings {
+        kind: kind.into(),
+        max_age: keep.keep_age.and_then(|age| age.0).map(wire_duration),
+        keep_forever: keep.keep.is_some(),
+        lease_duration: options.lease.map(wire_duration),
+        max_deliveries: options.max_deliveries.and_then(|max| max.0),
+        dead_letter: target(&options.target),
+        on_reject: on_reject.into(),
+        message_ttl: message_ttl.map(wire_duration),
+        max_messages: limits
+            .max_messages
+            .or(keep.keep_messages)
+            .and_then(|max| max.0),
+        max_bytes: limits.max_bytes.or(keep.keep_bytes).and_then(|max| max.0),
+        overflow: overflow.into(),
+        messages_per_second: limits.rate.and_then(|rate| rate.0),
+        idle_expiry: idle_expiry.map(wire_duration),
+        retry_backoff,
+        single_active_consumer: options.single_active_consumer,
+        on_key_failure: on_key_failure.into(),
+        deduplication: deduplication.into(),
+        deduplication_window: options.keys.deduplication_window.map(wire_duration),
+    }
+}
+
+/// Where dead letters go.
+fn target(options: &TargetOptions) -> Option<DeadLetterTarget> {
+    let target = match (&options.dead_letter, &options.dead_letter_exchange) {
+        (Some(queue), _) => Target::queue(queue),
+        (None, Some(exchange)) => match &options.dead_letter_key {
+            Some(key) => Target::exchange(exchange).key(key),
+            None => Target::exchange(exchange),
+        },
+        (None, None) => return None,
+    };
+    Some(target.into())
+}
+
+fn wire_duration(duration: Duration) -> prost_types::Duration {
+    // The command line cannot express a duration that does not fit.
+    prost_types::Duration::try_from(duration).unwrap_or_default()
+}
+
+/// A setting of the API as files and options name it.
+pub fn written_name(name: &str) -> &str {
+    match name {
+        "lease_duration" => "lease",
+        "alternate_exchange" => "alternate",
+        same => same,
+    }
+}
+
+/// Whether the queue refuses new messages when it is full.
+pub fn refuses(settings: &QueueSettings) -> bool {
+    matches!(
+        settings.overflow(),
+        OverflowPolicy::Unspecified | OverflowPolicy::RejectPublish
+    )
+}
+
+/// Whether a message that is given up holds its key.
+pub fn holds(settings: &QueueSettings) -> bool {
+    settings.on_key_failure() == KeyFailurePolicy::Hold
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::{Args, Command, FromArgMatches};
+
+    fn options(line: &str) -> QueueChanges {
+        let command = QueueChanges::augment_args(Command::new("update").no_binary_name(true));
+        let matches = command.try_get_matches_from(line.split_whitespace());
+        QueueChanges::from_arg_matches(&matches.unwrap()).unwrap()
+    }
+
+    fn backoff(seconds: (i64, i64), factor: f64, jitter: u32, first_at_once: bool) -> RetryBackoff {
+        let span = |seconds| Some(prost_types::Duration { seconds, nanos: 0 });
+        RetryBackoff {
+            base: span(seconds.0),
+            factor: Some(factor),
+            max: span(seconds.1),
+            jitter_percent: Some(jitter),
+            first_at_once,
+        }
+    }
+
+    #[test]
+    fn a_new_queue_has_what_is_named_and_the_defaults() {
+        let declared = |line| declared(&options(line).settings).unwrap();
+        assert_eq!(declared(""), QueueSettings::default());
+        assert_eq!(declared("--retry-backoff default"), declared(""));
+        assert_eq!(declared("--max-deliveries default"), declared(""));
+        assert_eq!(declared("--max-deliveries never").max_deliveries, Some(0));
+        for (line, expected) in [
+            ("--retry-backoff-jitter 25", backoff((1, 60), 2.0, 25, true)),
+            ("--retry-backoff 5m", backoff((300, 300), 2.0, 25, true)),
+            (
+                "--retry-backoff 2s --retry-backoff-factor 1.5 --retry-backoff-first-at-once=false",
+                backoff((2, 60), 1.5, 25, false),
+            ),
+        ] {
+            assert_eq!(declared(line).retry_backoff, Some(expected), "{line}");
+        }
+        assert!(declared("--single-active-consumer").single_active_consumer);
+        assert!(never_waits(&declared("--retry-backoff none")));
+        assert!(!never_waits(&declared("--retry-backoff-max 1h")));
+    }
+
+    #[test]
+    fn limits_are_set_and_taken_away() {
+        let settings = |line| Update::new(&options(line)).unwrap().settings;
+        let limited = settings("--message-ttl 1h --max-messages 5 --rate 0.5");
+        assert_eq!(limited.message_ttl.unwrap().seconds, 3_600);
+        let found = (limited.max_messages, limited.messages_per_second);
+        assert_eq!(found, (Some(5), Some(0.5)));
+        assert_eq!(
+            settings("--idle-expiry 1h").idle_expiry.unwrap().seconds,
+            3_600
+        );
+        let unlimited = "--message-ttl none --max-messages none --rate none --idle-expiry none";
+        let unlimited = settings(unlimited);
+        assert_eq!(unlimited, QueueSettings::default());
+        let to_exchange = settings("--dead-letter-exchange failed").dead_letter;
+        let expected: DeadLetterTarget = Target::exchange("failed").into();
+        assert_eq!(to_exchange, Some(expected));
+    }
+
+    #[test]
+    fn a_backoff_is_said_by_as_few_options_as_it_takes() {
+        for line in [
+            "--retry-backoff none",
+            "--retry-backoff 1s",
+            "--retry-backoff 5m",
+            "--retry-backoff 2s --retry-backoff-factor 1.5",
+            "--retry-backoff-max 1h --retry-backoff-jitter 0",
+            "--retry-backoff-first-at-once=false",
+        ] {
+            let said = options(line).settings;
+            let backoff = declared(&said).unwrap().retry_backoff.unwrap();
+            let again = retry_options(&backoff);
+            assert_eq!(format!("{again:?}"), format!("{:?}", said.retry), "{line}");
+        }
+    }
+
+    #[test]
+    fn an_update_names_exactly_what_is_said() {
+        let update = |line| Update::new(&options(line)).unwrap();
+        for (line, fields) in [
+            ("", ""),
+            ("--lease 1m --on-reject park", "lease_duration on_reject"),
+            ("--max-deliveries default", "max_deliveries"),
+            ("--no-dead-letter", "dead_letter"),
+            (
+                "--dead-letter-exchange failed --dead-letter-key jobs",
+                "dead_letter",
+            ),
+            (
+                "--message-ttl none --max-messages 5 --max-bytes 1MiB --overflow drop-head --rate 100",
+                "message_ttl max_messages max_bytes overflow messages_per_second",
+            ),
+            ("--idle-expiry 1h", "idle_expiry"),
+            ("--single-active-consumer", "single_active_consumer"),
+            ("--no-single-active-consumer", "single_active_consumer"),
+            ("--retry-backoff default", "retry_backoff"),
+            ("--retry-backoff none", "retry_backoff"),
+            ("--retry-backoff 2s", "retry_backoff.base"),
+            (
+                "--retry-backoff-max 5m --retry-backoff-first-at-once",
+                "retry_backoff.max retry_backoff.first_at_once",
+            ),
+            (
+                "--retry-backoff default --retry-backoff-max 5m",
+                "retry_backoff",
+            ),
+        ] {
+            let update = update(line);
+            assert_eq!(update.fields.join(" "), fields, "{line}");
+            assert_eq!(update.has_parts(), fields.contains('.'), "{line}");
+        }
+        let max = update("--retry-backoff-max 5m").settings.retry_backoff;
+        assert_eq!(max.unwrap().base, None);
+        let lines = "--retry-backoff none --retry-backoff-max 5m";
+        let failure = Update::new(&options(lines)).unwrap_err();
+        assert_eq!(failure, BackoffConflict);
+    }
+
+    #[test]
+    fn a_queue_that_never_waits_gets_all_parts() {
+        let changes = options("--lease 1m --retry-backoff-max 5m");
+        let update = Update::new(&changes).unwrap().completed(&changes);
+        assert_eq!(update.fields, ["lease_duration", "retry_backoff"]);
+        let expected = backoff((1, 300), 2.0, 25, true);
+        assert_eq!(update.settings.retry_backoff, Some(expected));
+    }
+
+    #[test]
+    fn scripts_of_release_0_1_mean_what_they_meant() {
+        let update = Update::new(&options("--backoff 2s --backoff-factor 3")).unwrap();
+        let old = RetryBackoff {
+            base: Some(wire_duration(Duration::from_secs(2))),
+            factor: Some(3.0),
+            ..Default::default()
+        };
+        assert_eq!(update.settings.retry_backoff, Some(old));
+        assert_eq!(update.fields, [BACKOFF]);
+        let update = Update::new(&options("--no-backoff --max-deliveries 0")).unwrap();
+        assert!(never_waits(&update.settings));
+        assert_eq!(update.fields, ["max_deliveries", BACKOFF]);
+        assert_eq!(update.settings.max_deliveries, Some(0));
+    }
+}

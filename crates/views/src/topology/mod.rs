@@ -1,0 +1,15 @@
+//! The topology file: [`Declared`] reads one, [`Document`] writes one, and [`plan`] applies what it declares.
+
+mod group;
+mod header;
+mod mistake;
+mod partly;
+pub mod plan;
+mod read;
+#[cfg(test)]
+mod tests;
+mod value;
+mod write;
+
+pub use read::Declared;
+pub use write::Document;

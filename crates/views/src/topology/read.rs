@@ -1,0 +1,394 @@
+//! From the text of a file to what it declares.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer};
+use ticketrail_client::{Binding, Error, Labels, QueueSettings, proto};
+use toml::{Spanned, Value};
+
+use super::group::WrittenGroup;
+use super::header::Wanted;
+use super::mistake::Lines;
+use super::partly::{self, Mistakes};
+use super::value::{
+    duration, duration_or_none, max_bytes, max_deliveries, max_messages, messages_per_second, wait,
+};
+use crate::settings::{
+    Deduplication, ExchangeType, HeadersMatch, Keep, KeyOptions, Kind, LimitOptions, MaxDeliveries,
+    OnKeyFailure, OnReject, OrNone, Overflow, QueueOptions, RetentionOptions, RetryOptions,
+    TargetOptions, Wait, X_MATCH, declared, written_name,
+};
+
+const TARGET_MUST: &str = "this must be the name of a queue in quotes, or { exchange = \"NAME\", routing_key = \"KEY\" }, where the key may \
+                           be left out";
+const LABELS_MUST: &str = "labels must be texts in quotes, and so must keys with dots: { team = \"billing\", \"app.tier\" = \"1\" }";
+
+/// What a file declares, and where.
+#[derive(Debug)]
+pub struct Declared {
+    /// The queues, exchanges and bindings.
+    pub topology: proto::Topology,
+    /// The lines of queues, exchanges and bindings, in their order.
+    lines: [Vec<usize>; 3],
+    /// The lines of the groups of each queue.
+    group_lines: Vec<Vec<usize>>,
+    /// The line of the namespace's own labels.
+    labels_line: Option<usize>,
+}
+
+/// The file as it is written.
+#[derive(Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+struct Written {
+    queues: BTreeMap<String, Spanned<WrittenQueue>>,
+    exchanges: BTreeMap<String, Spanned<WrittenExchange>>,
+    bindings: Vec<Spanned<WrittenBinding>>,
+    /// The namespace's labels.
+    labels: Option<Spanned<WrittenLabels>>,
+}
+
+/// The settings of a queue: the options of `queue create`, with the same values and mostly by the same names.
+#[derive(Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default, expecting = "settings")]
+pub(super) struct WrittenQueue {
+    #[serde(deserialize_with = "duration")]
+    pub(super) lease: Option<Duration>,
+    #[serde(deserialize_with = "max_deliveries")]
+    pub(super) max_deliveries: Option<MaxDeliveries>,
+    pub(super) dead_letter: Option<WrittenTarget>,
+    pub(super) on_reject: Option<OnReject>,
+    pub(super) on_key_failure: Option<OnKeyFailure>,
+    pub(super) deduplication: Option<Deduplication>,
+    #[serde(deserialize_with = "duration")]
+    pub(super) deduplication_window: Option<Duration>,
+    #[serde(deserialize_with = "duration_or_none")]
+    pub(super) message_ttl: Option<OrNone<Duration>>,
+    #[serde(deserialize_with = "max_messages")]
+    pub(super) max_messages: Option<OrNone<u64>>,
+    #[serde(deserialize_with = "max_bytes")]
+    pub(super) max_bytes: Option<OrNone<u64>>,
+    pub(super) overflow: Option<Overflow>,
+    #[serde(deserialize_with = "messages_per_second")]
+    pub(super) messages_per_second: Option<OrNone<f64>>,
+    #[serde(deserialize_with = "duration_or_none")]
+    pub(super) idle_expiry: Option<OrNone<Duration>>,
+    pub(super) single_active_consumer: bool,
+    #[serde(deserialize_with = "wait")]
+    pub(super) retry_backoff: Option<Wait>,
+    pub(super) retry_backoff_factor: Option<f64>,
+    #[serde(deserialize_with = "duration")]
+    pub(super) retry_backoff_max: Option<Duration>,
+    pub(super) retry_backoff_jitter: Option<u32>,
+    pub(super) retry_backoff_first_at_once: Option<bool>,
+    pub(super) kind: Option<Kind>,
+    #[serde(deserialize_with = "duration_or_none")]
+    pub(super) max_age: Option<OrNone<Duration>>,
+    pub(super) keep_forever: bool,
+    pub(super) groups: BTreeMap<String, Spanned<WrittenGroup>>,
+    pub(super) labels: WrittenLabels,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct WrittenLabels(Labels);
+
+impl<'de> Deserialize<'de> for WrittenLabels {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let labels = Value::deserialize(from)?.try_into();
+        labels.map(Self).map_err(|_| D::Error::custom(LABELS_MUST))
+    }
+}
+
+/// Where dead letters go.
+#[derive(Debug, Default)]
+pub(super) struct WrittenTarget(TargetOptions);
+
+impl<'de> Deserialize<'de> for WrittenTarget {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let text = |value: Value| match value {
+            Value::String(text) => Ok(text),
+            _ => Err(D::Error::custom(TARGET_MUST)),
+        };
+        let mut table = match Value::deserialize(from)? {
+            Value::Table(table) => table,
+            queue => {
+                return Ok(Self(TargetOptions {
+                    dead_letter: Some(text(queue)?),
+                    ..TargetOptions::default()
+                }));
+            }
+        };
+        let exchange = table.remove("exchange").map(text).transpose()?;
+        // Bindings take both names, too.
+        let key = table.remove("routing_key").or_else(|| table.remove("key"));
+        let key = key.map(text).transpose()?;
+        if exchange.as_ref().is_none_or(String::is_empty) || !table.is_empty() {
+            return Err(D::Error::custom(TARGET_MUST));
+        }
+        Ok(Self(TargetOptions {
+            dead_letter: None,
+            dead_letter_exchange: exchange,
+            dead_letter_key: key,
+        }))
+    }
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields, expecting = "settings")]
+struct WrittenExchange {
+    #[serde(rename = "type")]
+    kind: ExchangeType,
+    #[serde(default)]
+    alternate: Option<String>,
+    #[serde(default)]
+    labels: WrittenLabels,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields, expecting = "a binding")]
+struct WrittenBinding {
+    exchange: String,
+    #[serde(default)]
+    queue: Option<String>,
+    #[serde(default)]
+    to_exchange: Option<String>,
+    #[serde(default, alias = "routing_key")]
+    key: String,
+    #[serde(default)]
+    headers: BTreeMap<String, Wanted>,
+    #[serde(default, rename = "match")]
+    headers_match: Option<HeadersMatch>,
+    #[serde(default)]
+    labels: WrittenLabels,
+}
+
+impl Declared {
+    /// Parses a file, or returns all its mistakes with their lines.
+    pub fn read(text: &str) -> Result<Self, String> {
+        let lines = Lines::new(text);
+        let mut mistakes = Mistakes::default();
+        let written: Written = partly::read(text, &lines, &mut mistakes);
+        let mut declared = Self {
+            topology: proto::Topology::default(),
+            lines: Default::default(),
+            group_lines: Vec::new(),
+            labels_line: None,
+        };
+        if let Some(labels) = written.labels {
+            declared.labels_line = Some(lines.number(labels.span().start));
+            declared.topology.labels = labels.into_inner().0;
+        }
+        for (name, written) in written.queues {
+            let line = lines.number(written.span().start);
+            let mut written = written.into_inner();
+            let labels = std::mem::take(&mut written.labels.0);
+            let (mut groups, mut group_lines) = (Vec::new(), Vec::new());
+            for (name, group) in std::mem::take(&mut written.groups) {
+                let line = lines.number(group.span().start);
+                group_lines.push(line);
+                match group.into_inner().declared(name) {
+                    Ok(group) => groups.push(group),
+                    Err(mistake) => mistakes.add(line, mistake),
+                }
+            }
+            match written.settings() {
+                Ok(settings) => {
+                    let settings = Some(settings);
+                    let queue = proto::DeclaredQueue {
+                        name,
+                        settings,
+                        labels,
+                        groups,
+                    };
+                    declared.topology.queues.push(queue);
+                    declared.lines[0].push(line);
+                    declared.group_lines.push(group_lines);
+                }
+                Err(mistake) => mistakes.add(line, mistake),
+            }
+        }
+        for (name, written) in written.exchanges {
+            declared.lines[1].push(lines.number(written.span().start));
+            let WrittenExchange {
+                kind,
+                alternate,
+                labels,
+            } = written.into_inner();
+            let settings = Some(kind.settings(alternate));
+            let exchange = proto::DeclaredExchange {
+                name,
+                settings,
+                labels: labels.0,
+            };
+            declared.topology.exchanges.push(exchange);
+        }
+        for written in written.bindings {
+            let line = lines.number(written.span().start);
+            match written.into_inner().binding() {
+                Ok(binding) => {
+                    declared.topology.bindings.push(binding);
+                    declared.lines[2].push(line);
+                }
+                Err(mistake) => mistakes.add(line, mistake),
+            }
+        }
+        match mistakes.in_words() {
+            Some(text) => Err(text),
+            None => Ok(declared),
+        }
+    }
+
+    /// Whether the file declares no queue, exchange or binding.
+    pub fn is_empty(&self) -> bool {
+        self.lines.iter().all(Vec::is_empty)
+    }
+
+    /// The mistakes for which the cluster refuses the whole file, with their lines.
+    pub fn refused_for(&self, error: &Error) -> Option<String> {
+        // Once some changes are made, the user needs to know how many.
+        let is_mistake = error.reason() == "INVALID_FIELD" && error.metadata("made").is_none();
+        self.mistakes(error.violations()).filter(|_| is_mistake)
+    }
+
+    /// The cluster's field violations, with the file's lines and names; `None` if they are about anything else.
+    pub(super) fn mistakes(&self, violations: &[(String, String)]) -> Option<String> {
+        let mut mistakes = Mistakes::default();
+        for (field, text) in violations {
+            let text = self.with_line(text);
+            let mistake = match setting(field) {
+                Some(setting) => format!("`{setting}` {text}"),
+                None if text.starts_with("must ") => format!("this {text}"),
+                None => text,
+            };
+            mistakes.add(self.line(field)?, mistake);
+        }
+        mistakes.in_words()
+    }
+
+    /// A sentence of the cluster with the line of what it names, such as `topology.bindings[3]`, and with our own option.
+    fn with_line(&self, text: &str) -> String {
+        let text = text.replace("`delete_others`", "--delete-others");
+        let mut names = text.split('`').filter(|name| name.starts_with("topology."));
+        let named = names.find_map(|name| Some((format!("`{name}`"), self.line(name)?)));
+        match named {
+            Some((name, line)) => text.replace(&name, &format!("that in line {line}")),
+            None => text,
+        }
+    }
+
+    /// The line of what a refusal is about, by the field that it names: `topology.bindings[3].routing_key`, say.
+    pub fn line(&self, field: &str) -> Option<usize> {
+        if field == "topology.labels" {
+            return self.labels_line;
+        }
+        let place = |part: &str| -> Option<usize> {
+            let (_, rest) = field.split_once(part)?;
+            rest.split_once(']')?.0.parse().ok()
+        };
+        if let (Some(queue), Some(group)) = (place("queues["), place("groups[")) {
+            return self.group_lines.get(queue)?.get(group).copied();
+        }
+        let parts = ["queues[", "exchanges[", "bindings["];
+        let mut parts = parts.into_iter().zip(&self.lines);
+        parts.find_map(|(part, lines)| lines.get(place(part)?).copied())
+    }
+}
+
+/// A field such as `topology.bindings[3].routing_key`, as the file calls it; none where all of the binding is meant.
+fn setting(field: &str) -> Option<&str> {
+    if field == "topology.labels" {
+        return Some("labels");
+    }
+    let (_, name) = field.split_once("].")?;
+    let name = match name.starts_with("groups[") {
+        true => name.split_once("].")?.1,
+        false => name,
+    };
+    let name = name.strip_prefix("settings.").unwrap_or(name);
+    Some(match name {
+        "routing_key" => "key",
+        "start" | "start.offset" | "start.time" => "from",
+        same => written_name(same),
+    })
+}
+
+impl WrittenQueue {
+    pub(super) fn settings(self) -> Result<QueueSettings, String> {
+        let retry = RetryOptions {
+            retry_backoff: self.retry_backoff,
+            retry_backoff_factor: self.retry_backoff_factor,
+            retry_backoff_max: self.retry_backoff_max,
+            retry_backoff_jitter: self.retry_backoff_jitter,
+            retry_backoff_first_at_once: self.retry_backoff_first_at_once,
+        };
+        let options = QueueOptions {
+            lease: self.lease,
+            max_deliveries: self.max_deliveries,
+            target: self.dead_letter.unwrap_or_default().0,
+            on_reject: self.on_reject,
+            single_active_consumer: self.single_active_consumer,
+            keys: KeyOptions {
+                on_key_failure: self.on_key_failure,
+                deduplication: self.deduplication,
+                deduplication_window: self.deduplication_window,
+            },
+            limits: LimitOptions {
+                message_ttl: self.message_ttl,
+                max_messages: self.max_messages,
+                max_bytes: self.max_bytes,
+                overflow: self.overflow,
+                rate: self.messages_per_second,
+                idle_expiry: self.idle_expiry,
+            },
+            retry,
+            retention: RetentionOptions {
+                kind: self.kind,
+                keep_age: self.max_age,
+                keep: self.keep_forever.then_some(Keep::Forever),
+                ..RetentionOptions::default()
+            },
+            ..QueueOptions::default()
+        };
+        // This is the only way in which the options can conflict.
+        declared(&options).map_err(|_| {
+            "`retry_backoff = \"none\"` cannot be combined with other backoff settings".to_owned()
+        })
+    }
+}
+
+impl WrittenBinding {
+    fn binding(self) -> Result<proto::Binding, String> {
+        let mut binding = match (self.queue, self.to_exchange) {
+            (Some(queue), None) => Binding::to_queue(self.exchange, queue),
+            (None, Some(other)) => Binding::to_exchange(self.exchange, other),
+            (Some(_), Some(_)) => {
+                let text = "a binding leads to one place: write a second one, for `queue` or for `to_exchange`";
+                return Err(text.to_owned());
+            }
+            (None, None) => {
+                let text = "where does this binding lead? add `queue` or `to_exchange`";
+                return Err(text.to_owned());
+            }
+        };
+        if self.headers.contains_key(X_MATCH) {
+            return Err(format!(
+                "`{X_MATCH}` is a setting here: write match = \"any\" below the headers, or nothing for all"
+            ));
+        }
+        binding = binding.key(self.key);
+        for (key, text) in self.labels.0 {
+            binding = binding.label(key, text);
+        }
+        for (key, Wanted(value)) in self.headers {
+            binding = match value {
+                Some(value) => binding.header(key, value),
+                None => binding.header_exists(key),
+            };
+        }
+        Ok(match self.headers_match {
+            Some(HeadersMatch::Any) => binding.any_header().into(),
+            Some(HeadersMatch::All) | None => binding.into(),
+        })
+    }
+}

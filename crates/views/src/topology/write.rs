@@ -1,0 +1,329 @@
+//! Exports a namespace as a topology file. The output is deterministic, so that it can be kept in git.
+
+use std::collections::BTreeMap;
+
+use ticketrail_client::proto::binding::Destination;
+use ticketrail_client::proto::{Binding, DeclaredGroup, ExchangeSettings, HeadersMatch, Topology};
+use ticketrail_client::{
+    DeadLetterTarget, DeduplicationMode, Labels, QueueKind, QueueSettings, RejectPolicy,
+};
+use toml::{Table, Value};
+
+use super::header;
+use crate::json;
+use crate::json::exchange::type_word;
+use crate::settings::{Wait, holds, refuses, retry_options};
+use crate::text::units::{show_duration, show_size};
+
+/// Names and values, in the order in which they are written.
+type Settings = Vec<(&'static str, Value)>;
+
+/// What a file holds: each part sorted.
+#[derive(Debug)]
+pub struct Document {
+    queues: Vec<(String, Settings)>,
+    /// The groups, by the name of their stream.
+    groups: BTreeMap<String, BTreeMap<String, Settings>>,
+    exchanges: Vec<(String, Settings)>,
+    bindings: Vec<Settings>,
+    /// The labels of the namespace, if it has any.
+    own: Settings,
+}
+
+impl Document {
+    /// The file that declares this topology.
+    pub fn new(topology: Topology) -> Self {
+        let streams = topology
+            .queues
+            .iter()
+            .filter(|queue| !queue.groups.is_empty());
+        let groups = streams.map(|stream| {
+            (
+                stream.name.clone(),
+                stream.groups.iter().map(group).collect(),
+            )
+        });
+        let groups = groups.collect();
+        let queues = topology.queues.into_iter();
+        let queues = queues.map(|queue| {
+            let settings = queue.settings.unwrap_or_default();
+            (
+                queue.name,
+                labelled(queue_settings(&settings), queue.labels),
+            )
+        });
+        let exchanges = topology.exchanges.into_iter();
+        let exchanges = exchanges.map(|exchange| {
+            let settings = exchange.settings.unwrap_or_default();
+            (
+                exchange.name,
+                labelled(exchange_settings(settings), exchange.labels),
+            )
+        });
+        let bindings = topology.bindings.into_iter();
+        let bindings = bindings.map(|binding| labelled(binding_settings(&binding), binding.labels));
+        let mut document = Self {
+            queues: queues.collect(),
+            groups,
+            exchanges: exchanges.collect(),
+            bindings: bindings.collect(),
+            own: labelled(Settings::new(), topology.labels),
+        };
+        document.queues.sort_by(|(a, _), (b, _)| a.cmp(b));
+        document.exchanges.sort_by(|(a, _), (b, _)| a.cmp(b));
+        document.bindings.sort_by_cached_key(lines);
+        document
+    }
+
+    /// Whether it declares nothing, not even labels.
+    pub fn is_empty(&self) -> bool {
+        self.queues.is_empty()
+            && self.exchanges.is_empty()
+            && self.bindings.is_empty()
+            && self.own.is_empty()
+    }
+
+    /// The document as TOML.
+    pub fn text(&self) -> String {
+        let table = |parent: &str, name: &str, settings: &Settings| {
+            format!("[{parent}.{}]\n{}", key(name), lines(settings))
+        };
+        let mut parts = Vec::from_iter((!self.own.is_empty()).then(|| lines(&self.own)));
+        for (name, settings) in &self.queues {
+            parts.push(table("queues", name, settings));
+            let parent = format!("queues.{}.groups", key(name));
+            let groups = self.groups.get(name).into_iter().flatten();
+            parts.extend(groups.map(|(name, settings)| table(&parent, name, settings)));
+        }
+        let exchanges = self.exchanges.iter();
+        parts.extend(exchanges.map(|(name, settings)| table("exchanges", name, settings)));
+        let bindings = self.bindings.iter();
+        parts.extend(bindings.map(|binding| format!("[[bindings]]\n{}", lines(binding))));
+        parts.join("\n")
+    }
+
+    /// The document as JSON.
+    pub fn json(&self) -> serde_json::Value {
+        let named = |all: &[(String, Settings)]| -> serde_json::Map<String, serde_json::Value> {
+            let all = all.iter();
+            all.map(|(name, settings)| (name.clone(), object(settings)))
+                .collect()
+        };
+        let mut all = object(&self.own);
+        all["queues"] = named(&self.queues).into();
+        for (stream, groups) in &self.groups {
+            for (name, settings) in groups {
+                all["queues"][stream]["groups"][name] = object(settings);
+            }
+        }
+        all["exchanges"] = named(&self.exchanges).into();
+        all["bindings"] = self.bindings.iter().map(object).collect();
+        all
+    }
+}
+
+/// A group that is created from an export gets all that its stream keeps.
+fn group(group: &DeclaredGroup) -> (String, Settings) {
+    let mut settings = vec![("from", Value::String("earliest".to_owned()))];
+    settings.extend(group.settings.iter().flat_map(queue_settings));
+    (group.name.clone(), settings)
+}
+
+/// Labels come last, where there are any.
+fn labelled(mut settings: Settings, labels: Labels) -> Settings {
+    if !labels.is_empty() {
+        let labels = labels
+            .into_iter()
+            .map(|(key, text)| (key, Value::String(text)));
+        settings.push(("labels", Value::Table(labels.collect())));
+    }
+    settings
+}
+
+fn lines(settings: &Settings) -> String {
+    let lines = settings.iter();
+    lines
+        .map(|(name, value)| format!("{name} = {value}\n"))
+        .collect()
+}
+
+fn object(settings: &Settings) -> serde_json::Value {
+    let values = settings.iter().map(|(name, value)| {
+        // All of these values can be represented in JSON.
+        let value = serde_json::to_value(value).unwrap_or_default();
+        ((*name).to_owned(), value)
+    });
+    serde_json::Value::Object(values.collect())
+}
+
+/// A name as TOML has it in brackets.
+fn key(name: &str) -> String {
+    let is_bare = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+    if !name.is_empty() && name.bytes().all(is_bare) {
+        return name.to_owned();
+    }
+    let mut quoted = String::from('"');
+    for character in name.chars() {
+        match character {
+            '"' | '\\' => quoted.extend(['\\', character]),
+            _ if character.is_control() => {
+                quoted.push_str(&format!("\\u{:04X}", u32::from(character)));
+            }
+            _ => quoted.push(character),
+        }
+    }
+    quoted.push('"');
+    quoted
+}
+
+/// The settings that differ from their defaults.
+fn queue_settings(queue: &QueueSettings) -> Settings {
+    let text = |text: &str| Value::String(text.to_owned());
+    let duration = |duration| Value::String(show_duration(duration));
+    let lease = json::duration(queue.lease_duration.as_ref());
+    let max_deliveries = queue.max_deliveries.map(|max| match max {
+        0 => text("never"),
+        max => Value::Integer(max.into()),
+    });
+    // TOML has no larger numbers.
+    let number = |number: u64| match i64::try_from(number) {
+        Ok(number) => Value::Integer(number),
+        Err(_) => Value::String(number.to_string()),
+    };
+    let ttl = json::duration(queue.message_ttl.as_ref());
+    let idle_expiry = json::duration(queue.idle_expiry.as_ref());
+    let overflow = match refuses(queue) {
+        true => None,
+        false => Some(json::queue::overflow_word(queue)),
+    };
+    let on_reject = match queue.on_reject() {
+        RejectPolicy::Unspecified => None,
+        RejectPolicy::Drop => Some("drop"),
+        RejectPolicy::Park => Some("park"),
+    };
+    let retry = queue.retry_backoff.as_ref().map(retry_options);
+    let retry = retry.unwrap_or_default();
+    let wait = retry.retry_backoff.map(|wait| match wait {
+        Wait::Never => text("none"),
+        Wait::Default => text("default"),
+        Wait::For(base) => duration(base),
+    });
+    let is_until_done = queue.deduplication() == DeduplicationMode::UntilDone;
+    let window = json::duration(queue.deduplication_window.as_ref());
+    let first_at_once = retry.retry_backoff_first_at_once;
+    let settings = [
+        (
+            "kind",
+            (queue.kind() == QueueKind::Stream).then(|| text("stream")),
+        ),
+        (
+            "max_age",
+            json::duration(queue.max_age.as_ref()).map(duration),
+        ),
+        (
+            "keep_forever",
+            queue.keep_forever.then_some(Value::Boolean(true)),
+        ),
+        ("lease", lease.map(duration)),
+        ("max_deliveries", max_deliveries),
+        ("dead_letter", queue.dead_letter.as_ref().and_then(target)),
+        ("on_reject", on_reject.map(text)),
+        ("on_key_failure", holds(queue).then(|| text("hold"))),
+        ("deduplication", is_until_done.then(|| text("until_done"))),
+        ("deduplication_window", window.map(duration)),
+        ("message_ttl", ttl.map(duration)),
+        ("max_messages", queue.max_messages.map(number)),
+        (
+            "max_bytes",
+            queue.max_bytes.map(|max| Value::String(show_size(max))),
+        ),
+        ("overflow", overflow.map(text)),
+        ("messages_per_second", queue.messages_per_second.map(rate)),
+        ("idle_expiry", idle_expiry.map(duration)),
+        (
+            "single_active_consumer",
+            queue.single_active_consumer.then_some(Value::Boolean(true)),
+        ),
+        ("retry_backoff", wait),
+        (
+            "retry_backoff_factor",
+            retry.retry_backoff_factor.map(Value::Float),
+        ),
+        ("retry_backoff_max", retry.retry_backoff_max.map(duration)),
+        (
+            "retry_backoff_jitter",
+            retry
+                .retry_backoff_jitter
+                .map(|percent| Value::Integer(percent.into())),
+        ),
+        (
+            "retry_backoff_first_at_once",
+            first_at_once.map(Value::Boolean),
+        ),
+    ];
+    set(settings)
+}
+
+/// A queue by its name, or an exchange with the key that it sees.
+fn target(target: &DeadLetterTarget) -> Option<Value> {
+    let text = |text: &String| Value::String(text.clone());
+    let key = target.routing_key.as_ref().map(text);
+    if target.exchange.is_empty() {
+        return key;
+    }
+    let settings = set([
+        ("exchange", Some(text(&target.exchange))),
+        ("routing_key", key),
+    ]);
+    let settings = settings.into_iter();
+    let settings = settings.map(|(name, value)| (name.to_owned(), value));
+    Some(Value::Table(Table::from_iter(settings)))
+}
+
+/// A rate, written as an integer if it is whole.
+fn rate(rate: f64) -> Value {
+    match rate.fract() == 0.0 {
+        true => Value::Integer(rate as i64),
+        false => Value::Float(rate),
+    }
+}
+
+fn exchange_settings(settings: ExchangeSettings) -> Settings {
+    let kind = type_word(&settings).to_owned();
+    let alternate = Some(settings.alternate_exchange).filter(|name| !name.is_empty());
+    set([
+        ("type", Some(Value::String(kind))),
+        ("alternate", alternate.map(Value::String)),
+    ])
+}
+
+fn binding_settings(binding: &Binding) -> Settings {
+    let text = |text: &String| Value::String(text.clone());
+    let (queue, to_exchange) = match &binding.destination {
+        Some(Destination::Queue(queue)) => (Some(queue), None),
+        Some(Destination::ToExchange(exchange)) => (None, Some(exchange)),
+        None => (None, None),
+    };
+    let key = Some(&binding.routing_key).filter(|key| !key.is_empty());
+    let headers = binding.headers.iter().map(|wanted| {
+        let value = header::written(json::binding::value(wanted));
+        (wanted.key.clone(), value)
+    });
+    let headers = Some(Table::from_iter(headers)).filter(|headers| !headers.is_empty());
+    let any = binding.r#match() == HeadersMatch::Any;
+    set([
+        ("exchange", Some(text(&binding.exchange))),
+        ("queue", queue.map(text)),
+        ("to_exchange", to_exchange.map(text)),
+        ("key", key.map(text)),
+        ("headers", headers.map(Value::Table)),
+        ("match", any.then(|| Value::String("any".to_owned()))),
+    ])
+}
+
+fn set<const N: usize>(settings: [(&'static str, Option<Value>); N]) -> Settings {
+    let settings = settings.into_iter();
+    settings
+        .filter_map(|(name, value)| Some((name, value?)))
+        .collect()
+}
