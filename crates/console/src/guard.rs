@@ -27,10 +27,10 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
 
+use crate::http::acceptor::Arrival;
 use crate::http::credentials::{
     CookieSuffix, FETCH_SITE, HasToken, SECURE_PREFIX, bearer, cookies, is_from_here, text,
 };
-use crate::http::door::Arrival;
 use crate::login::{self, Logins};
 use crate::{api, pages};
 

@@ -43,14 +43,14 @@ use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 
 use guard::{Gate, Guard};
+use http::acceptor::{Acceptor, Arrival};
 use http::credentials::CookieSuffix;
-use http::door::{Arrival, Door};
 use http::listener::Bounded;
 use http::redirect;
-use live::Looks;
+use live::LiveViews;
 use login::Logins;
 use playground::Playgrounds;
-use shared::House;
+use shared::ConsoleState;
 
 pub use shared::NodeOrder;
 
@@ -184,12 +184,13 @@ impl Console {
     pub async fn serve(self, stop: impl Future<Output = ()>) -> Result<(), ServeError> {
         let playgrounds = Playgrounds::default();
         let suffix = CookieSuffix::new((self.listen, Vec::from_iter(self.client.endpoints())));
-        let house = Arc::new(House {
-            looks: Looks::default(),
+        let console = Arc::new(ConsoleState {
+            looks: LiveViews::default(),
             record: Mutex::default(),
             nodes: self.nodes,
         });
-        let (logins, requires_tls) = Logins::new(self.client, Arc::clone(&house), suffix.clone())?;
+        let (logins, requires_tls) =
+            Logins::new(self.client, Arc::clone(&console), suffix.clone())?;
         let logins = Arc::new(logins);
         let gate = Arc::new(Gate {
             guard: Guard::new(self.token, suffix),
@@ -211,17 +212,17 @@ impl Console {
                 redirect::check,
             ));
         }
-        let door = Door::new(
+        let acceptor = Acceptor::new(
             Bounded::new(self.listener, self.may_stay),
             self.certificates,
         );
         let routes = routes.into_make_service_with_connect_info::<Arrival>();
-        let served = async { axum::serve(door, routes).await };
+        let served = async { axum::serve(acceptor, routes).await };
         let result = tokio::select! {
             served = served => served.map_err(ServeError::from),
             () = stop => Ok(()),
             never = logins.keep_sweeping() => match never {},
-            never = live::keep_recording(&self.recorders, &house.record) => match never {},
+            never = live::keep_recording(&self.recorders, &console.record) => match never {},
         };
         // Streams end with the server; what the playgrounds made in the cluster does not.
         let farewell = tokio::time::timeout(FAREWELL_MAX, playgrounds.end());

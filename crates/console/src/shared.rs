@@ -11,21 +11,21 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::http::answer::{Answer, Refused};
 use crate::http::cache::Cache;
-use crate::live::{History, Live, Looks, Standing};
+use crate::live::{History, Live, LiveViews, LoginStatus};
 
 /// The state that the pages of one login share, including their client.
 pub(crate) struct Shared {
     pub(crate) client: Client,
-    pub(crate) standing: watch::Receiver<Standing>,
+    pub(crate) login_status: watch::Receiver<LoginStatus>,
     /// The look of those who do not log in. It begins with the console; a user's begins when a page asks for it.
     pub(crate) own_look: Option<Arc<Live>>,
     pub(crate) cache: Cache,
-    pub(crate) house: Arc<House>,
+    pub(crate) console: Arc<ConsoleState>,
 }
 
 /// The state that all users of the console share.
-pub(crate) struct House {
-    pub(crate) looks: Looks,
+pub(crate) struct ConsoleState {
+    pub(crate) looks: LiveViews,
     /// The past of all queues, also of those that a user may not watch.
     pub(crate) record: Mutex<History>,
     pub(crate) nodes: Option<mpsc::Sender<NodeOrder>>,
@@ -66,14 +66,14 @@ impl Shared {
     pub(crate) fn live(&self) -> Result<Arc<Live>, Refused> {
         match &self.own_look {
             Some(own) => Ok(Arc::clone(own)),
-            None => self.house.looks.of(&self.client, &self.standing),
+            None => self.console.looks.of(&self.client, &self.login_status),
         }
     }
 
     /// Guards actions that the console performs without asking a node. A cluster that has never reported a user counts as having none.
     pub(crate) fn require_admin(&self, what: &str) -> Result<(), Refused> {
-        let standing = self.standing.borrow();
-        let Some(user) = &standing.user else {
+        let login_status = self.login_status.borrow();
+        let Some(user) = &login_status.user else {
             return Ok(());
         };
         if (user.permissions.iter()).any(|one| one.right() == Right::Admin) {

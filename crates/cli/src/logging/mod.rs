@@ -19,7 +19,7 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt;
 
-use self::repeats::SaidOnce;
+use self::repeats::RepeatFilter;
 
 /// Logs to the standard error from now on.
 pub(crate) fn start(config: &LogConfig, node: u64) -> Result {
@@ -31,7 +31,7 @@ pub(crate) fn start(config: &LogConfig, node: u64) -> Result {
         .with_writer(Lines::default);
     let format = config.format;
     standard_error::tell_losses_by(move |lost| Line::of_losses(lost).written(format, node));
-    let once = SaidOnce::start(move |line| standard_error::say(line.written(format, node)))?;
+    let once = RepeatFilter::start(move |line| standard_error::say(line.written(format, node)))?;
     let started = match config.format {
         LogFormat::Text => builder
             .with_timer(TimeAndNode { node })
@@ -189,9 +189,9 @@ mod tests {
     use std::sync::{Arc, Mutex};
 
     #[derive(Clone, Default)]
-    struct Written(Arc<Mutex<Vec<u8>>>);
+    struct Captured(Arc<Mutex<Vec<u8>>>);
 
-    impl io::Write for Written {
+    impl io::Write for Captured {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
             self.0.lock().unwrap().write(bytes)
         }
@@ -202,7 +202,7 @@ mod tests {
     }
 
     fn log(json: bool, say: impl FnOnce()) -> String {
-        let written = Written::default();
+        let written = Captured::default();
         let writer = written.clone();
         let builder = tracing_subscriber::fmt()
             .with_ansi(false)

@@ -25,12 +25,12 @@ const LINES_MAX: usize = 512;
 
 /// Holds back the events that repeat.
 #[derive(Clone)]
-pub(super) struct SaidOnce {
+pub(super) struct RepeatFilter {
     repeats: Arc<Mutex<Repeats>>,
     say: Arc<dyn Fn(Line) + Send + Sync>,
 }
 
-impl SaidOnce {
+impl RepeatFilter {
     /// Starts a thread that reports the counts for the life of the process. `say` must not log.
     pub(super) fn start(say: impl Fn(Line) + Send + Sync + 'static) -> io::Result<Self> {
         let once = Self {
@@ -50,7 +50,7 @@ impl SaidOnce {
     }
 }
 
-impl<S: Subscriber> Layer<S> for SaidOnce {
+impl<S: Subscriber> Layer<S> for RepeatFilter {
     fn event_enabled(&self, event: &Event<'_>, _: Context<'_, S>) -> bool {
         if *event.metadata().level() > Level::INFO {
             return true;
@@ -64,10 +64,10 @@ impl<S: Subscriber> Layer<S> for SaidOnce {
 
 #[derive(Default)]
 struct Repeats {
-    said: HashMap<Line, Said>,
+    said: HashMap<Line, LoggedLine>,
 }
 
-struct Said {
+struct LoggedLine {
     /// When the line or its count was last logged, and how often it has recurred since.
     told_at: Instant,
     repeated: u64,
@@ -94,7 +94,7 @@ impl Repeats {
             said.is_outdated |= other.target == line.target && other.message() != line.message();
         }
         if returns > 0 || self.said.len() < LINES_MAX {
-            let said = Said {
+            let said = LoggedLine {
                 told_at: now,
                 repeated: 0,
                 came_at: now,

@@ -20,7 +20,7 @@ fn real_input_is_published_whole() {
     a_name_is_as_a_script_knows_it_until_somebody_deletes_it(&dev);
     what_release_0_1_stored_is_known_again(&dev, folder.path());
     text_is_read_as_it_was_saved(&dev, folder.path());
-    crate::growing::each_line_is_published_once(&dev, folder.path());
+    crate::growing_files::each_line_is_published_once(&dev, folder.path());
     a_signal_leaves_word_how_to_go_on(&dev);
     a_full_queue_leaves_word_how_to_go_on(&dev, folder.path());
 }

@@ -24,7 +24,7 @@ pub(super) fn routes() -> Router {
 
 /// A binding as [`binding::exact`] writes it.
 #[derive(Deserialize)]
-pub(super) struct Written {
+pub(super) struct RawBinding {
     exchange: String,
     queue: Option<String>,
     to_exchange: Option<String>,
@@ -44,7 +44,7 @@ enum Match {
     Any,
 }
 
-impl Written {
+impl RawBinding {
     pub(super) fn binding(self) -> Result<proto::Binding, Refused> {
         let mut binding = match (self.queue, self.to_exchange) {
             (Some(queue), None) => Binding::to_queue(self.exchange, queue),
@@ -70,7 +70,7 @@ impl Written {
 
 /// The bindings to a queue, those of an exchange, or else all of a namespace.
 #[derive(Debug, Deserialize)]
-struct Which {
+struct BindingsQuery {
     namespace: String,
     queue: Option<String>,
     exchange: Option<String>,
@@ -78,7 +78,10 @@ struct Which {
     page_token: String,
 }
 
-async fn list(Extension(shared): Extension<Arc<Shared>>, Query(which): Query<Which>) -> Answer {
+async fn list(
+    Extension(shared): Extension<Arc<Shared>>,
+    Query(which): Query<BindingsQuery>,
+) -> Answer {
     let key = format!("bindings {which:?}");
     let client = shared.of(&which.namespace);
     let filter = which.queue.map(BindingFilter::Queue);
@@ -96,7 +99,7 @@ async fn list(Extension(shared): Extension<Arc<Shared>>, Query(which): Query<Whi
 #[derive(Deserialize)]
 struct One {
     namespace: String,
-    binding: Written,
+    binding: RawBinding,
 }
 
 async fn create(Extension(shared): Extension<Arc<Shared>>, Json(one): Json<One>) -> Answer {

@@ -24,7 +24,7 @@ pub(super) fn routes() -> Router {
 async fn console(Extension(shared): Extension<Arc<Shared>>) -> Answer {
     Ok(Json(json!({
         "namespace": shared.first_namespace().await,
-        "starts_nodes": shared.house.nodes.is_some(),
+        "starts_nodes": shared.console.nodes.is_some(),
         "version": env!("CARGO_PKG_VERSION"),
     })))
 }
@@ -48,7 +48,7 @@ struct Order {
 
 async fn order(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<Order>) -> Answer {
     let cannot = |message: &str| Refused::new(StatusCode::CONFLICT, "NO_SUCH_POWER", message);
-    let Some(nodes) = &shared.house.nodes else {
+    let Some(nodes) = &shared.console.nodes else {
         return Err(cannot(
             "only the console of `ticketrail dev` stops and starts nodes",
         ));

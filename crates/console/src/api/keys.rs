@@ -19,7 +19,7 @@ pub(super) fn routes() -> Router {
 }
 
 #[derive(Debug, Deserialize)]
-struct Look {
+struct KeysQuery {
     #[serde(flatten)]
     of: QueueName,
     #[serde(default)]
@@ -40,7 +40,7 @@ enum Show {
     Held,
 }
 
-async fn list(Extension(shared): Extension<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
+async fn list(Extension(shared): Extension<Arc<Shared>>, Query(look): Query<KeysQuery>) -> Answer {
     let order = match look.show {
         Show::Wait | Show::Held => KeyOrder::LongestWait,
         Show::Count => KeyOrder::MostMessages,

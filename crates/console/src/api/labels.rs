@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::json;
 use ticketrail_client::{Labelled, Labels};
 
-use super::bindings::Written;
+use super::bindings::RawBinding;
 use crate::http::answer::{Answer, Refused};
 use crate::shared::Shared;
 
@@ -23,7 +23,7 @@ struct Change {
     namespace: String,
     queue: Option<String>,
     exchange: Option<String>,
-    binding: Option<Written>,
+    binding: Option<RawBinding>,
     #[serde(default)]
     set: Labels,
     #[serde(default)]

@@ -1,7 +1,7 @@
 //! Dead letters: counted, looked at, corrected, sent back.
 
+mod selection;
 mod summary;
-mod which;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use super::messages::correction::Correction;
 use super::messages::exact::with_exact_ids;
 use crate::http::answer::{Answer, Refused};
 use crate::shared::{QueueName, Shared};
-use which::Which;
+use selection::LetterFilter;
 
 /// The maximum number of letters scanned for their headers: enough to see what they have in common.
 const LOOKED_AT_MAX: usize = 5_000;
@@ -47,24 +47,27 @@ pub(super) fn routes() -> Router {
 }
 
 #[derive(Deserialize)]
-struct Look {
+struct LettersQuery {
     #[serde(flatten)]
     of: QueueName,
-    /// [`Which`], as JSON.
+    /// [`LetterFilter`], as JSON.
     which: Option<String>,
     page_token: Option<String>,
 }
 
-impl Look {
+impl LettersQuery {
     fn filter(&self) -> Result<Option<MessageFilter>, Refused> {
         let which = self.which.as_deref().unwrap_or("{}");
-        let which: Which = serde_json::from_str(which)
+        let which: LetterFilter = serde_json::from_str(which)
             .map_err(|error| Refused::field("which", &error.to_string()))?;
         which.filter()
     }
 }
 
-async fn list(Extension(shared): Extension<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
+async fn list(
+    Extension(shared): Extension<Arc<Shared>>,
+    Query(look): Query<LettersQuery>,
+) -> Answer {
     let request = PeekRequest {
         filter: look.filter()?,
         queue: look.of.queue,
@@ -82,7 +85,10 @@ async fn list(Extension(shared): Extension<Arc<Shared>>, Query(look): Query<Look
 }
 
 /// Which headers the letters have, and how many have which value.
-async fn headers(Extension(shared): Extension<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
+async fn headers(
+    Extension(shared): Extension<Arc<Shared>>,
+    Query(look): Query<LettersQuery>,
+) -> Answer {
     let client = shared.of(&look.of.namespace);
     let filter = look.filter()?;
     let mut keys: BTreeMap<String, BTreeMap<String, u64>> = BTreeMap::new();
@@ -132,7 +138,7 @@ struct Work {
     #[serde(flatten)]
     of: QueueName,
     #[serde(default)]
-    which: Which,
+    which: LetterFilter,
     /// The queue that gets them; absent: each goes back to where it came from.
     to: Option<String>,
     messages_per_second: Option<f64>,

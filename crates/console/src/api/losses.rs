@@ -94,7 +94,7 @@ pub(super) async fn of_settings(
     };
     let groups = client.list_groups(&of.queue).await?;
     // Only to spare the user a refusal: the cluster judges each read.
-    let may_peek = (shared.standing.borrow().user.iter())
+    let may_peek = (shared.login_status.borrow().user.iter())
         .flat_map(|user| &user.permissions)
         .any(|one| matches!(one.right(), Right::Peek | Right::Admin));
     let (cut, counts) = retention::forecast(&client, &queue, &groups, &limits, may_peek).await?;

@@ -2,9 +2,9 @@
 
 mod changes;
 pub(super) mod correction;
+pub(super) mod events;
 pub(super) mod exact;
 mod lease;
-pub(super) mod past;
 
 use std::sync::Arc;
 
@@ -44,11 +44,11 @@ pub(super) fn routes() -> Router {
         .route("/api/message", get(show))
         .merge(changes::routes())
         .merge(lease::routes())
-        .merge(past::routes())
+        .merge(events::routes())
 }
 
 #[derive(Deserialize)]
-struct Look {
+struct PeekQuery {
     #[serde(flatten)]
     of: QueueName,
     /// `ready`, `in flight`, `delayed` or `parked`; absent: all.
@@ -61,7 +61,7 @@ struct Look {
     page_token: Option<String>,
 }
 
-async fn list(Extension(shared): Extension<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
+async fn list(Extension(shared): Extension<Arc<Shared>>, Query(look): Query<PeekQuery>) -> Answer {
     let state = match look.state.as_deref().unwrap_or_default() {
         "" => None,
         "ready" => Some(MessageState::Ready),

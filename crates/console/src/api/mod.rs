@@ -97,7 +97,7 @@ struct HistoryOf {
 
 async fn history(Extension(shared): Extension<Arc<Shared>>, Query(of): Query<HistoryOf>) -> Answer {
     let span_ms = of.span_ms.unwrap_or(HISTORY_SPAN_MS);
-    let (live, record) = (shared.live()?, &shared.house.record);
+    let (live, record) = (shared.live()?, &shared.console.record);
     Ok(Json(live.history(record, of.id, span_ms).await))
 }
 

@@ -9,7 +9,7 @@ use ticketrail_client::{Labelled, Labels};
 
 use super::done;
 use crate::http::answer::{Answer, Refused};
-use crate::live::{Aside, Kind};
+use crate::live::{Kind, Snooze};
 use crate::shared::Shared;
 
 pub(super) fn routes() -> Router {
@@ -32,7 +32,7 @@ struct Line {
 struct PutAside {
     #[serde(flatten)]
     line: Line,
-    aside: Aside,
+    aside: Snooze,
 }
 
 async fn put_aside(
@@ -73,8 +73,8 @@ impl Line {
     /// Whose label it is, and its key.
     fn label(&self) -> Result<(Labelled, String), Refused> {
         let key = match &self.group {
-            Some(group) => Aside::key_of_group(self.kind, group),
-            None => Aside::key(self.kind),
+            Some(group) => Snooze::key_of_group(self.kind, group),
+            None => Snooze::key(self.kind),
         };
         let Some(key) = key else {
             let message = "`kind` must be a trouble of a queue or of an exchange";

@@ -20,7 +20,7 @@ pub(super) fn routes() -> Router {
 
 /// A hypothetical message to route.
 #[derive(Deserialize)]
-struct Thought {
+struct TrialMessage {
     namespace: String,
     /// Empty is the default exchange.
     #[serde(default)]
@@ -33,7 +33,7 @@ struct Thought {
 
 async fn explain(
     Extension(shared): Extension<Arc<Shared>>,
-    Json(thought): Json<Thought>,
+    Json(thought): Json<TrialMessage>,
 ) -> Answer {
     let message = thought.headers.on(Message::default())?;
     let (exchange, key) = (&thought.exchange, &thought.routing_key);

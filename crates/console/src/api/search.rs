@@ -16,8 +16,8 @@ use ticketrail_views::json::{exchange, message};
 use tokio::time::timeout;
 
 use super::lacks_right;
+use super::messages::events::event_json;
 use super::messages::exact::{Exact, with_exact_ids};
-use super::messages::past::event_json;
 use crate::http::answer::{Answer, Refused};
 use crate::live::playground_label::is_played;
 use crate::shared::Shared;

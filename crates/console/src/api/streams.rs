@@ -59,14 +59,17 @@ impl Position {
 }
 
 #[derive(Deserialize)]
-struct Look {
+struct ReadQuery {
     #[serde(flatten)]
     of: QueueName,
     /// A [`Position`], as JSON. `latest` means the page that ends with the newest message.
     start: String,
 }
 
-async fn messages(Extension(shared): Extension<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
+async fn messages(
+    Extension(shared): Extension<Arc<Shared>>,
+    Query(look): Query<ReadQuery>,
+) -> Answer {
     let start: Position = serde_json::from_str(&look.start)
         .map_err(|error| Refused::field("start", &format!("`start`: {error}")))?;
     let (client, stream) = (shared.of(&look.of.namespace), &look.of.queue);

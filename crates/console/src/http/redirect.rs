@@ -14,7 +14,7 @@ use futures::StreamExt;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::door::Arrival;
+use super::acceptor::Arrival;
 
 /// How long a plain request waits for the first answer of a node. Without one, TLS counts as required.
 const POLICY_WAIT_MAX: Duration = Duration::from_secs(3);

@@ -7,8 +7,8 @@ use std::collections::{HashMap, VecDeque};
 
 use serde_json::{Value, json};
 
-use super::look::{Look, NodeEvent};
 use super::row::Queue;
+use super::snapshot::{NodeEvent, Snapshot};
 
 const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
@@ -59,7 +59,7 @@ impl History {
         }
     }
 
-    pub(super) fn note(&mut self, look: &Look) {
+    pub(super) fn note(&mut self, look: &Snapshot) {
         self.events.extend(look.events.iter().cloned());
         let surplus = self.events.len().saturating_sub(EVENTS_MAX);
         self.events.drain(..surplus);
@@ -131,7 +131,7 @@ impl History {
     pub(super) fn after(
         &self,
         record: &Self,
-        look: &Look,
+        look: &Snapshot,
         incarnation: Option<u64>,
         span_ms: u64,
     ) -> Value {

@@ -1,15 +1,15 @@
 //! What the cluster does now, for all pages of one user: one task looks, whoever watches gets what changed, and the last day is kept.
 
 mod history;
-mod look;
-mod looks;
+mod login_status;
 mod namespaces;
 mod needs;
+mod per_user;
 pub(crate) mod playground_label;
 mod record;
 mod row;
 mod rows;
-mod standing;
+mod snapshot;
 #[cfg(test)]
 mod tests;
 mod tls;
@@ -29,13 +29,13 @@ use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::Instant;
 
 use crate::http::redirect::RequiresTls;
-use look::{Look, Table};
+use snapshot::{Snapshot, Tracker};
 
 pub(crate) use history::History;
-pub(crate) use looks::Looks;
-pub(crate) use needs::{Aside, Kind};
+pub(crate) use login_status::LoginStatus;
+pub(crate) use needs::{Kind, Snooze};
+pub(crate) use per_user::LiveViews;
 pub(crate) use record::keep_recording;
-pub(crate) use standing::Standing;
 
 /// The interval between looks. Each queue adds to it, so that looks cost the cluster next to nothing however many queues there are.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -46,7 +46,7 @@ const QUEUES_MAX: usize = 20_000;
 
 /// A live view of the cluster, shared by all pages of one user.
 pub(crate) struct Live {
-    looks: watch::Receiver<Arc<Look>>,
+    looks: watch::Receiver<Arc<Snapshot>>,
     history: Arc<Mutex<History>>,
     list_again: Arc<Notify>,
     requires_tls: RequiresTls,
@@ -54,23 +54,26 @@ pub(crate) struct Live {
 
 impl Live {
     /// Starts polling the cluster, until this is dropped or the login ends. Polling pauses while the login is shut out.
-    pub(crate) fn start(client: &Client, standing: watch::Receiver<Standing>) -> Result<Self> {
-        Self::with(History::default(), client, standing)
+    pub(crate) fn start(
+        client: &Client,
+        login_status: watch::Receiver<LoginStatus>,
+    ) -> Result<Self> {
+        Self::with(History::default(), client, login_status)
     }
 
     fn with(
         history: History,
         client: &Client,
-        mut standing: watch::Receiver<Standing>,
+        mut login_status: watch::Receiver<LoginStatus>,
     ) -> Result<Self> {
         let (looks, seen) = watch::channel(Arc::default());
         let history = Arc::new(Mutex::new(history));
         let list_again = Arc::new(Notify::new());
         let (rounds, listed) = mpsc::channel(1);
         let (policy, requires_tls) = watch::channel(None);
-        let mut looker = Looker {
+        let mut looker = Poller {
             watcher: Watcher::new(client, QUEUES_MAX)?.in_all_namespaces(),
-            table: Table::default(),
+            table: Tracker::default(),
             listed,
             looks,
             requires_tls: policy,
@@ -79,11 +82,11 @@ impl Live {
         let (client, again) = (client.clone(), Arc::clone(&list_again));
         tokio::spawn(async move {
             // Each look of a login that is shut out would be a refusal at a node.
-            while looker.is_let_in(&mut standing).await {
+            while looker.is_let_in(&mut login_status).await {
                 tokio::select! {
                     () = looker.keep_looking() => return,
                     () = namespaces::keep_listing(&client, &rounds, &again) => return,
-                    _ = Standing::until_shut(&mut standing, true) => {}
+                    _ = LoginStatus::until_shut(&mut login_status, true) => {}
                 }
             }
         });
@@ -147,7 +150,7 @@ impl Live {
     }
 }
 
-fn pause_after(look: &Look) -> Duration {
+fn pause_after(look: &Snapshot) -> Duration {
     LOOK_EVERY + LOOK_LATER_PER_QUEUE * u32::try_from(look.queues()).unwrap_or(u32::MAX)
 }
 
@@ -163,25 +166,25 @@ fn epoch_ms(time: &Timestamp) -> u64 {
 }
 
 /// The task that polls the cluster.
-struct Looker {
+struct Poller {
     watcher: Watcher,
-    table: Table,
+    table: Tracker,
     listed: mpsc::Receiver<namespaces::Round>,
-    looks: watch::Sender<Arc<Look>>,
+    looks: watch::Sender<Arc<Snapshot>>,
     requires_tls: watch::Sender<Option<bool>>,
     history: Arc<Mutex<History>>,
 }
 
-impl Looker {
+impl Poller {
     /// Waits until the login is let in. False if the login ends first, or no receiver is left.
-    async fn is_let_in(&self, standing: &mut watch::Receiver<Standing>) -> bool {
+    async fn is_let_in(&self, login_status: &mut watch::Receiver<LoginStatus>) -> bool {
         // If the login has ended, the next wait says so.
-        let _ = standing.wait_for(|now| now.is_asked).await;
-        if standing.borrow().is_shut {
+        let _ = login_status.wait_for(|now| now.is_asked).await;
+        if login_status.borrow().is_shut {
             self.requires_tls.send_replace(Some(true));
         }
         tokio::select! {
-            is_let_in = Standing::until_shut(standing, false) => is_let_in,
+            is_let_in = LoginStatus::until_shut(login_status, false) => is_let_in,
             () = self.looks.closed() => false,
         }
     }

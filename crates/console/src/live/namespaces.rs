@@ -7,7 +7,7 @@ use ticketrail_client::{Client, Reason, Result};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::Instant;
 
-use super::needs::Aside;
+use super::needs::Snooze;
 use super::playground_label::is_played;
 
 /// The minimum pause after a round. Below: its minimum as a multiple of the round's duration. So rounds take a small share of the
@@ -72,7 +72,7 @@ async fn losing(client: &Client, namespaces: &[Namespace]) -> Result<Vec<Exchang
                 return Ok(losing);
             }
             if exchange.unroutable > 0 && !is_played(&exchange.namespace, &exchange.labels) {
-                exchange.labels.retain(|key, _| Aside::is_key(key));
+                exchange.labels.retain(|key, _| Snooze::is_key(key));
                 losing.push(exchange);
             }
         }

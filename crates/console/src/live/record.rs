@@ -14,7 +14,7 @@ use ticketrail_views::overview::Watcher;
 use tokio::time::sleep;
 
 use super::history::History;
-use super::look::Table;
+use super::snapshot::Tracker;
 use super::{QUEUES_MAX, lock, pause_after};
 
 /// The factor by which the recorder polls less often than a user's pages: a sample is taken only every 10 s.
@@ -47,7 +47,7 @@ async fn until_lost(client: &Client, record: &Mutex<History>) -> Result<Infallib
         sleep(REFUSED_PAUSE).await;
     }
     let mut watcher = Watcher::new(client, QUEUES_MAX)?.in_all_namespaces();
-    let mut table = Table::default();
+    let mut table = Tracker::default();
     loop {
         let seen = watcher.look().await;
         if let Some(error) = seen.nodes_error {

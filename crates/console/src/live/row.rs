@@ -58,7 +58,7 @@ pub(super) struct Queue {
     #[serde(skip_serializing_if = "Option::is_none")]
     stream: Option<Kept>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) group: Option<Place>,
+    pub(super) group: Option<GroupPosition>,
 }
 
 /// What a stream keeps. Times are milliseconds since 1970.
@@ -72,7 +72,7 @@ struct Kept {
 
 /// Where a group stands on its stream.
 #[derive(Debug, Clone, PartialEq, Serialize)]
-pub(super) struct Place {
+pub(super) struct GroupPosition {
     name: String,
     next_offset: u64,
     oldest_pending_offset: u64,
@@ -160,7 +160,7 @@ impl Queue {
         known: Option<&Self>,
     ) -> Self {
         let known_at = known.and_then(|known| known.group.as_ref()?.pending_at);
-        let place = Place {
+        let place = GroupPosition {
             name: group.name,
             next_offset: group.next_offset,
             oldest_pending_offset: group.oldest_pending_offset,

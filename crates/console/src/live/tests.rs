@@ -5,12 +5,12 @@ use ticketrail_client::proto::StreamState;
 use ticketrail_views::overview::{GroupRow, NodeRow, NodeState, Overview, QueueRow};
 
 use super::history::History;
-use super::look::Table;
+use super::snapshot::Tracker;
 
 /// A console whose clock the test sets.
 #[derive(Default)]
 struct Watching {
-    table: Table,
+    table: Tracker,
     history: History,
 }
 
@@ -77,7 +77,7 @@ fn a_user_gets_the_recorded_past_of_what_she_may_watch_and_of_nothing_else() {
     // She may not watch queue 3. Since a restore, 4 is the number of another queue.
     let mut other = queue(4, 1, 0);
     other.name = "mails".to_owned();
-    let mut look = Table::default().note(seen(vec![queue(1, 36, 0), queue(2, 6, 0), other]));
+    let mut look = Tracker::default().note(seen(vec![queue(1, 36, 0), queue(2, 6, 0), other]));
     look.at = 35_000;
     let mut own = History::sparse();
     own.note(&look);
@@ -133,7 +133,7 @@ fn of_ten_thousand_groups_a_page_gets_only_changes_and_the_worst_troubles() {
         all.groups[0].lag = lag;
         all
     };
-    let mut table = Table::default();
+    let mut table = Tracker::default();
     let (first, second) = (table.note(with_groups(0)), table.note(with_groups(5)));
     assert_eq!(second.queues(), 10_001);
     let told: Value = serde_json::from_str(&second.since(Some(first.version))).unwrap();
@@ -160,7 +160,7 @@ fn of_many_events_the_newest_are_kept() {
 
 #[test]
 fn who_missed_a_look_is_told_the_queues_that_did_not_change_too() {
-    let mut table = Table::default();
+    let mut table = Tracker::default();
     let mut look = |published| table.note(seen(vec![queue(1, published, 0), queue(2, 1, 0)]));
     let (first, second, third) = (look(1), look(2), look(3));
     let queues = |since| {

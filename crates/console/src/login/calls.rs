@@ -16,9 +16,9 @@ use tokio::time::Instant;
 use super::sessions::Key;
 use super::{Logins, Visitor, lock, require_privacy};
 use crate::api::users::permission;
+use crate::http::acceptor::Arrival;
 use crate::http::answer::Refused;
 use crate::http::credentials::fresh_token;
-use crate::http::door::Arrival;
 
 pub(crate) const PATHS: [&str; 3] = ["/api/session", "/api/login", "/api/logout"];
 /// The longest name and password fit, also with each byte escaped.
@@ -48,7 +48,7 @@ async fn show(
         Visitor::Stranger => ("needs_login", None),
         Visitor::Former => ("over", None),
     };
-    let user = shared.and_then(|shared| shared.standing.borrow().user.clone());
+    let user = shared.and_then(|shared| shared.login_status.borrow().user.clone());
     let permissions = |all: &[_]| Vec::from_iter(all.iter().map(permission));
     let told = json!({
         "state": state,
@@ -64,7 +64,7 @@ async fn show(
 /// It has secrets, so it has no `Debug`.
 #[derive(Deserialize, Default)]
 #[serde(default, deny_unknown_fields)]
-struct Given {
+struct Credentials {
     user: String,
     password: String,
     token: String,
@@ -74,7 +74,7 @@ async fn log_in(
     State(logins): State<Arc<Logins>>,
     ConnectInfo(arrival): ConnectInfo<Arrival>,
     headers: HeaderMap,
-    Json(given): Json<Given>,
+    Json(given): Json<Credentials>,
 ) -> Result<Response, Refused> {
     require_privacy(arrival)?;
     let (from, name, token) = (arrival.from, given.user.as_str(), given.token.trim());

@@ -4,8 +4,8 @@
 
 use axum::http::HeaderMap;
 
+use crate::http::acceptor::Arrival;
 use crate::http::credentials::{CookieSuffix, SECURE_PREFIX, cookies};
-use crate::http::door::Arrival;
 
 /// Reads and sets the session cookie.
 pub(super) struct Cookie(pub(super) CookieSuffix);

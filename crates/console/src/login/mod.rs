@@ -1,12 +1,12 @@
 //! Decides as which user a request reaches the cluster. The console checks no secret and no right: it passes on the user's secret.
 //!
 //! [`admit`] gives each request its [`Shared`]: that of its session, of its bearer token, or else the console's own. `calls` logs in and
-//! out, `sessions` remembers who did, and `pauses` slows down guessing.
+//! out, `sessions` remembers who did, and `throttle` slows down guessing.
 
 mod calls;
 mod cookie;
-mod pauses;
 mod sessions;
+mod throttle;
 
 use std::convert::Infallible;
 use std::net::IpAddr;
@@ -26,16 +26,16 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::api;
+use crate::http::acceptor::Arrival;
 use crate::http::answer::{Refused, not_logged_in, session_over};
 use crate::http::cache::Cache;
 use crate::http::credentials::{CookieSuffix, HasToken, bearer};
-use crate::http::door::Arrival;
 use crate::http::redirect::RequiresTls;
-use crate::live::{Live, Standing};
-use crate::shared::{House, Shared};
+use crate::live::{Live, LoginStatus};
+use crate::shared::{ConsoleState, Shared};
 use cookie::Cookie;
-use pauses::Pauses;
-use sessions::{Key, Seat, Sessions, Visit};
+use sessions::{ClusterAccess, Key, Sessions, Visit};
+use throttle::Throttle;
 
 pub(crate) use calls::{PATHS, routes};
 
@@ -53,7 +53,7 @@ pub(crate) struct Logins {
     own_ended: CancellationToken,
     cookie: Cookie,
     sessions: Mutex<Sessions>,
-    pauses: Mutex<Pauses>,
+    pauses: Mutex<Throttle>,
     turns: Semaphore,
 }
 
@@ -72,19 +72,20 @@ impl Logins {
     /// Also returns the cluster's TLS policy, as far as the console's own client can see it.
     pub(crate) fn new(
         client: Client,
-        house: Arc<House>,
+        console: Arc<ConsoleState>,
         suffix: CookieSuffix,
     ) -> Result<(Self, RequiresTls), Error> {
         let own_ended = CancellationToken::new();
-        let standing = Standing::of_own(&client, own_ended.clone());
-        let live = Live::start(&client, standing.clone()).inspect_err(|_| own_ended.cancel())?;
+        let login_status = LoginStatus::of_own(&client, own_ended.clone());
+        let live =
+            Live::start(&client, login_status.clone()).inspect_err(|_| own_ended.cancel())?;
         let requires_tls = live.requires_tls();
         let own = Shared {
             client,
-            standing,
+            login_status,
             own_look: Some(Arc::new(live)),
             cache: Cache::default(),
-            house,
+            console,
         };
         let logins = Self {
             own: Arc::new(own),
@@ -107,9 +108,11 @@ impl Logins {
 
     /// Whether the cluster requires a login for everything. False until a node has said so.
     pub(crate) async fn is_closed(&self) -> bool {
-        let mut standing = self.own.standing.clone();
-        let asked = standing.wait_for(|standing| standing.is_asked).await;
-        asked.is_ok_and(|standing| standing.is_shut)
+        let mut login_status = self.own.login_status.clone();
+        let asked = login_status
+            .wait_for(|login_status| login_status.is_asked)
+            .await;
+        asked.is_ok_and(|login_status| login_status.is_shut)
     }
 
     /// Whether a request is in a session, or has a user's token that [`admit`] will try.
@@ -159,7 +162,7 @@ impl Logins {
         from: IpAddr,
         user: &str,
         password: String,
-    ) -> Result<Seat, Refused> {
+    ) -> Result<ClusterAccess, Refused> {
         let admitted = lock(&self.pauses).admit(from, user, Instant::now());
         admitted.map_err(|pause| {
             let seconds = pause.as_millis().div_ceil(1_000);
@@ -185,7 +188,7 @@ impl Logins {
     }
 
     /// Lets the cluster judge a secret.
-    async fn seat(&self, login: Login) -> Result<Seat, Refused> {
+    async fn seat(&self, login: Login) -> Result<ClusterAccess, Refused> {
         let Ok(Ok(_turn)) = timeout(TURN_WAIT_MAX, self.turns.acquire()).await else {
             let message = "too many others log in to this console now: try again";
             let code = StatusCode::TOO_MANY_REQUESTS;
@@ -201,13 +204,13 @@ impl Logins {
         };
         let (name, ended) = (user.name.clone(), CancellationToken::new());
         let shared = Shared {
-            standing: Standing::of_user(&client, user, ended.clone()),
+            login_status: LoginStatus::of_user(&client, user, ended.clone()),
             client,
             own_look: None,
             cache: Cache::default(),
-            house: Arc::clone(&self.own.house),
+            console: Arc::clone(&self.own.console),
         };
-        Ok(Seat {
+        Ok(ClusterAccess {
             user: name,
             secret_id: told.secret_id,
             shared: Arc::new(shared),
@@ -265,11 +268,11 @@ fn ending_with_the_login(response: Response, shared: &Shared, visit: Option<Visi
         return response;
     }
     let session = visit.as_ref().map(|visit| visit.ended.clone());
-    let mut standing = shared.standing.clone();
+    let mut login_status = shared.login_status.clone();
     let over = async move {
         match session {
             Some(ended) => ended.cancelled().await,
-            None => _ = Standing::until_shut(&mut standing, true).await,
+            None => _ = LoginStatus::until_shut(&mut login_status, true).await,
         }
     };
     response.map(|body| {

@@ -32,7 +32,7 @@ pub(super) struct Sessions {
 }
 
 /// The access to the cluster with one secret. It ends with the secret, or with its last session.
-pub(super) struct Seat {
+pub(super) struct ClusterAccess {
     pub(super) user: String,
     pub(super) secret_id: String,
     pub(super) shared: Arc<Shared>,
@@ -40,7 +40,7 @@ pub(super) struct Seat {
 }
 
 struct Session {
-    seat: Arc<Seat>,
+    seat: Arc<ClusterAccess>,
     began: Instant,
     visit: Visit,
 }
@@ -62,7 +62,12 @@ impl Sessions {
     }
 
     /// `new` is dropped if its secret has a seat already.
-    pub(super) fn begin(&mut self, key: Key, new: Seat, now: Instant) -> Result<Visit, Refused> {
+    pub(super) fn begin(
+        &mut self,
+        key: Key,
+        new: ClusterAccess,
+        now: Instant,
+    ) -> Result<Visit, Refused> {
         self.sweep(now);
         // A script may send its first requests side by side.
         if let Some(visit) = self.visit(&key, now) {
@@ -132,7 +137,7 @@ impl Drop for Session {
     }
 }
 
-impl Drop for Seat {
+impl Drop for ClusterAccess {
     fn drop(&mut self) {
         self.ended.cancel();
     }
@@ -154,23 +159,23 @@ mod tests {
     use tokio::sync::watch;
 
     use super::*;
-    use crate::shared::House;
+    use crate::shared::ConsoleState;
 
     /// It connects to nobody.
-    fn seat(user: &str, secret_id: &str) -> Seat {
-        let house = House {
+    fn seat(user: &str, secret_id: &str) -> ClusterAccess {
+        let console = ConsoleState {
             looks: Default::default(),
             record: Default::default(),
             nodes: None,
         };
         let shared = Shared {
             client: Client::connect_lazy("localhost:1").unwrap(),
-            standing: watch::channel(Default::default()).1,
+            login_status: watch::channel(Default::default()).1,
             own_look: None,
             cache: Default::default(),
-            house: Arc::new(house),
+            console: Arc::new(console),
         };
-        Seat {
+        ClusterAccess {
             user: user.to_owned(),
             secret_id: secret_id.to_owned(),
             shared: Arc::new(shared),

@@ -117,12 +117,12 @@ pub(crate) fn routes(all: Playgrounds) -> Router {
 }
 
 #[derive(Deserialize)]
-struct Wanted {
+struct SettingsQuery {
     /// [`Settings`], as JSON.
     settings: String,
 }
 
-impl Wanted {
+impl SettingsQuery {
     fn read(&self) -> Result<Settings, Refused> {
         let settings: Settings = serde_json::from_str(&self.settings)
             .map_err(|error| Refused::field("settings", &error.to_string()))?;
@@ -134,7 +134,7 @@ impl Wanted {
 async fn play(
     State(all): State<Playgrounds>,
     Extension(shared): Extension<Arc<Shared>>,
-    Query(wanted): Query<Wanted>,
+    Query(wanted): Query<SettingsQuery>,
 ) -> Result<Response, Refused> {
     shared.require_admin("create the namespace of a playground")?;
     let Some(playing) = all.begin(&shared, wanted.read()?) else {
@@ -153,7 +153,7 @@ async fn play(
 }
 
 #[derive(Deserialize)]
-struct Turned {
+struct SettingsChange {
     id: u64,
     settings: Settings,
 }
@@ -161,7 +161,7 @@ struct Turned {
 async fn turn(
     State(all): State<Playgrounds>,
     Extension(shared): Extension<Arc<Shared>>,
-    Json(turned): Json<Turned>,
+    Json(turned): Json<SettingsChange>,
 ) -> Answer {
     turned.settings.check()?;
     all.session_of(&shared, turned.id)?.turn(turned.settings);
@@ -234,7 +234,7 @@ async fn send_own(
 
 async fn show_code(
     Extension(shared): Extension<Arc<Shared>>,
-    Query(wanted): Query<Wanted>,
+    Query(wanted): Query<SettingsQuery>,
 ) -> Answer {
     let settings = wanted.read()?;
     let top = code::how_to_connect(&shared.client);

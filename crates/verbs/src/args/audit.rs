@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::{Args, value_parser};
-use ticketrail_views::text::times::{Written, parse_time};
+use ticketrail_views::text::times::{TimeInput, parse_time};
 use ticketrail_views::text::units::parse_duration;
 
 const EXAMPLES: &str = "\
@@ -50,7 +50,7 @@ pub(crate) struct Audit {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Past {
     Ago(Duration),
-    At(Written),
+    At(TimeInput),
 }
 
 fn parse_past(text: &str) -> Result<Past, String> {

@@ -77,7 +77,7 @@ pub struct Global {
     pub(crate) connector: Option<Connector>,
     /// Chosen by [`crate::contexts::settle`].
     #[arg(skip)]
-    pub(crate) login: Chosen,
+    pub(crate) login: ChosenLogin,
 }
 
 /// The source of each option that a context can also set.
@@ -144,7 +144,7 @@ impl Global {
 
 /// The login of a command.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Chosen {
+pub(crate) struct ChosenLogin {
     pub(crate) login: Option<Login>,
     pub(crate) origin: Origin,
     /// A context is used, and no option leads to other nodes or trusts another CA.

@@ -60,7 +60,7 @@ pub(crate) use exchange::Exchange;
 #[cfg(test)]
 pub(crate) use global::Given;
 pub use global::Global;
-pub(crate) use global::{By, Chosen, ENDPOINTS_DEFAULT, Origin};
+pub(crate) use global::{By, ChosenLogin, ENDPOINTS_DEFAULT, Origin};
 pub(crate) use health::Health;
 pub(crate) use init::Init;
 pub(crate) use keys::{KeySort, Keys, MessageKeys};

@@ -7,7 +7,7 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use prost_types::Timestamp;
 use ticketrail_client::Clock;
-use ticketrail_views::text::times::{Written, parse_time};
+use ticketrail_views::text::times::{TimeInput, parse_time};
 use ticketrail_views::text::units::parse_duration;
 
 use super::MessageKeys;
@@ -89,7 +89,7 @@ pub(crate) struct Publish {
     /// Deliver the messages at this time: 2026-01-31T18:30:00Z, or 2026-01-31T18:30 in local time. A bare 18:30 means the next
     /// 18:30, today or tomorrow
     #[arg(long, value_name = "TIME", conflicts_with = "delay", value_parser = parse_time)]
-    pub(crate) at: Option<Written>,
+    pub(crate) at: Option<TimeInput>,
     /// What `at` means by the cluster's clock, and that clock, once the verb has asked for it.
     #[arg(skip)]
     pub(crate) due: Option<(Timestamp, Clock)>,

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use ticketrail_client::{Login, parse_endpoints};
 
 use super::Stored;
-use crate::args::{Chosen, Global, Origin};
+use crate::args::{ChosenLogin, Global, Origin};
 use crate::failure::{Failure, Result};
 
 /// The variables that give a login.
@@ -85,7 +85,7 @@ pub(super) fn choose(
     global: &Global,
     stored: Option<&Stored>,
     of_variables: impl FnOnce() -> Result<Option<Login>>,
-) -> Result<Chosen> {
+) -> Result<ChosenLogin> {
     let reached = stored.filter(|stored| reaches(global, stored));
     let kept = |stored: &Stored| stored.login.as_ref().map(|login| login.token.login());
     let (login, origin) = if global.is_admin_socket() {
@@ -103,7 +103,7 @@ pub(super) fn choose(
         (None, Origin::Nowhere)
     };
     let namespace = stored.and_then(|stored| stored.namespace.as_ref());
-    Ok(Chosen {
+    Ok(ChosenLogin {
         login,
         origin,
         reaches_context: reached.is_some(),

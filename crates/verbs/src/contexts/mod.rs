@@ -163,7 +163,7 @@ mod tests {
 
     use super::*;
     use crate::args::Given;
-    use crate::args::{Chosen, Origin};
+    use crate::args::{ChosenLogin, Origin};
     use crate::show::Format;
 
     /// `prod` is current and has a CA. `test` is plain.
@@ -200,7 +200,7 @@ mod tests {
             },
             token_file: value("token_file").map(Into::into),
             connector: None,
-            login: Chosen::default(),
+            login: ChosenLogin::default(),
         }
     }
 

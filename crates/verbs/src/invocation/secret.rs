@@ -42,7 +42,7 @@ fn is_private(endpoint: &str) -> bool {
 /// Asks at a terminal, or else reads one line of standard input. `what`: "the password of `ada`".
 pub(crate) async fn read(what: &str) -> Result<String> {
     let quiet = match io::stdin().is_terminal() {
-        true => Some(Quiet::begin(what)?),
+        true => Some(EchoOff::begin(what)?),
         false => None,
     };
     let reading = tokio::task::spawn_blocking(|| line(io::stdin().lock()));
@@ -91,9 +91,9 @@ fn line(input: impl BufRead) -> io::Result<String> {
 }
 
 /// A guard that turns off the terminal's echo.
-struct Quiet(libc::termios);
+struct EchoOff(libc::termios);
 
-impl Quiet {
+impl EchoOff {
     fn begin(what: &str) -> io::Result<Self> {
         // SAFETY: a `termios` of zeros is a valid one, and each call uses only the value that it is given.
         let before = unsafe {
@@ -114,7 +114,7 @@ impl Quiet {
     }
 }
 
-impl Drop for Quiet {
+impl Drop for EchoOff {
     fn drop(&mut self) {
         // SAFETY: the call only reads our value. If it fails, the terminal is gone.
         unsafe { libc::tcsetattr(libc::STDIN_FILENO, libc::TCSANOW, &raw const self.0) };

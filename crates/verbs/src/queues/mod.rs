@@ -1,5 +1,6 @@
 //! What several verbs on queues share: naming a queue or group, and telling what becomes of its messages.
 
+pub(crate) mod drift;
 pub(crate) mod fate;
 pub(crate) mod labels;
 pub(crate) mod loss;
@@ -7,4 +8,3 @@ pub(crate) mod parked;
 pub(crate) mod position;
 pub(crate) mod source;
 pub(crate) mod target;
-pub(crate) mod tuned;

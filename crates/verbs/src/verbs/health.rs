@@ -20,7 +20,7 @@ const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
 /// What an endpoint says.
-struct Said {
+struct HealthReport {
     endpoint: String,
     is_well: Result<bool, Error>,
     /// Set if the node is healthy but refuses publishes.
@@ -72,7 +72,7 @@ pub(super) async fn run(context: &Context, args: Health) -> Result {
 }
 
 /// Further lines for a failure, if the cause may be on this side.
-fn hints(context: &Context, said: &[Said]) -> String {
+fn hints(context: &Context, said: &[HealthReport]) -> String {
     let errors = || said.iter().filter_map(|one| one.is_well.as_ref().err());
     let tls = errors().find_map(tls_advice).map(str::to_owned);
     let used = context.global.context.as_deref();
@@ -85,7 +85,7 @@ fn hints(context: &Context, said: &[Said]) -> String {
         .collect()
 }
 
-async fn look(context: &Context, of: HealthOf) -> Vec<Said> {
+async fn look(context: &Context, of: HealthOf) -> Vec<HealthReport> {
     let endpoints = context.client.endpoints();
     let asked = endpoints.map(async |endpoint| {
         let (is_well, seen) = match context.client_of(endpoint, NODE_TIMEOUT) {
@@ -96,7 +96,7 @@ async fn look(context: &Context, of: HealthOf) -> Vec<Said> {
             (Ok(true), Some(seen)) => (seen.publishes_refused, None),
             (_, seen) => (None, seen.map(|seen| seen.why_not_well)),
         };
-        Said {
+        HealthReport {
             endpoint: endpoint.to_owned(),
             is_well,
             refuses,
@@ -118,7 +118,7 @@ async fn ask(client: &Client, of: HealthOf) -> (Result<bool, Error>, Option<GetC
     (is_well, seen)
 }
 
-impl Said {
+impl HealthReport {
     fn is_well(&self) -> bool {
         matches!(self.is_well, Ok(true))
     }

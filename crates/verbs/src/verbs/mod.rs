@@ -49,7 +49,7 @@ use crate::invocation::command_line::in_same_place;
 use crate::queues::source;
 use crate::server::Server;
 use crate::show::Show;
-use suggest::{OfVerb, with_origin};
+use suggest::{VerbHints, with_origin};
 
 pub use cluster::by_role;
 
@@ -63,7 +63,7 @@ pub fn run(arguments: Arguments, server: Server) -> LocalBoxFuture<'static, Resu
 /// Runs the verb, and adds to a failure what may help.
 async fn run_with_advice(arguments: Arguments, server: Server) -> Result {
     let repeatable = is_repeatable(&arguments.verb);
-    let of_verb = OfVerb {
+    let of_verb = VerbHints {
         may_create: !removes(&arguments.verb),
         with_exchange: with_exchange(&arguments.verb),
         with_group: with_group(&arguments.verb),

@@ -20,7 +20,7 @@ const NAMESPACES_ASKED_MAX: usize = 20;
 
 /// The properties of a verb that determine the hint for a missing object.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct OfVerb {
+pub(super) struct VerbHints {
     /// Whether creating the missing object would help.
     pub(super) may_create: bool,
     /// The command for an exchange, NAME, that was given as a queue.
@@ -32,7 +32,7 @@ pub(super) struct OfVerb {
 }
 
 /// Adds to a refusal what may help: to one about an unknown name, which one may have been meant, or how to create it.
-pub(super) async fn explained(context: &Context, failure: Failure, verb: OfVerb) -> Failure {
+pub(super) async fn explained(context: &Context, failure: Failure, verb: VerbHints) -> Failure {
     let Failure::Cluster { error, .. } = &failure else {
         return failure;
     };
@@ -65,7 +65,7 @@ fn has(error: &Error, key: &str) -> bool {
 }
 
 /// The hint for a missing queue, whose name is under `key` in the error.
-async fn queue(context: &Context, error: &Error, key: &str, verb: OfVerb) -> Option<String> {
+async fn queue(context: &Context, error: &Error, key: &str, verb: VerbHints) -> Option<String> {
     let wanted = error.metadata(key)?;
     // The default exchange has no name, and a second failure would only hide the first.
     if !wanted.is_empty() && context.client.get_exchange(wanted).await.is_ok() {

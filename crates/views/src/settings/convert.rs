@@ -29,9 +29,9 @@ pub struct BackoffConflict;
 /// What a queue is created with; what is not named is left to the cluster.
 pub fn declared(options: &QueueOptions) -> Result<QueueSettings, BackoffConflict> {
     let retry_backoff = match said(options)? {
-        Said::Nothing | Said::Default => None,
-        Said::Parts => Some(completed(&options.retry)),
-        Said::All(backoff) => Some(backoff),
+        BackoffChoice::Nothing | BackoffChoice::Default => None,
+        BackoffChoice::Parts => Some(completed(&options.retry)),
+        BackoffChoice::All(backoff) => Some(backoff),
     };
     Ok(with_backoff(options, retry_backoff))
 }
@@ -50,11 +50,11 @@ impl Update {
     pub fn new(changes: &QueueChanges) -> Result<Self, BackoffConflict> {
         let options = &changes.settings;
         let (retry_backoff, backoff_fields) = match said(options)? {
-            Said::Nothing if changes.no_backoff => (Some(no_wait()), vec![BACKOFF]),
-            Said::Nothing => (None, Vec::new()),
-            Said::Default => (None, vec![BACKOFF]),
-            Said::Parts => parts(&options.retry),
-            Said::All(backoff) => (Some(backoff), vec![BACKOFF]),
+            BackoffChoice::Nothing if changes.no_backoff => (Some(no_wait()), vec![BACKOFF]),
+            BackoffChoice::Nothing => (None, Vec::new()),
+            BackoffChoice::Default => (None, vec![BACKOFF]),
+            BackoffChoice::Parts => parts(&options.retry),
+            BackoffChoice::All(backoff) => (Some(backoff), vec![BACKOFF]),
         };
         let (limits, keep) = (&options.limits, &options.retention);
         let has_target = target(&options.target).is_some();
@@ -160,7 +160,7 @@ fn has_more(retry: &RetryOptions) -> bool {
 }
 
 /// What the options specify about the retry backoff.
-enum Said {
+enum BackoffChoice {
     Nothing,
     /// The cluster's default backoff.
     Default,
@@ -169,18 +169,18 @@ enum Said {
     All(RetryBackoff),
 }
 
-fn said(options: &QueueOptions) -> Result<Said, BackoffConflict> {
+fn said(options: &QueueOptions) -> Result<BackoffChoice, BackoffConflict> {
     let retry = &options.retry;
     let has_more = has_more(retry);
     Ok(match (options.backoff.backoff, retry.retry_backoff) {
-        (Some(base), _) => Said::All(of_release_0_1(base, &options.backoff)),
+        (Some(base), _) => BackoffChoice::All(of_release_0_1(base, &options.backoff)),
         (None, Some(Wait::Never)) if has_more => return Err(BackoffConflict),
-        (None, Some(Wait::Never)) => Said::All(no_wait()),
-        (None, Some(Wait::Default)) if has_more => Said::All(completed(retry)),
-        (None, Some(Wait::Default)) => Said::Default,
-        (None, Some(Wait::For(_))) => Said::Parts,
-        (None, None) if has_more => Said::Parts,
-        (None, None) => Said::Nothing,
+        (None, Some(Wait::Never)) => BackoffChoice::All(no_wait()),
+        (None, Some(Wait::Default)) if has_more => BackoffChoice::All(completed(retry)),
+        (None, Some(Wait::Default)) => BackoffChoice::Default,
+        (None, Some(Wait::For(_))) => BackoffChoice::Parts,
+        (None, None) if has_more => BackoffChoice::Parts,
+        (None, None) => BackoffChoice::Nothing,
     })
 }
 

@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use prost_types::Timestamp;
 use ticketrail_client::{ResumePosition, StreamPosition};
 
-use super::times::{Written, parse_time};
+use super::times::{TimeInput, parse_time};
 use super::units::parse_duration;
 
 /// A place in a stream.
@@ -20,7 +20,7 @@ pub enum Position {
     /// An offset with the id of its stream, which the cluster checks.
     Checked(ResumePosition),
     /// The first message from this time on.
-    Time(Written),
+    Time(TimeInput),
     /// The first message that is at most this old.
     Ago(Duration),
 }

@@ -9,7 +9,7 @@ const DAY: i64 = 86_400;
 
 /// A time as somebody wrote it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Written {
+pub enum TimeInput {
     /// A time with an explicit zone.
     Exact(Timestamp),
     /// A local date and time, stored as if it were UTC.
@@ -20,16 +20,16 @@ pub enum Written {
 
 /// Parses `2026-01-31T18:30:00Z`, or with `+01:00` for the zone; `2026-01-31 18:30` as local time; and `18:30` as the next
 /// occurrence of that local time.
-pub fn parse_time(text: &str) -> Result<Written, String> {
+pub fn parse_time(text: &str) -> Result<TimeInput, String> {
     if let Some((hour, minute)) = clock(text) {
-        return Ok(Written::Daily(i64::from(hour * 3_600 + minute * 60)));
+        return Ok(TimeInput::Daily(i64::from(hour * 3_600 + minute * 60)));
     }
     let clock = text.get(10..).unwrap_or_default();
     let time = match clock.matches(':').count() {
-        _ if clock.contains(['Z', 'z', '+', '-']) => text.parse().ok().map(Written::Exact),
+        _ if clock.contains(['Z', 'z', '+', '-']) => text.parse().ok().map(TimeInput::Exact),
         0 => None,
-        1 => format!("{text}:00Z").parse().ok().map(Written::Local),
-        _ => format!("{text}Z").parse().ok().map(Written::Local),
+        1 => format!("{text}:00Z").parse().ok().map(TimeInput::Local),
+        _ => format!("{text}Z").parse().ok().map(TimeInput::Local),
     };
     time.ok_or_else(|| {
         format!(
@@ -38,7 +38,7 @@ pub fn parse_time(text: &str) -> Result<Written, String> {
     })
 }
 
-impl Written {
+impl TimeInput {
     /// Resolves the time relative to `now`. A local time that occurs twice means the first occurrence still to come. A time that
     /// clocks skip is shifted by the jump: 02:30 is 03:30.
     pub fn meant(self, now: SystemTime) -> Timestamp {
@@ -152,7 +152,7 @@ mod tests {
     fn a_time_has_its_zone() {
         let noon = Timestamp::date_time(2026, 1, 31, 12, 0, 0).unwrap();
         for text in ["2026-01-31T12:00:00Z", "2026-01-31T13:00:00+01:00"] {
-            assert_eq!(parse_time(text), Ok(Written::Exact(noon)), "{text}");
+            assert_eq!(parse_time(text), Ok(TimeInput::Exact(noon)), "{text}");
         }
         for text in [
             "",
@@ -178,7 +178,7 @@ mod tests {
         let noon = noon.meant(UNIX_EPOCH);
         let shown = show_local(&noon).unwrap();
         assert!(shown.starts_with("2026-01-31T12:00:00"), "{shown}");
-        assert_eq!(parse_time(&shown), Ok(Written::Exact(noon)));
+        assert_eq!(parse_time(&shown), Ok(TimeInput::Exact(noon)));
     }
 
     #[test]

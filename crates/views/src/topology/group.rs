@@ -5,23 +5,23 @@ use std::time::Duration;
 use serde::{Deserialize, Deserializer};
 use ticketrail_client::{StreamPosition, proto};
 
-use super::read::{WrittenQueue, WrittenTarget};
+use super::read::{RawQueue, RawTarget};
 use super::value::{duration, duration_or_none, max_deliveries, messages_per_second, typed, wait};
 use crate::settings::{MaxDeliveries, OnKeyFailure, OnReject, OrNone, Wait};
 use crate::text::position::{self, Position, parse_position};
-use crate::text::times::Written;
+use crate::text::times::TimeInput;
 
 /// The options of `group create`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default, expecting = "settings")]
-pub(super) struct WrittenGroup {
+pub(super) struct RawGroup {
     #[serde(deserialize_with = "start")]
     from: Option<StreamPosition>,
     #[serde(deserialize_with = "duration")]
     lease: Option<Duration>,
     #[serde(deserialize_with = "max_deliveries")]
     max_deliveries: Option<MaxDeliveries>,
-    dead_letter: Option<WrittenTarget>,
+    dead_letter: Option<RawTarget>,
     on_reject: Option<OnReject>,
     on_key_failure: Option<OnKeyFailure>,
     #[serde(deserialize_with = "messages_per_second")]
@@ -38,11 +38,11 @@ pub(super) struct WrittenGroup {
     retry_backoff_first_at_once: Option<bool>,
 }
 
-impl WrittenGroup {
+impl RawGroup {
     pub(super) fn declared(self, name: String) -> Result<proto::DeclaredGroup, String> {
         let missing = "where does this group begin? add from = \"earliest\" or from = \"latest\"";
         let start = self.from.ok_or(missing)?;
-        let as_queue = WrittenQueue {
+        let as_queue = RawQueue {
             lease: self.lease,
             max_deliveries: self.max_deliveries,
             dead_letter: self.dead_letter,
@@ -56,7 +56,7 @@ impl WrittenGroup {
             retry_backoff_max: self.retry_backoff_max,
             retry_backoff_jitter: self.retry_backoff_jitter,
             retry_backoff_first_at_once: self.retry_backoff_first_at_once,
-            ..WrittenQueue::default()
+            ..RawQueue::default()
         };
         Ok(proto::DeclaredGroup {
             name,
@@ -72,7 +72,7 @@ fn start<'de, D: Deserializer<'de>>(from: D) -> Result<Option<StreamPosition>, D
         Ok(Position::Earliest) => Ok(StreamPosition::Earliest),
         Ok(Position::Latest) => Ok(StreamPosition::Latest),
         Ok(Position::Offset(offset)) => Ok(StreamPosition::Offset(offset)),
-        Ok(Position::Time(Written::Exact(time))) => Ok(position::at(time)),
+        Ok(Position::Time(TimeInput::Exact(time))) => Ok(position::at(time)),
         _ => Err(
             "write earliest, latest, an offset, or a time with its zone: 2026-01-31T18:30:00Z"
                 .to_owned(),

@@ -12,9 +12,9 @@ const MUST: &str = "the value of a header is text in quotes, a number, true or f
 
 /// The value that a header must have; none where any will do.
 #[derive(Debug)]
-pub(super) struct Wanted(pub(super) Option<HeaderValue>);
+pub(super) struct HeaderCondition(pub(super) Option<HeaderValue>);
 
-impl<'de> Deserialize<'de> for Wanted {
+impl<'de> Deserialize<'de> for HeaderCondition {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let value = match Value::deserialize(from)? {
             Value::String(text) => Some(HeaderValue::Text(text)),

@@ -1,9 +1,9 @@
 //! The topology file: [`Declared`] reads one, [`Document`] writes one, and [`plan`] applies what it declares.
 
+mod error_recovery;
 mod group;
 mod header;
 mod mistake;
-mod partly;
 pub mod plan;
 mod read;
 #[cfg(test)]

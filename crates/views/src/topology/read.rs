@@ -8,10 +8,10 @@ use serde::{Deserialize, Deserializer};
 use ticketrail_client::{Binding, Error, Labels, QueueSettings, proto};
 use toml::{Spanned, Value};
 
-use super::group::WrittenGroup;
-use super::header::Wanted;
+use super::error_recovery::{self, Mistakes};
+use super::group::RawGroup;
+use super::header::HeaderCondition;
 use super::mistake::Lines;
-use super::partly::{self, Mistakes};
 use super::value::{
     duration, duration_or_none, max_bytes, max_deliveries, max_messages, messages_per_second, wait,
 };
@@ -41,23 +41,23 @@ pub struct Declared {
 /// The file as it is written.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-struct Written {
-    queues: BTreeMap<String, Spanned<WrittenQueue>>,
-    exchanges: BTreeMap<String, Spanned<WrittenExchange>>,
-    bindings: Vec<Spanned<WrittenBinding>>,
+struct RawFile {
+    queues: BTreeMap<String, Spanned<RawQueue>>,
+    exchanges: BTreeMap<String, Spanned<RawExchange>>,
+    bindings: Vec<Spanned<RawBinding>>,
     /// The namespace's labels.
-    labels: Option<Spanned<WrittenLabels>>,
+    labels: Option<Spanned<RawLabels>>,
 }
 
 /// The settings of a queue: the options of `queue create`, with the same values and mostly by the same names.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default, expecting = "settings")]
-pub(super) struct WrittenQueue {
+pub(super) struct RawQueue {
     #[serde(deserialize_with = "duration")]
     pub(super) lease: Option<Duration>,
     #[serde(deserialize_with = "max_deliveries")]
     pub(super) max_deliveries: Option<MaxDeliveries>,
-    pub(super) dead_letter: Option<WrittenTarget>,
+    pub(super) dead_letter: Option<RawTarget>,
     pub(super) on_reject: Option<OnReject>,
     pub(super) on_key_failure: Option<OnKeyFailure>,
     pub(super) deduplication: Option<Deduplication>,
@@ -86,14 +86,14 @@ pub(super) struct WrittenQueue {
     #[serde(deserialize_with = "duration_or_none")]
     pub(super) max_age: Option<OrNone<Duration>>,
     pub(super) keep_forever: bool,
-    pub(super) groups: BTreeMap<String, Spanned<WrittenGroup>>,
-    pub(super) labels: WrittenLabels,
+    pub(super) groups: BTreeMap<String, Spanned<RawGroup>>,
+    pub(super) labels: RawLabels,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct WrittenLabels(Labels);
+pub(super) struct RawLabels(Labels);
 
-impl<'de> Deserialize<'de> for WrittenLabels {
+impl<'de> Deserialize<'de> for RawLabels {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let labels = Value::deserialize(from)?.try_into();
         labels.map(Self).map_err(|_| D::Error::custom(LABELS_MUST))
@@ -102,9 +102,9 @@ impl<'de> Deserialize<'de> for WrittenLabels {
 
 /// Where dead letters go.
 #[derive(Debug, Default)]
-pub(super) struct WrittenTarget(TargetOptions);
+pub(super) struct RawTarget(TargetOptions);
 
-impl<'de> Deserialize<'de> for WrittenTarget {
+impl<'de> Deserialize<'de> for RawTarget {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let text = |value: Value| match value {
             Value::String(text) => Ok(text),
@@ -136,18 +136,18 @@ impl<'de> Deserialize<'de> for WrittenTarget {
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "settings")]
-struct WrittenExchange {
+struct RawExchange {
     #[serde(rename = "type")]
     kind: ExchangeType,
     #[serde(default)]
     alternate: Option<String>,
     #[serde(default)]
-    labels: WrittenLabels,
+    labels: RawLabels,
 }
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a binding")]
-struct WrittenBinding {
+struct RawBinding {
     exchange: String,
     #[serde(default)]
     queue: Option<String>,
@@ -156,11 +156,11 @@ struct WrittenBinding {
     #[serde(default, alias = "routing_key")]
     key: String,
     #[serde(default)]
-    headers: BTreeMap<String, Wanted>,
+    headers: BTreeMap<String, HeaderCondition>,
     #[serde(default, rename = "match")]
     headers_match: Option<HeadersMatch>,
     #[serde(default)]
-    labels: WrittenLabels,
+    labels: RawLabels,
 }
 
 impl Declared {
@@ -168,7 +168,7 @@ impl Declared {
     pub fn read(text: &str) -> Result<Self, String> {
         let lines = Lines::new(text);
         let mut mistakes = Mistakes::default();
-        let written: Written = partly::read(text, &lines, &mut mistakes);
+        let written: RawFile = error_recovery::read(text, &lines, &mut mistakes);
         let mut declared = Self {
             topology: proto::Topology::default(),
             lines: Default::default(),
@@ -210,7 +210,7 @@ impl Declared {
         }
         for (name, written) in written.exchanges {
             declared.lines[1].push(lines.number(written.span().start));
-            let WrittenExchange {
+            let RawExchange {
                 kind,
                 alternate,
                 labels,
@@ -313,7 +313,7 @@ fn setting(field: &str) -> Option<&str> {
     })
 }
 
-impl WrittenQueue {
+impl RawQueue {
     pub(super) fn settings(self) -> Result<QueueSettings, String> {
         let retry = RetryOptions {
             retry_backoff: self.retry_backoff,
@@ -357,7 +357,7 @@ impl WrittenQueue {
     }
 }
 
-impl WrittenBinding {
+impl RawBinding {
     fn binding(self) -> Result<proto::Binding, String> {
         let mut binding = match (self.queue, self.to_exchange) {
             (Some(queue), None) => Binding::to_queue(self.exchange, queue),
@@ -380,7 +380,7 @@ impl WrittenBinding {
         for (key, text) in self.labels.0 {
             binding = binding.label(key, text);
         }
-        for (key, Wanted(value)) in self.headers {
+        for (key, HeaderCondition(value)) in self.headers {
             binding = match value {
                 Some(value) => binding.header(key, value),
                 None => binding.header_exists(key),

@@ -11,7 +11,7 @@ use ticketrail_client::DeadLetterSummary;
 use ticketrail_client::proto::{DeadLetterGroup, FailureKind};
 use ticketrail_views::json::{message, text, time};
 
-use super::Look;
+use super::LettersQuery;
 use crate::http::answer::{Answer, Refused};
 use crate::shared::Shared;
 
@@ -23,7 +23,7 @@ const SOURCES_MAX: usize = 100;
 /// The groups, and the sums over all of them.
 pub(super) async fn whole(
     Extension(shared): Extension<Arc<Shared>>,
-    Query(look): Query<Look>,
+    Query(look): Query<LettersQuery>,
 ) -> Answer {
     let summary = summarize(&shared, &look).await?;
     let all = &summary.groups;
@@ -43,7 +43,7 @@ pub(super) async fn whole(
 /// The number of letters and their largest group, for pages that ask again and again.
 pub(super) async fn brief(
     Extension(shared): Extension<Arc<Shared>>,
-    Query(look): Query<Look>,
+    Query(look): Query<LettersQuery>,
 ) -> Answer {
     let asked = (&look.of, &look.which);
     let key = format!("letters/brief {asked:?}");
@@ -56,7 +56,7 @@ pub(super) async fn brief(
     shared.cached(key, fetch).await
 }
 
-async fn summarize(shared: &Shared, look: &Look) -> Result<DeadLetterSummary, Refused> {
+async fn summarize(shared: &Shared, look: &LettersQuery) -> Result<DeadLetterSummary, Refused> {
     let (group, filter) = (shared.group(&look.of), look.filter()?);
     Ok(group.summarize_failures(filter).await?)
 }

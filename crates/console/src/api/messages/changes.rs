@@ -27,14 +27,14 @@ pub(super) fn routes() -> Router {
 
 /// Exactly one message. Its copies have the same id, and a queue that is created again has the same offsets.
 #[derive(Deserialize)]
-pub(super) struct Placed {
+pub(super) struct MessageRef {
     #[serde(flatten)]
     pub(super) of: QueueName,
     pub(super) id: Exact,
     pub(super) offset: Exact,
 }
 
-impl Placed {
+impl MessageRef {
     fn reference(&self) -> MessageReference {
         MessageReference {
             offset: self.offset.0,
@@ -97,7 +97,7 @@ async fn replace(
 #[derive(Deserialize)]
 struct Move {
     #[serde(flatten)]
-    message: Placed,
+    message: MessageRef,
     to: String,
 }
 
@@ -115,7 +115,10 @@ async fn move_to(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<M
     message.answer(moved.outcomes().next())
 }
 
-async fn delete(Extension(shared): Extension<Arc<Shared>>, Json(message): Json<Placed>) -> Answer {
+async fn delete(
+    Extension(shared): Extension<Arc<Shared>>,
+    Json(message): Json<MessageRef>,
+) -> Answer {
     let request = DeleteMessagesRequest {
         queue: message.of.queue.clone(),
         group: message.of.group.clone(),

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use ticketrail_client::proto::{LeaseHolder, MessageEventKind, PeekedMessage};
 use ticketrail_client::{Client, LeasesOf, MessageState};
 
-use super::changes::Placed;
+use super::changes::MessageRef;
 use super::find;
 use crate::http::answer::{Answer, Refused};
 use crate::shared::{QueueName, Shared};
@@ -94,13 +94,13 @@ fn leases_of(holder: &LeaseHolder) -> Option<LeasesOf> {
 #[derive(Deserialize)]
 struct End {
     #[serde(flatten)]
-    message: Placed,
+    message: MessageRef,
     /// The address that the page named; absent if it named all holders. Nobody else loses a lease.
     client: Option<String>,
 }
 
 async fn end(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<End>) -> Answer {
-    let Placed { of, id, offset } = wanted.message;
+    let MessageRef { of, id, offset } = wanted.message;
     let client = shared.of(&of.namespace);
     let found = find(&client, &of, id.0, Some(offset.0)).await?;
     let holders = Holders::of(&client, &of, &found).await?;

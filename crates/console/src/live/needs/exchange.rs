@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use ticketrail_client::proto::Exchange;
 
 use super::sentence::{Sentence, count, many};
-use super::{Aside, Kind, Need, Subject, Weight};
+use super::{Kind, Need, Snooze, Subject, Weight};
 use crate::live::epoch_ms;
 
 /// An exchange that has lost nothing for this long has probably been fixed.
@@ -110,7 +110,7 @@ impl Loss {
         };
         Need {
             messages: *lost,
-            aside: Aside::of(labels, Kind::Unroutable, *lost, at),
+            aside: Snooze::of(labels, Kind::Unroutable, *lost, at),
             ..Need::new(Kind::Unroutable, weight, subject, sentence)
         }
     }

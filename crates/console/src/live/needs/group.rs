@@ -4,7 +4,7 @@ use ticketrail_views::overview::{GroupRow, QueueRow};
 
 use super::queue::QueueMemory;
 use super::sentence::{Sentence, many};
-use super::{Aside, Kind, Need, Subject, Weight};
+use super::{Kind, Need, Snooze, Subject, Weight};
 
 /// A group is about to lose messages when its oldest one has used up this share of the stream's retention.
 const NEAR_CUT: f64 = 0.75;
@@ -58,7 +58,8 @@ impl GroupMemory {
         }
         for need in &mut needs {
             name_the_group(need, group);
-            need.aside = Aside::of_group(&stream.labels, &group.name, need.kind, need.messages, at);
+            need.aside =
+                Snooze::of_group(&stream.labels, &group.name, need.kind, need.messages, at);
         }
         needs.sort_by(|one, other| one.rank().cmp(&other.rank()));
         needs

@@ -1,9 +1,8 @@
 //! What needs somebody: the troubles of nodes, queues, groups and exchanges, each in one sentence, the worst first.
 //!
-//! `queue`, `stream`, `group`, `exchange`, `quota`, `nodes` and `tls` find the troubles. They are given the time and do no IO. `aside` reads and
+//! `queue`, `stream`, `group`, `exchange`, `quota`, `nodes` and `tls` find the troubles. They are given the time and do no IO. `snooze` reads and
 //! writes the label by which somebody says that a trouble may wait.
 
-mod aside;
 mod drops;
 mod exchange;
 mod group;
@@ -12,6 +11,7 @@ mod nodes;
 mod queue;
 mod quota;
 mod sentence;
+mod snooze;
 mod stream;
 #[cfg(test)]
 mod tests;
@@ -24,12 +24,12 @@ use ticketrail_views::overview::QueueRow;
 
 use sentence::Sentence;
 
-pub(crate) use aside::Aside;
 pub(super) use exchange::Losses;
 pub(super) use group::GroupMemory;
 pub(super) use nodes::of_nodes;
 pub(super) use queue::QueueMemory;
 pub(super) use quota::of_quotas;
+pub(crate) use snooze::Snooze;
 pub(super) use stream::StreamMemory;
 pub(super) use tls::of_tls;
 
@@ -58,7 +58,7 @@ pub(super) struct Need {
     messages: u64,
     /// The message to look at.
     message: Option<MessageAt>,
-    aside: Option<Aside>,
+    aside: Option<Snooze>,
 }
 
 /// What is wrong. Of two troubles with one weight, the one that stands first here is worse.

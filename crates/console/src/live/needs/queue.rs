@@ -7,7 +7,7 @@ use ticketrail_views::overview::QueueRow;
 use super::drops::{Dropped, Drops};
 use super::growth::{Growth, Reading, Speed};
 use super::sentence::{Sentence, count, many, waits};
-use super::{Aside, Kind, MessageAt, Need, Subject, Weight};
+use super::{Kind, MessageAt, Need, Snooze, Subject, Weight};
 use crate::live::workers::Worker;
 
 /// How long a worker may be away while messages wait: it may be restarting.
@@ -66,7 +66,7 @@ impl QueueMemory {
         ];
         let mut needs: Vec<Need> = found.into_iter().flatten().collect();
         for need in &mut needs {
-            need.aside = Aside::of(&row.labels, need.kind, need.messages, at);
+            need.aside = Snooze::of(&row.labels, need.kind, need.messages, at);
         }
         needs.sort_by(|one, other| one.rank().cmp(&other.rank()));
         needs

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use ticketrail_views::overview::QueueRow;
 
 use super::sentence::{Sentence, many};
-use super::{Aside, Kind, Need, Subject, Weight};
+use super::{Kind, Need, Snooze, Subject, Weight};
 
 /// How often a stream's size is sampled. An hour of samples is kept.
 const NOTE_EVERY_MS: u64 = 300_000;
@@ -48,7 +48,7 @@ impl StreamMemory {
         let kind = Kind::FillsDisk;
         Some(Need {
             messages: row.stats.kept,
-            aside: Aside::of(&row.labels, kind, row.stats.kept, at),
+            aside: Snooze::of(&row.labels, kind, row.stats.kept, at),
             ..Need::new(kind, Weight::Grave, Subject::queue(row), sentence)
         })
     }

@@ -11,7 +11,7 @@ use ticketrail_client::proto::{
 use ticketrail_views::overview::{NodeRow, NodeState, Overview, QueueRow};
 
 use super::*;
-use crate::live::look::Table;
+use crate::live::snapshot::Tracker;
 
 const NONE: [&str; 0] = [];
 
@@ -335,7 +335,7 @@ fn each_look_has_the_lines_and_old_counts_make_no_queue_stuck() {
     let mut busy = Story::of("busy", 1).row;
     busy.ready = 5;
     let error = ticketrail_client::parse_endpoints("").unwrap_err();
-    let mut table = Table::default();
+    let mut table = Tracker::default();
     table.note_losing(vec![exchange("sales", 2)]);
     let mut kinds_at = |second: u64, is_answered: bool| {
         let mut seen = cluster(Some(1), [NodeState::Up, NodeState::Up, NodeState::Up]);

@@ -61,7 +61,7 @@ pub(super) struct Outcome {
 }
 
 /// Why a wait was cut short.
-enum Cut {
+enum Interruption {
     Interrupted,
     Failed(Failure),
 }
@@ -100,8 +100,8 @@ impl<'a> LoadRun<'a> {
         let ended = self.end_tasks().await;
         let (interrupted, failure) = match cut {
             Ok(()) => (false, ended.err()),
-            Err(Cut::Interrupted) => (true, None),
-            Err(Cut::Failed(failure)) => (false, Some(failure)),
+            Err(Interruption::Interrupted) => (true, None),
+            Err(Interruption::Failed(failure)) => (false, Some(failure)),
         };
         Outcome {
             measured,
@@ -110,7 +110,7 @@ impl<'a> LoadRun<'a> {
         }
     }
 
-    async fn load(&mut self, measured: &mut Measured) -> Result<(), Cut> {
+    async fn load(&mut self, measured: &mut Measured) -> Result<(), Interruption> {
         if self.plan.mode == Mode::Drain {
             return self.fill_and_drain(measured).await;
         }
@@ -133,7 +133,7 @@ impl<'a> LoadRun<'a> {
         }
     }
 
-    async fn fill_and_drain(&mut self, measured: &mut Measured) -> Result<(), Cut> {
+    async fn fill_and_drain(&mut self, measured: &mut Measured) -> Result<(), Interruption> {
         let Extent::Messages(count) = self.plan.extent else {
             unreachable!("a drain has a count");
         };
@@ -179,7 +179,7 @@ impl<'a> LoadRun<'a> {
     }
 
     /// Publishes no more, and waits until all that was published is confirmed and acknowledged.
-    async fn finish(&mut self) -> Result<(), Cut> {
+    async fn finish(&mut self) -> Result<(), Interruption> {
         self.stop_producers.send_replace(true);
         self.wait("finishing", |counts, producers| {
             let share = if producers == 0 { 1.0 } else { 0.0 };
@@ -224,7 +224,7 @@ impl<'a> LoadRun<'a> {
 
     // --- waiting -------------------------------------------------------------------------------
 
-    async fn wait_for(&mut self, phase: &'static str, time: Duration) -> Result<(), Cut> {
+    async fn wait_for(&mut self, phase: &'static str, time: Duration) -> Result<(), Interruption> {
         let begun = Instant::now();
         let mode = self.plan.mode;
         self.wait(phase, |counts, _| {
@@ -234,7 +234,7 @@ impl<'a> LoadRun<'a> {
         .await
     }
 
-    async fn wait_until(&mut self, phase: &'static str, count: u64) -> Result<(), Cut> {
+    async fn wait_until(&mut self, phase: &'static str, count: u64) -> Result<(), Interruption> {
         let mode = self.plan.mode;
         self.wait(phase, |counts, _| {
             let done = done(mode, counts);
@@ -248,7 +248,7 @@ impl<'a> LoadRun<'a> {
         &mut self,
         phase: &'static str,
         look: impl Fn(&Counts, usize) -> (u64, f64),
-    ) -> Result<(), Cut> {
+    ) -> Result<(), Interruption> {
         self.progress.phase(phase, look(&self.counts, usize::MAX).0);
         let mut moved = (Instant::now(), self.counts.movement());
         let mut interrupted = self.interrupted.clone();
@@ -262,31 +262,31 @@ impl<'a> LoadRun<'a> {
             if movement != moved.1 {
                 moved = (Instant::now(), movement);
             } else if moved.0.elapsed() >= STALLED_AFTER {
-                return Err(Cut::Failed(stalled()));
+                return Err(Interruption::Failed(stalled()));
             }
             let ended = tokio::select! {
-                _ = interrupted.wait_for(|stop| *stop) => return Err(Cut::Interrupted),
+                _ = interrupted.wait_for(|stop| *stop) => return Err(Interruption::Interrupted),
                 Some(ended) = self.producers.join_next() => ended,
                 Some(ended) = self.consumers.join_next() => ended,
                 () = tokio::time::sleep(LOOK_EVERY) => continue,
             };
-            ended_well(ended).map_err(Cut::Failed)?;
+            ended_well(ended).map_err(Interruption::Failed)?;
         }
     }
 
     // --- starting ------------------------------------------------------------------------------
 
-    async fn start_producers(&mut self) -> Result<(), Cut> {
+    async fn start_producers(&mut self) -> Result<(), Interruption> {
         let count = self.plan.producers;
         // Producers are opened on separate connections, so that the publishing connections take the nodes in turn.
         let opening = stream::iter(0..count)
             .map(|_| self.context.client.open_producer(""))
             .buffered(OPEN_AT_ONCE)
             .try_collect::<Vec<OpenedProducer>>();
-        let opened = opening
-            .await
-            .map_err(|error| Cut::Failed(Failure::from(error).with_effect(Effect::Nothing)))?;
-        let clients = self.clients(count).map_err(Cut::Failed)?;
+        let opened = opening.await.map_err(|error| {
+            Interruption::Failed(Failure::from(error).with_effect(Effect::Nothing))
+        })?;
+        let clients = self.clients(count).map_err(Interruption::Failed)?;
         for (place, (opened, client)) in opened.into_iter().zip(clients).enumerate() {
             let producing = Producing {
                 client,
@@ -303,10 +303,10 @@ impl<'a> LoadRun<'a> {
         Ok(())
     }
 
-    async fn start_consumers(&mut self) -> Result<(), Cut> {
+    async fn start_consumers(&mut self) -> Result<(), Interruption> {
         let plan = &self.plan;
         let queue = |place: usize| plan.queues[place % plan.queues.len()].clone();
-        let clients = self.clients(plan.consumers).map_err(Cut::Failed)?;
+        let clients = self.clients(plan.consumers).map_err(Interruption::Failed)?;
         let starting = stream::iter(clients.into_iter().enumerate()).map(|(place, client)| {
             client
                 .consumer(queue(place))
@@ -317,7 +317,9 @@ impl<'a> LoadRun<'a> {
                 .start()
         });
         let started = starting.buffered(OPEN_AT_ONCE).try_collect::<Vec<_>>();
-        let started = started.await.map_err(|error| Cut::Failed(error.into()))?;
+        let started = started
+            .await
+            .map_err(|error| Interruption::Failed(error.into()))?;
         for (place, consumer) in started.into_iter().enumerate() {
             let consuming = Consuming {
                 consumer,

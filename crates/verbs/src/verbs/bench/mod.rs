@@ -9,12 +9,12 @@ mod compare;
 mod consuming;
 mod counts;
 mod load;
-mod pace;
 mod plan;
 mod producing;
 mod progress;
 mod queues;
 mod report;
+mod schedule;
 mod stamp;
 mod usage;
 

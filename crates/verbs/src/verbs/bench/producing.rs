@@ -8,8 +8,8 @@ use ticketrail_client::{Client, Confirm, OpenedProducer, Producer};
 use tokio::sync::{Semaphore, mpsc, watch};
 
 use super::counts::Counts;
-use super::pace::{Pace, Turns};
 use super::plan::Plan;
+use super::schedule::{Schedule, Turns};
 use super::stamp::Stamps;
 use crate::failure::Result;
 
@@ -105,8 +105,8 @@ impl Producing {
         Ok(())
     }
 
-    fn pace(&self) -> Option<Pace> {
-        Some(Pace {
+    fn pace(&self) -> Option<Schedule> {
+        Some(Schedule {
             producers: self.plan.producers as u64,
             place: self.place as u64,
             batch: self.plan.batch.into(),

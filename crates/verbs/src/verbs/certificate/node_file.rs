@@ -19,18 +19,18 @@ pub(super) struct NodeFile {
     /// The certificate that the node presents to peers, and to clients unless there is `for_clients`.
     pub(super) own: Pair,
     pub(super) for_clients: Option<Pair>,
-    pub(super) ca: Option<Place>,
+    pub(super) ca: Option<PemLocation>,
 }
 
 /// Where a certificate and its key are.
 pub(super) struct Pair {
-    pub(super) certificate: Place,
-    pub(super) key: Place,
+    pub(super) certificate: PemLocation,
+    pub(super) key: PemLocation,
 }
 
 /// Where a PEM text is.
 #[derive(Clone)]
-pub(super) struct Place {
+pub(super) struct PemLocation {
     pub(super) file: PathBuf,
     /// The setting of `[tls]` that has the text. `None` if the whole file is the text.
     setting: Option<&'static str>,
@@ -42,7 +42,7 @@ impl NodeFile {
         let is_settings = path.extension().is_some_and(|end| end == "toml")
             || path.is_file() && files.read(path).is_ok_and(has_tls);
         if !is_settings {
-            let whole = Place::whole(path);
+            let whole = PemLocation::whole(path);
             let (certificate, key) = (whole.clone(), whole);
             return Ok(Self {
                 path: path.to_owned(),
@@ -53,16 +53,16 @@ impl NodeFile {
             });
         }
         let text = files.read(path)?;
-        let place = |name: &'static str| -> Result<Option<Place>> {
+        let place = |name: &'static str| -> Result<Option<PemLocation>> {
             let value = setting(path, &text, name)?;
             // The same rule by which a node distinguishes PEM text from a path.
             let is_text = |value: &str| value.contains("-----") || value.trim().contains('\n');
             Ok(value.map(|(_, value)| match is_text(&value) {
-                true => Place {
+                true => PemLocation {
                     file: path.to_owned(),
                     setting: Some(name),
                 },
-                false => Place::whole(Path::new(&value)),
+                false => PemLocation::whole(Path::new(&value)),
             }))
         };
         let pair = |certificate, key| -> Result<Option<Pair>> {
@@ -100,7 +100,7 @@ impl NodeFile {
     }
 
     /// All places of certificates and keys.
-    pub(super) fn places(&self) -> impl Iterator<Item = &Place> {
+    pub(super) fn places(&self) -> impl Iterator<Item = &PemLocation> {
         let pairs = self.for_clients.iter().chain([&self.own]);
         let of_pairs = pairs.flat_map(|pair| [&pair.certificate, &pair.key]);
         of_pairs.chain(&self.ca)
@@ -146,7 +146,7 @@ impl Pair {
     }
 }
 
-impl Place {
+impl PemLocation {
     fn whole(file: &Path) -> Self {
         Self {
             file: file.to_owned(),

@@ -8,7 +8,7 @@ use ticketrail_views::overview::Answers;
 use ticketrail_views::text::units::show_count;
 use tokio::time::sleep;
 
-use super::comes_back;
+use super::restart_check;
 use crate::failure::{Effect, Failure, Result};
 use crate::invocation::Context;
 use crate::show;
@@ -53,11 +53,11 @@ pub(super) async fn run(context: &Context, node: u64, wait: bool, ignore_files: 
             && let Some(own) = answers.seen().find(|seen| seen.answering_node_id == node)
         {
             // A script copies the files, and asks at once.
-            if !comes_back::is_checked_within(own, waited) && waited < CHECK_WAIT_MAX {
+            if !restart_check::is_checked_within(own, waited) && waited < CHECK_WAIT_MAX {
                 sleep(LOOK_EVERY).await;
                 continue;
             }
-            if let Some(why) = comes_back::why_not(own, answers.seen()) {
+            if let Some(why) = restart_check::why_not(own, answers.seen()) {
                 verdict = Verdict::No(format!(
                     "its files would cut it off at a restart (--ignore-files skips this check): {why}"
                 ));

@@ -2,9 +2,9 @@
 
 mod can_stop;
 mod clients;
-mod comes_back;
 mod members;
 mod openness;
+mod restart_check;
 mod status;
 mod tls;
 mod upgrade;

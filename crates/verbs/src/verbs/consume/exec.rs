@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::super::receive::is_settled;
 use super::command::{Commands, Ended, allow_files_for};
 use super::key_order::KeyOrder;
-use super::pace::Pace;
+use super::start_backoff::StartBackoff;
 use super::{all_in_time, give_back, variables};
 use crate::args::{Consume, Global};
 use crate::failure::{Failure, Result};
@@ -37,7 +37,7 @@ pub(super) struct Work<'a> {
     /// Commands, until their messages are settled.
     running: JoinSet<Result<Done>>,
     keys: KeyOrder,
-    pace: Pace,
+    pace: StartBackoff,
     /// How many messages were taken.
     seen: u64,
     lost: u64,
@@ -86,7 +86,7 @@ impl<'a> Work<'a> {
             worker: Arc::new(worker),
             running: JoinSet::new(),
             keys,
-            pace: Pace::default(),
+            pace: StartBackoff::default(),
             seen: 0,
             lost: 0,
         }
@@ -166,7 +166,7 @@ impl<'a> Work<'a> {
             .pace
             .failed(done.message_id, done.began, Instant::now())
         {
-            remark(&Pace::told());
+            remark(&StartBackoff::told());
         }
         Ok(())
     }

@@ -6,10 +6,10 @@ mod exclusive;
 mod exec;
 mod key_order;
 mod last_line;
-mod pace;
+mod preview;
 mod relay;
+mod start_backoff;
 mod variables;
-mod view;
 
 use std::time::Duration;
 
@@ -116,7 +116,7 @@ async fn consume(
             work.run(consumer, stop).await
         }
         (None, true) => acknowledge::run(context, args, prefetch(args), consumer, stop).await,
-        (None, false) => view::run(context, args, prefetch(args), consumer, stop).await,
+        (None, false) => preview::run(context, args, prefetch(args), consumer, stop).await,
     }
 }
 
@@ -162,7 +162,7 @@ fn prefetch(args: &Consume) -> u32 {
     let wanted = match (&args.exec, args.ack) {
         (Some(_), _) => u32::from(args.jobs) * args.key_prefetch.unwrap_or(1),
         (None, true) => acknowledge::PREFETCH,
-        (None, false) => return view::held_max(args),
+        (None, false) => return preview::held_max(args),
     };
     let count = args
         .count

@@ -30,7 +30,7 @@ pub(super) fn set(
         .env("TICKETRAIL_ENDPOINTS", &global.endpoints)
         .env("TICKETRAIL_NAMESPACE", &global.namespace);
     let has_password_file = std::env::var_os(PASSWORD_FILE).is_some_and(|path| !path.is_empty());
-    let login = HandedOn::of(global, with_secret, has_password_file);
+    let login = InheritedLogin::of(global, with_secret, has_password_file);
     if !login.keeps_variables {
         for name in LOGIN_VARIABLES {
             command.env_remove(name);
@@ -72,14 +72,14 @@ pub(super) fn set(
 }
 
 /// What a command gets of its parent's login. Commands log their environment, and so do the programs that they start.
-struct HandedOn {
+struct InheritedLogin {
     /// Whether the command inherits the login variables of this process.
     keeps_variables: bool,
     variable: Option<(&'static str, OsString)>,
     names_context: bool,
 }
 
-impl HandedOn {
+impl InheritedLogin {
     fn of(global: &Global, with_secret: bool, has_password_file: bool) -> Self {
         let chosen = &global.login;
         let mut handed = Self {

@@ -5,9 +5,9 @@ mod banner;
 mod console;
 mod demo;
 mod keys;
-mod look;
 mod node;
 mod plan;
+mod status_probe;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -22,9 +22,9 @@ use crate::failure::{Failure, Result};
 use crate::process::signals;
 use crate::server::Server;
 use keys::Key;
-use look::Look;
 use node::{Exit, Process};
 use plan::Plan;
+use status_probe::StatusProbe;
 
 /// How long the nodes may take to elect a leader after the start.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
@@ -39,7 +39,7 @@ pub(super) async fn run(args: Dev, server: Server) -> Result {
     (server.create_data_folder)(&args.data_dir)
         .map_err(|error| Failure::local(args.data_dir.display(), error))?;
     let plan = Plan::make(&args, server.new_token)?;
-    let look = Look::new(&plan)?;
+    let look = StatusProbe::new(&plan)?;
     let (exits, exited) = mpsc::channel(16);
     let mut cluster = Cluster {
         plan,
@@ -59,7 +59,7 @@ pub(super) async fn run(args: Dev, server: Server) -> Result {
 
 struct Cluster {
     plan: Plan,
-    look: Look,
+    look: StatusProbe,
     exits: mpsc::Sender<Exit>,
     exited: mpsc::Receiver<Exit>,
     running: BTreeMap<u64, Process>,

@@ -16,7 +16,7 @@ use crate::invocation::Context;
 use crate::queues::loss::{self, Change, Contents, tell_cut};
 use crate::queues::source::Source;
 use crate::queues::target::Target;
-use crate::queues::{parked, position, tuned};
+use crate::queues::{drift, parked, position};
 use crate::show::group::none_yet;
 use crate::show::{self, quoted};
 
@@ -68,7 +68,7 @@ async fn create(
         (true, _) => {
             format!(
                 "{source} exists already, with {}; it stays at offset {offset}",
-                tuned::in_words(&response.tuned)
+                drift::in_words(&response.tuned)
             )
         }
         (false, Some(time)) => {
@@ -78,9 +78,9 @@ async fn create(
     };
     let mut object = show::group::json(&group);
     object["already_existed"] = response.already_existed.into();
-    object["tuned"] = tuned::json(&response.tuned);
+    object["tuned"] = drift::json(&response.tuned);
     context.show.done(&sentence, &object)?;
-    tuned::advise(context, source, &response.tuned);
+    drift::advise(context, source, &response.tuned);
     look_at_target(context, &group).await;
     queue::keys::explain_hold(context, options, group.settings.as_ref());
     Ok(())

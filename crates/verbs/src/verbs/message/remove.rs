@@ -27,7 +27,7 @@ const SHOWN_MAX: usize = 20;
 
 /// The messages that were named.
 #[derive(Debug, Default)]
-struct Chosen {
+struct Selection {
     found: Vec<MessageReference>,
     /// The first of them, as `queue peek` shows them.
     rows: Vec<[String; 7]>,
@@ -100,7 +100,7 @@ async fn choose(
     source: &Source,
     which: &WhichMessages,
     to: Option<&str>,
-) -> Result<Chosen> {
+) -> Result<Selection> {
     let too_many = || {
         let most = show_count(MESSAGES_MAX.into());
         Failure::Usage(format!(
@@ -127,7 +127,7 @@ async fn choose(
         ..source.peek()
     };
     let clock = context.clock().await?;
-    let mut chosen = Chosen::default();
+    let mut chosen = Selection::default();
     let bar = show::spinner().inspect(|bar| bar.set_message("looking for the messages"));
     let looked = each_message(context, request, MESSAGES_MAX + 1, |peeked| {
         let (offset, message_id) = (peeked.offset, peeked.message_id);
@@ -157,7 +157,7 @@ async fn choose(
 }
 
 /// Shows the messages and asks. A script must give --yes to delete. It is not asked about a move, which loses nothing.
-async fn ask(context: &Context, chosen: &Chosen, source: &Source, to: Option<&str>) -> Result {
+async fn ask(context: &Context, chosen: &Selection, source: &Source, to: Option<&str>) -> Result {
     if to.is_some() && !consent::can_ask() {
         return Ok(());
     }
@@ -174,7 +174,7 @@ async fn ask(context: &Context, chosen: &Chosen, source: &Source, to: Option<&st
     }
 }
 
-fn show_chosen(context: &Context, chosen: &Chosen) {
+fn show_chosen(context: &Context, chosen: &Selection) {
     if context.show.is_json() || chosen.rows.is_empty() {
         return;
     }

@@ -8,8 +8,8 @@ use ticketrail_client::proto::Refusal;
 use ticketrail_client::{Code, Error, Reason};
 use ticketrail_views::text::units::{plural, show_count};
 
-use super::before::{Before, Changed};
 use super::correction::shortened;
+use super::resume_check::{Changed, ProducerState};
 use super::{is_standard_input, source, split};
 use crate::failure::Failure;
 use crate::invocation::command_line::again;
@@ -25,7 +25,7 @@ const END_CHARS: usize = 60;
 const BELONGS: &str = "a name is for one input, which may only grow at its end; the queue or exchange, the headers and the \
                        properties belong to it";
 
-impl Before<'_> {
+impl ProducerState<'_> {
     /// The error for one message that differs while all other comparable ones match.
     pub(super) async fn one_changed(&self, changed: &Changed) -> Failure {
         let number = changed.place.number.to_string();

@@ -5,15 +5,15 @@
 
 use ticketrail_client::{ProducerExpectation, Reason};
 
-use super::before::{Before, Changed};
-use super::go_on::refused;
+use super::resume_advice::refused;
+use super::resume_check::{Changed, ProducerState};
 use crate::failure::Result;
 use crate::show;
 
 /// How many bytes of a producer's name go into the name of a correction, which may have 255 bytes.
 const NAME_BYTES_MAX: usize = 200;
 
-impl Before<'_> {
+impl ProducerState<'_> {
     /// Whether this message is the last correction that was published for its place.
     pub(super) async fn is_corrected(&self, changed: &Changed) -> Result<bool> {
         let (client, name) = (&self.context.client, self.name_of_correction(changed));

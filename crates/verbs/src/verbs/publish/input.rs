@@ -6,7 +6,7 @@ use bytes::Bytes;
 use ticketrail_views::text::units::show_count;
 use tokio::sync::mpsc;
 
-use super::go_on::{lacks_field, unreadable};
+use super::resume_advice::{lacks_field, unreadable};
 use super::{keys, source, split};
 use crate::args::Publish;
 use crate::failure::Result;
@@ -17,13 +17,13 @@ const RECORDS_AHEAD: usize = 1_024;
 
 /// Where a message begins in the input.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Place {
+pub(super) struct InputPosition {
     /// The message's number, from 1.
     pub(super) number: u64,
     pub(super) line: u64,
 }
 
-impl Place {
+impl InputPosition {
     pub(super) fn in_words(self, args: &Publish) -> String {
         let (number, line) = (show_count(self.number), show_count(self.line));
         match split(args) {
@@ -39,7 +39,7 @@ pub(super) struct Input<'a> {
     args: &'a Publish,
     records: mpsc::Receiver<io::Result<Record>>,
     taken: u64,
-    unfinished: Option<Place>,
+    unfinished: Option<InputPosition>,
 }
 
 impl<'a> Input<'a> {
@@ -66,16 +66,16 @@ impl<'a> Input<'a> {
     }
 
     /// The message at its end that was left out, since it is still being written.
-    pub(super) fn unfinished(&self) -> Option<Place> {
+    pub(super) fn unfinished(&self) -> Option<InputPosition> {
         self.unfinished
     }
 
-    pub(super) async fn next(&mut self) -> Result<Option<(Place, Bytes)>> {
+    pub(super) async fn next(&mut self) -> Result<Option<(InputPosition, Bytes)>> {
         let Some(read) = self.records.recv().await else {
             return Ok(None);
         };
         let record = read.map_err(|error| unreadable(self.args, self.taken, &error))?;
-        let place = Place {
+        let place = InputPosition {
             number: self.taken + 1,
             line: record.line,
         };

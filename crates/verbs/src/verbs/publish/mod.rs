@@ -1,13 +1,13 @@
-//! `ticketrail publish`: one message, or a stream of them from real input (`many`).
+//! `ticketrail publish`: one message, or a stream of them from real input (`bulk`).
 
-mod before;
+mod bulk;
 mod changed;
 mod correction;
 mod delayed;
-mod go_on;
 mod input;
 mod keys;
-mod many;
+mod resume_advice;
+mod resume_check;
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, IsTerminal};
@@ -42,7 +42,7 @@ pub(super) async fn run(context: &Context, args: Publish) -> Result {
             return Err(Failure::Usage(text.to_owned()));
         }
         let records = Records::new(open(&args)?, split).growing(args.whole_lines);
-        return many::publish(context, &args, records).await;
+        return bulk::publish(context, &args, records).await;
     }
     if args.skip > 0 {
         let text = "--skip leaves out messages of many: give --lines, --stanzas or --separator";
@@ -53,7 +53,7 @@ pub(super) async fn run(context: &Context, args: Publish) -> Result {
         return publish_one(context, &args, body).await;
     }
     let input = Box::new(io::Cursor::new(body));
-    many::publish(context, &args, Records::new(input, split)).await
+    bulk::publish(context, &args, Records::new(input, split)).await
 }
 
 /// The BODY, or all of the input.

@@ -1,9 +1,9 @@
 //! `ticketrail queue ...`
 
 mod dead_letters;
+mod dependents;
 mod forecast;
 pub(super) mod keys;
-mod needed;
 mod peek;
 mod single_active;
 mod stream;
@@ -24,7 +24,7 @@ use crate::invocation::Context;
 use crate::queues::loss::{self, Change, Contents};
 use crate::queues::source::Source;
 use crate::queues::target::Target;
-use crate::queues::{labels, parked, tuned};
+use crate::queues::{drift, labels, parked};
 use crate::show::{self, quoted};
 
 pub(super) use dead_letters::look_at_declared;
@@ -96,15 +96,15 @@ async fn create(context: &Context, name: String, options: QueueOptions, labels: 
     let sentence = match response.already_existed {
         true => format!(
             "queue `{name}` exists already, with {}{also}",
-            tuned::in_words(&response.tuned)
+            drift::in_words(&response.tuned)
         ),
         false => format!("queue `{name}` created"),
     };
     let mut object = show::queue::json(&queue, None);
     object["already_existed"] = response.already_existed.into();
-    object["tuned"] = tuned::json(&response.tuned);
+    object["tuned"] = drift::json(&response.tuned);
     context.show.done(&sentence, &object)?;
-    tuned::advise(context, &name.as_str().into(), &response.tuned);
+    drift::advise(context, &name.as_str().into(), &response.tuned);
     if is_stream {
         if !response.already_existed {
             forecast::tell(context, &queue.settings.unwrap_or_default(), 0).await;
@@ -305,7 +305,7 @@ async fn delete(context: &Context, name: String, force: bool, consent: Consent) 
     }
     let exchanges = match context.show.is_json() {
         true => BTreeSet::new(),
-        false => needed::exchanges_to(context, &name).await,
+        false => dependents::exchanges_to(context, &name).await,
     };
     let deleted = match force {
         true => context.client.delete_queue(&name).await,
@@ -341,7 +341,7 @@ async fn delete(context: &Context, name: String, force: bool, consent: Consent) 
         .done(&format!("queue `{name}` deleted{with}"), &object)?;
     loss::tell_groups(context, lost.as_slice());
     if !context.show.is_json() {
-        needed::look_at(context, &name, &exchanges).await;
+        dependents::look_at(context, &name, &exchanges).await;
     }
     Ok(())
 }

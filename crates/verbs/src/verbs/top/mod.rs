@@ -27,7 +27,7 @@ use crate::failure::{Effect, Failure, Result};
 use crate::invocation::Context;
 use crate::process::signals;
 use crate::show::remark;
-use view::{View, Wish};
+use view::{Action, View};
 
 /// The minimum interval between polls.
 const INTERVAL_MIN: Duration = Duration::from_millis(200);
@@ -154,9 +154,9 @@ async fn interactive(watcher: Watcher, mut view: View, interval: Duration) -> Re
                     None => return Err(Failure::Local("the terminal gives no keys".to_owned())),
                     Some(Event::Key(key)) if key.kind != KeyEventKind::Release => {
                         match view.key(key) {
-                            Wish::Quit => return Ok(()),
-                            Wish::Filter => { filter.send_replace(view.filter().to_owned()); }
-                            Wish::Nothing => {}
+                            Action::Quit => return Ok(()),
+                            Action::Filter => { filter.send_replace(view.filter().to_owned()); }
+                            Action::Nothing => {}
                         }
                     }
                     // A resize only needs a redraw.

@@ -26,7 +26,7 @@ pub(super) struct View {
 
 /// What the caller must do after a key press.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Wish {
+pub(super) enum Action {
     Nothing,
     Quit,
     /// The filter has changed.
@@ -53,11 +53,11 @@ impl View {
         self.typing.is_some()
     }
 
-    pub(super) fn key(&mut self, key: KeyEvent) -> Wish {
+    pub(super) fn key(&mut self, key: KeyEvent) -> Action {
         if key.modifiers.contains(KeyModifiers::CONTROL) {
             return match key.code {
-                KeyCode::Char('c') => Wish::Quit,
-                _ => Wish::Nothing,
+                KeyCode::Char('c') => Action::Quit,
+                _ => Action::Nothing,
             };
         }
         match self.typing.take() {
@@ -66,12 +66,12 @@ impl View {
         }
     }
 
-    fn typed(&mut self, code: KeyCode, before: String) -> Wish {
+    fn typed(&mut self, code: KeyCode, before: String) -> Action {
         match code {
-            KeyCode::Enter => return Wish::Nothing,
+            KeyCode::Enter => return Action::Nothing,
             KeyCode::Esc => {
                 self.filter = before;
-                return Wish::Filter;
+                return Action::Filter;
             }
             KeyCode::Backspace => {
                 self.filter.pop();
@@ -83,25 +83,25 @@ impl View {
         }
         self.typing = Some(before);
         self.first = 0;
-        Wish::Filter
+        Action::Filter
     }
 
-    fn pressed(&mut self, code: KeyCode) -> Wish {
+    fn pressed(&mut self, code: KeyCode) -> Action {
         if self.help {
             self.help = false;
             return match code {
-                KeyCode::Char('q') => Wish::Quit,
-                _ => Wish::Nothing,
+                KeyCode::Char('q') => Action::Quit,
+                _ => Action::Nothing,
             };
         }
         match code {
-            KeyCode::Char('q') => return Wish::Quit,
+            KeyCode::Char('q') => return Action::Quit,
             KeyCode::Char('?' | 'h') => self.help = true,
             KeyCode::Char('/') => self.typing = Some(self.filter.clone()),
             KeyCode::Esc if !self.filter.is_empty() => {
                 self.filter.clear();
                 self.first = 0;
-                return Wish::Filter;
+                return Action::Filter;
             }
             KeyCode::Char('d') => self.sort_by(SortBy::Depth),
             KeyCode::Char('f') => self.sort_by(SortBy::InFlight),
@@ -118,7 +118,7 @@ impl View {
             KeyCode::End => self.first = usize::MAX / 2,
             _ => {}
         }
-        Wish::Nothing
+        Action::Nothing
     }
 
     fn sort_by(&mut self, sort: SortBy) {
@@ -169,8 +169,8 @@ mod tests {
         queue
     }
 
-    fn press(view: &mut View, keys: &str) -> Wish {
-        let mut last = Wish::Nothing;
+    fn press(view: &mut View, keys: &str) -> Action {
+        let mut last = Action::Nothing;
         for key in keys.chars() {
             let code = match key {
                 '\n' => KeyCode::Enter,
@@ -207,7 +207,7 @@ mod tests {
             ("r", "a b orders"),
             ("f", "a b orders"),
         ] {
-            assert_eq!(press(&mut view, key), Wish::Nothing);
+            assert_eq!(press(&mut view, key), Action::Nothing);
             assert_eq!(names(&view), expected, "{key}");
         }
     }
@@ -215,14 +215,14 @@ mod tests {
     #[test]
     fn a_filter_is_typed_kept_and_taken_back() {
         let mut view = View::new(SortBy::Name, String::new());
-        assert_eq!(press(&mut view, "/q"), Wish::Filter);
+        assert_eq!(press(&mut view, "/q"), Action::Filter);
         assert!(view.is_typing());
         assert_eq!(names(&view), "");
-        assert_eq!(press(&mut view, "<orx<d\n"), Wish::Nothing);
+        assert_eq!(press(&mut view, "<orx<d\n"), Action::Nothing);
         assert_eq!((view.filter(), names(&view).as_str()), ("ord", "orders"));
-        assert_eq!(press(&mut view, "/s\x1b"), Wish::Filter);
+        assert_eq!(press(&mut view, "/s\x1b"), Action::Filter);
         assert_eq!(view.filter(), "ord");
-        assert_eq!(press(&mut view, "\x1b"), Wish::Filter);
+        assert_eq!(press(&mut view, "\x1b"), Action::Filter);
         assert_eq!(view.filter(), "");
     }
 
@@ -230,15 +230,15 @@ mod tests {
     fn it_is_quit_by_q_and_control_c() {
         let control_c = KeyEvent::new(KeyCode::Char('c'), KeyModifiers::CONTROL);
         let mut view = View::new(SortBy::Name, String::new());
-        assert_eq!(press(&mut view, "?"), Wish::Nothing);
+        assert_eq!(press(&mut view, "?"), Action::Nothing);
         assert!(view.help);
-        assert_eq!(press(&mut view, "x"), Wish::Nothing);
+        assert_eq!(press(&mut view, "x"), Action::Nothing);
         assert!(!view.help);
-        assert_eq!(press(&mut view, "?q"), Wish::Quit);
-        assert_eq!(press(&mut view, "q"), Wish::Quit);
-        assert_eq!(press(&mut view, "/"), Wish::Nothing);
-        assert_eq!(press(&mut view, "q"), Wish::Filter);
-        assert_eq!(view.key(control_c), Wish::Quit);
+        assert_eq!(press(&mut view, "?q"), Action::Quit);
+        assert_eq!(press(&mut view, "q"), Action::Quit);
+        assert_eq!(press(&mut view, "/"), Action::Nothing);
+        assert_eq!(press(&mut view, "q"), Action::Filter);
+        assert_eq!(view.key(control_c), Action::Quit);
     }
 
     #[test]

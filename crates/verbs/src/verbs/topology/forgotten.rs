@@ -67,7 +67,7 @@ fn an_export_has_each_setting() {
 
 #[test]
 fn a_file_declares_each_setting() {
-    let advice = "Add it to `WrittenQueue` in crates/views/src/topology/read.rs, and to `with_backoff` in crates/views/src/settings/convert.rs.";
+    let advice = "Add it to `RawQueue` in crates/views/src/topology/read.rs, and to `with_backoff` in crates/views/src/settings/convert.rs.";
     each_setting(advice, |setting| {
         let declared = Declared::read(&exported(setting)).ok();
         let read = declared.and_then(|mut declared| declared.topology.queues.remove(0).settings);

@@ -3,7 +3,7 @@
 use serde_json::json;
 use ticketrail_client::proto::{Permission, Right, UpdateUserRequest};
 
-use super::patterns::{There, check_not_expanded, doubts, is_file};
+use super::patterns::{ExistingNames, check_not_expanded, doubts, is_file};
 use super::{anonymous, before_any_change, named, remark};
 use crate::args::{By, Global, Permissions, Rights};
 use crate::failure::{Failure, Result};
@@ -22,8 +22,8 @@ pub(super) async fn allow(context: &Context, args: &Permissions) -> Result {
         .await
         .map_err(before_any_change)?;
     let there = match args.patterns.is_empty() {
-        true => There::Unknown,
-        false => There::ask(context, &global.namespace).await,
+        true => ExistingNames::Unknown,
+        false => ExistingNames::ask(context, &global.namespace).await,
     };
     check_not_expanded(&args.patterns, |one| is_file(one) && !there.has(one))?;
     let request = UpdateUserRequest {
@@ -146,7 +146,7 @@ pub(super) async fn disallow(context: &Context, args: &Permissions) -> Result {
     check_not_expanded(&args.patterns, |one| is_file(one) && !is_own(one))?;
     let global = &context.global;
     let is_everywhere = args.patterns.is_empty() && global.given.namespace != By::Flag;
-    let taking = Taking::new(args, (!is_everywhere).then_some(&global.namespace));
+    let taking = Revocation::new(args, (!is_everywhere).then_some(&global.namespace));
     let removed = before.permissions.iter().filter(|one| taking.removes(one));
     let removed: Vec<Permission> = removed.cloned().collect();
     let request = UpdateUserRequest {
@@ -203,7 +203,7 @@ pub(super) async fn disallow(context: &Context, args: &Permissions) -> Result {
         remark(context, text);
     }
     if removed.is_empty() {
-        let anywhere = Taking::new(args, None);
+        let anywhere = Revocation::new(args, None);
         let near = after
             .permissions
             .iter()
@@ -224,7 +224,7 @@ pub(super) async fn disallow(context: &Context, args: &Permissions) -> Result {
 }
 
 /// The permissions that `disallow` is to remove.
-struct Taking<'a> {
+struct Revocation<'a> {
     args: &'a Permissions,
     /// `None` means all namespaces.
     namespace: Option<&'a str>,
@@ -232,7 +232,7 @@ struct Taking<'a> {
     unwanted: Vec<Permission>,
 }
 
-impl<'a> Taking<'a> {
+impl<'a> Revocation<'a> {
     fn new(args: &'a Permissions, namespace: Option<&'a String>) -> Self {
         let namespace = namespace.map(|name| {
             if name.is_empty() {
@@ -373,7 +373,7 @@ mod tests {
                 group: None,
             };
             let namespace = namespace.map(str::to_owned);
-            let taking = Taking::new(&args, namespace.as_ref());
+            let taking = Revocation::new(&args, namespace.as_ref());
             let marks = own
                 .iter()
                 .map(|one| match (taking.removes(one), taking.leaves(one)) {

@@ -12,7 +12,7 @@ use ticketrail_views::text::read_text;
 use ticketrail_views::text::units::plural;
 
 use super::file::{InFile, UsersFile};
-use super::patterns::{There, doubts};
+use super::patterns::{ExistingNames, doubts};
 use super::{before_any_change, named, remark};
 use crate::failure::{Failure, Result};
 use crate::invocation::Context;
@@ -112,7 +112,7 @@ async fn remark_on_patterns(context: &Context, changes: &[Change<'_>]) {
     }
     let mut remarks = Vec::from_iter(doubts(added()));
     for (namespace, patterns) in patterns {
-        let there = There::ask(context, namespace).await;
+        let there = ExistingNames::ask(context, namespace).await;
         remarks.extend(there.remarks(namespace, &Vec::from_iter(patterns)));
     }
     for text in remarks {

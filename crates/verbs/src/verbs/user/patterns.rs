@@ -13,7 +13,7 @@ use crate::invocation::rights::matches;
 use crate::show::name;
 
 /// What a namespace has.
-pub(super) enum There {
+pub(super) enum ExistingNames {
     /// Its queues and exchanges.
     Names(Vec<String>),
     NoNamespace,
@@ -21,7 +21,7 @@ pub(super) enum There {
     Unknown,
 }
 
-impl There {
+impl ExistingNames {
     pub(super) async fn ask(context: &Context, namespace: &str) -> Self {
         let client = context.client.with_namespace(namespace);
         if namespace.ends_with('*') {
@@ -135,7 +135,7 @@ mod tests {
         assert!(check("orders invoices orders.toml").is_ok());
         let told = check("orders.csv orders.toml").unwrap_err().lines();
         assert!(told[0].contains("put the pattern in quotes"), "{told:?}");
-        let told = There::Unknown.remarks_on_typed("default", &words("Cargo.toml"));
+        let told = ExistingNames::Unknown.remarks_on_typed("default", &words("Cargo.toml"));
         assert!(told[0].contains("is a file here"), "{told:?}");
     }
 
@@ -158,11 +158,11 @@ mod tests {
 
     #[test]
     fn a_pattern_that_matches_nothing_is_said() {
-        let there = There::Names(words("orders"));
+        let there = ExistingNames::Names(words("orders"));
         let told = |line| there.remarks("default", &words(line));
         assert!(told("orders ord* *").is_empty());
         assert!(told("oders")[0].contains("`oders` yet (did you mean `orders`?)"));
-        let told = There::NoNamespace.remarks("shop", &words("orders"));
+        let told = ExistingNames::NoNamespace.remarks("shop", &words("orders"));
         assert!(told[0].contains("no namespace `shop` yet"), "{told:?}");
     }
 }

@@ -11,7 +11,7 @@ use crate::args::TlsChange;
 use crate::failure::Result;
 use crate::invocation::Context;
 use crate::show::{self, tls};
-use survey::{Member, Said, Survey};
+use survey::{Member, Survey, TlsReport};
 
 pub(super) async fn run(context: &Context, change: Option<TlsChange>) -> Result {
     match change {
@@ -51,13 +51,13 @@ fn nodes(survey: &Survey) -> String {
     let mut table = show::table(&["#NODE", "POLICY", "TO NODES", "#PLAIN CLIENTS"]);
     for Member { id, said } in &survey.members {
         let [policy, to_nodes, clients] = match said {
-            Said::Tls(own) => [
+            TlsReport::Tls(own) => [
                 tls::policy(own.policy()).to_owned(),
                 to_nodes(own),
                 own.plain_client_count.to_string(),
             ],
-            Said::NoCertificate => ["no certificate", "plain", "-"].map(str::to_owned),
-            Said::Nothing(_) => ["no answer", "-", "-"].map(str::to_owned),
+            TlsReport::NoCertificate => ["no certificate", "plain", "-"].map(str::to_owned),
+            TlsReport::Nothing(_) => ["no answer", "-", "-"].map(str::to_owned),
         };
         table.add_row([id.to_string(), policy, to_nodes, clients]);
     }
@@ -114,8 +114,8 @@ fn remarks(survey: &Survey) -> Vec<String> {
 fn object(survey: &Survey) -> Value {
     let nodes = survey.members.iter().map(|member| {
         let error = match &member.said {
-            Said::Nothing(why) => Some(why),
-            Said::Tls(_) | Said::NoCertificate => None,
+            TlsReport::Nothing(why) => Some(why),
+            TlsReport::Tls(_) | TlsReport::NoCertificate => None,
         };
         json!({ "node_id": member.id, "tls": member.tls().map(tls::json), "error": error })
     });

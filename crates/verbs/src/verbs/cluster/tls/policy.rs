@@ -7,7 +7,7 @@ use ticketrail_client::Code;
 use ticketrail_client::proto::TlsPolicy;
 
 use super::super::status;
-use super::survey::{self, Member, RECENT, Said, Survey};
+use super::survey::{self, Member, RECENT, Survey, TlsReport};
 use crate::failure::{Failure, Result};
 use crate::invocation::{Context, consent};
 use crate::show::{self, tls};
@@ -47,7 +47,7 @@ pub(super) async fn set(context: &Context, wanted: TlsPolicy, force: bool) -> Re
 /// Fails if clients would be locked out, unless somebody at a terminal wants that.
 async fn check(context: &Context) -> Result {
     let survey = Survey::make(context).await?;
-    if let Some(nodes) = survey.named(|member| matches!(member.said, Said::NoCertificate)) {
+    if let Some(nodes) = survey.named(|member| matches!(member.said, TlsReport::NoCertificate)) {
         return Err(not_ready(format!("there is no certificate on {nodes}")));
     }
     let Some((sentence, lines)) = objection(&survey) else {
@@ -127,7 +127,7 @@ mod tests {
         assert!(objection(&survey(both(TlsPolicy::RequireForClients), 0)).is_none());
         let unknown = [
             with(TlsPolicy::AllowPlain, true),
-            Said::Nothing("down".into()),
+            TlsReport::Nothing("down".into()),
         ];
         let (_, lines) = objection(&survey(unknown, 11)).unwrap();
         assert_eq!(lines, ["node 2 does not answer: down"]);

@@ -25,10 +25,10 @@ pub(super) struct Survey {
 
 pub(super) struct Member {
     pub(super) id: u64,
-    pub(super) said: Said,
+    pub(super) said: TlsReport,
 }
 
-pub(super) enum Said {
+pub(super) enum TlsReport {
     Tls(NodeTls),
     NoCertificate,
     /// The member did not answer, for this reason.
@@ -56,7 +56,7 @@ impl Survey {
                     plain_clients
                         .extend(list.plain_clients.into_iter().map(|one| (member.id, one)));
                 }
-                Some(Err(error)) => member.said = Said::Nothing(error.message().to_owned()),
+                Some(Err(error)) => member.said = TlsReport::Nothing(error.message().to_owned()),
                 None => {}
             }
             members.push(member);
@@ -76,8 +76,8 @@ impl Survey {
     /// A sentence for each member that did not answer.
     pub(super) fn unanswered(&self) -> impl Iterator<Item = String> {
         self.members.iter().filter_map(|member| match &member.said {
-            Said::Nothing(why) => Some(format!("node {} does not answer: {why}", member.id)),
-            Said::Tls(_) | Said::NoCertificate => None,
+            TlsReport::Nothing(why) => Some(format!("node {} does not answer: {why}", member.id)),
+            TlsReport::Tls(_) | TlsReport::NoCertificate => None,
         })
     }
 
@@ -143,7 +143,7 @@ impl Survey {
 
     /// None if TLS is required wherever the nodes use it.
     pub(super) fn next_step(&self) -> Option<String> {
-        if let Some(nodes) = self.named(|member| matches!(member.said, Said::NoCertificate)) {
+        if let Some(nodes) = self.named(|member| matches!(member.said, TlsReport::NoCertificate)) {
             return Some(format!(
                 "give {nodes} a certificate and `[tls]`, unless you are turning TLS off; if you have no files for that yet, `ticketrail certificate create` makes them"
             ));
@@ -184,14 +184,14 @@ impl Member {
 
     fn of(node: &KnownNode<'_>) -> Self {
         let said = match (node.tls(), node.own, node.error) {
-            (Some(own), ..) => Said::Tls(own.clone()),
-            (None, Some(_), _) => Said::NoCertificate,
+            (Some(own), ..) => TlsReport::Tls(own.clone()),
+            (None, Some(_), _) => TlsReport::NoCertificate,
             (None, None, Some(error)) if error.metadata("cause") == Some("not_tls") => {
-                Said::NoCertificate
+                TlsReport::NoCertificate
             }
-            (None, None, Some(error)) => Said::Nothing(error.message().to_owned()),
+            (None, None, Some(error)) => TlsReport::Nothing(error.message().to_owned()),
             (None, None, None) => {
-                Said::Nothing("it is at none of the addresses that were asked".into())
+                TlsReport::Nothing("it is at none of the addresses that were asked".into())
             }
         };
         Self {
@@ -202,17 +202,17 @@ impl Member {
 
     pub(super) fn tls(&self) -> Option<&NodeTls> {
         match &self.said {
-            Said::Tls(own) => Some(own),
-            Said::NoCertificate | Said::Nothing(_) => None,
+            TlsReport::Tls(own) => Some(own),
+            TlsReport::NoCertificate | TlsReport::Nothing(_) => None,
         }
     }
 
     /// What it enforces; none if it did not answer.
     pub(super) fn policy(&self) -> Option<TlsPolicy> {
         match &self.said {
-            Said::Tls(own) => Some(own.policy()),
-            Said::NoCertificate => Some(TlsPolicy::AllowPlain),
-            Said::Nothing(_) => None,
+            TlsReport::Tls(own) => Some(own.policy()),
+            TlsReport::NoCertificate => Some(TlsPolicy::AllowPlain),
+            TlsReport::Nothing(_) => None,
         }
     }
 }
@@ -270,8 +270,8 @@ pub(super) fn table(clients: &[(u64, PlainClient)]) -> Option<String> {
 pub(super) mod tests {
     use super::*;
 
-    pub(in super::super) fn with(policy: TlsPolicy, between_nodes: bool) -> Said {
-        Said::Tls(NodeTls {
+    pub(in super::super) fn with(policy: TlsPolicy, between_nodes: bool) -> TlsReport {
+        TlsReport::Tls(NodeTls {
             policy: policy.into(),
             between_nodes,
             ..Default::default()
@@ -279,7 +279,7 @@ pub(super) mod tests {
     }
 
     /// A survey with a plain client of node 1 that left `minutes` ago.
-    pub(in super::super) fn survey(said: [Said; 2], minutes: u64) -> Survey {
+    pub(in super::super) fn survey(said: [TlsReport; 2], minutes: u64) -> Survey {
         let client = PlainClient {
             host: "10.0.0.9".to_owned(),
             gone_for: Duration::from_secs(60 * minutes).try_into().ok(),
@@ -298,7 +298,7 @@ pub(super) mod tests {
     #[test]
     fn nodes_that_differ_are_named() {
         let node = |policy: TlsPolicy, cas: &[&str]| {
-            Said::Tls(NodeTls {
+            TlsReport::Tls(NodeTls {
                 policy: policy.into(),
                 trusted_cas: cas.iter().map(|ca| (*ca).to_owned()).collect(),
                 ..Default::default()
@@ -324,10 +324,10 @@ pub(super) mod tests {
     fn each_state_has_its_next_step() {
         use TlsPolicy::{AllowPlain, Require, RequireForClients};
         let both = |policy, between_nodes| [(); 2].map(|()| with(policy, between_nodes));
-        let away = || Said::Nothing("down".to_owned());
+        let away = || TlsReport::Nothing("down".to_owned());
         for (said, minutes, expected) in [
             (
-                [with(AllowPlain, true), Said::NoCertificate],
+                [with(AllowPlain, true), TlsReport::NoCertificate],
                 0,
                 "give node 2 a",
             ),

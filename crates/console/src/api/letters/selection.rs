@@ -13,7 +13,7 @@ use crate::http::answer::Refused;
 /// Which letters, as a page chooses them.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(super) struct Which {
+pub(super) struct LetterFilter {
     ids: Vec<Exact>,
     offsets: Vec<Exact>,
     /// Only letters given up before this cluster time. This excludes those that arrived after the page counted.
@@ -32,7 +32,7 @@ pub(super) struct Which {
     text: String,
 }
 
-impl Which {
+impl LetterFilter {
     /// Returns `None` if all letters are selected.
     pub(super) fn filter(self) -> Result<Option<MessageFilter>, Refused> {
         let reason = self.reason.filter(|reason| !reason.is_empty());

@@ -6,8 +6,8 @@ use futures::stream::FuturesOrdered;
 use ticketrail_client::{OpenedProducer, ProducerExpectation, Published, Reason};
 use ticketrail_views::text::units::{plural, show_count};
 
-use super::go_on::refused;
-use super::input::{Input, Place};
+use super::input::{Input, InputPosition};
+use super::resume_advice::refused;
 use super::{Context, publication};
 use crate::args::{NameMustBe, Publish};
 use crate::failure::{Effect, Failure, Result};
@@ -48,7 +48,7 @@ pub(super) async fn open(context: &Context, args: &Publish) -> Result<OpenedProd
 }
 
 /// The current state of the named producer.
-pub(super) struct Before<'a> {
+pub(super) struct ProducerState<'a> {
     pub(super) context: &'a Context,
     pub(super) args: &'a Publish,
     pub(super) producer: &'a OpenedProducer,
@@ -56,11 +56,11 @@ pub(super) struct Before<'a> {
 
 /// A message of the input that is not the one that was stored in its place.
 pub(super) struct Changed {
-    pub(super) place: Place,
+    pub(super) place: InputPosition,
     pub(super) body: Bytes,
 }
 
-impl Before<'_> {
+impl ProducerState<'_> {
     /// Reads as many messages as were stored before, and resends those that the cluster may recognise: it reports which differ, and
     /// stores none of them. Then publishes those that --correct names, and returns their number.
     ///
@@ -107,7 +107,7 @@ impl Before<'_> {
     }
 
     /// The sequence of a message under the name.
-    pub(super) fn sequence(&self, place: Place) -> u64 {
+    pub(super) fn sequence(&self, place: InputPosition) -> u64 {
         place.number - self.args.skip
     }
 
@@ -137,12 +137,12 @@ impl Before<'_> {
         Ok(changed)
     }
 
-    fn may_be_known(&self, place: Place) -> bool {
+    fn may_be_known(&self, place: InputPosition) -> bool {
         self.sequence(place) <= FIRST_KNOWN || self.last() - place.number < LAST_KNOWN_MAX
     }
 
     /// Returns the message if the cluster has a different one in its place, and this one is not its correction.
-    async fn check(&self, place: Place, body: Bytes) -> Result<Option<Changed>> {
+    async fn check(&self, place: InputPosition, body: Bytes) -> Result<Option<Changed>> {
         let forms = undecoded(&body, place.number == 1);
         for form in std::iter::once(body.clone()).chain(forms) {
             if self.known(place, form).await?.is_some() {
@@ -154,7 +154,11 @@ impl Before<'_> {
     }
 
     /// Resends this body under its old sequence. Returns `None` if the cluster knows a different one.
-    pub(super) async fn known(&self, place: Place, body: Bytes) -> Result<Option<Published>> {
+    pub(super) async fn known(
+        &self,
+        place: InputPosition,
+        body: Bytes,
+    ) -> Result<Option<Published>> {
         self.send(self.producer, self.sequence(place), place, body)
             .await
     }
@@ -164,7 +168,7 @@ impl Before<'_> {
         &self,
         producer: &OpenedProducer,
         sequence: u64,
-        place: Place,
+        place: InputPosition,
         body: Bytes,
     ) -> Result<Option<Published>> {
         let sent = [publication(self.args, body)];

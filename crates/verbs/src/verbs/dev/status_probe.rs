@@ -14,12 +14,12 @@ use super::plan::Plan;
 const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Asks the nodes of `dev` for the cluster's status.
-pub(super) struct Look {
+pub(super) struct StatusProbe {
     all: Client,
     is_shut_out: AtomicBool,
 }
 
-impl Look {
+impl StatusProbe {
     pub(super) fn new(plan: &Plan) -> Result<Self, Error> {
         let options = plan.admin_options().timeout(TIMEOUT);
         Ok(Self {

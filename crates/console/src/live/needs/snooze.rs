@@ -18,7 +18,7 @@ const ZONE_BYTES_MAX: usize = 64;
 /// With none of `until`, `daily` and `lost`, it lasts until somebody takes it back.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct Aside {
+pub(crate) struct Snooze {
     /// Why the trouble may wait.
     note: String,
     /// It ends at this time, written as in RFC 3339.
@@ -45,7 +45,7 @@ struct Hours {
 /// A field that is wrong, and what it must be.
 pub(crate) type Wrong = (&'static str, String);
 
-impl Aside {
+impl Snooze {
     /// The key of its label. None for a trouble that cannot be put aside.
     pub(crate) fn key(kind: Kind) -> Option<String> {
         let word = serde_json::to_value(kind).ok()?;
@@ -162,7 +162,7 @@ mod tests {
     const SIX: u64 = 6 * 3_600_000;
 
     fn text(kind: Kind, aside: Value) -> Result<String, Wrong> {
-        let aside: Aside = serde_json::from_value(aside).unwrap();
+        let aside: Snooze = serde_json::from_value(aside).unwrap();
         aside.text(kind, SIX)
     }
 
@@ -175,7 +175,7 @@ mod tests {
         let nightly = daily("22:00", "06:00", "America/Port-au-Prince");
         let written = text(Kind::NoWorker, nightly.clone()).unwrap();
         let labels = Labels::from([("tr.aside.no_worker".to_owned(), written)]);
-        let read = Aside::of(&labels, Kind::NoWorker, 7, SIX);
+        let read = Snooze::of(&labels, Kind::NoWorker, 7, SIX);
         assert_eq!(json!(read)["daily"], nightly["daily"]);
     }
 
@@ -201,14 +201,14 @@ mod tests {
             assert_eq!(wrong.0, field, "{aside}");
         }
         assert!(text(Kind::Grows, json!({ "note": "ä".repeat(200) })).is_ok());
-        assert_eq!(Aside::key(Kind::Cluster), None);
+        assert_eq!(Snooze::key(Kind::Cluster), None);
     }
 
     #[test]
     fn a_label_that_cannot_be_read_hides_nothing() {
         for text in ["", "yes", r#"{"untill":"6:00"}"#, r#"{"until":"6:00"}"#] {
             let labels = Labels::from([("tr.aside.grows".to_owned(), text.to_owned())]);
-            assert_eq!(Aside::of(&labels, Kind::Grows, 7, SIX), None, "{text}");
+            assert_eq!(Snooze::of(&labels, Kind::Grows, 7, SIX), None, "{text}");
         }
     }
 }

@@ -22,7 +22,7 @@ type Guesser = (IpAddr, Option<String>);
 
 /// Counts wrong passwords by address, and imposes pauses.
 #[derive(Default)]
-pub(super) struct Pauses {
+pub(super) struct Throttle {
     counts: HashMap<Guesser, Count>,
 }
 
@@ -32,7 +32,7 @@ struct Count {
     until: Instant,
 }
 
-impl Pauses {
+impl Throttle {
     /// Counts a password as wrong before it is tried, so that many at once gain nothing. The error says how long to wait.
     pub(super) fn admit(&mut self, from: IpAddr, user: &str, now: Instant) -> Result<(), Duration> {
         (self.counts).retain(|_, count| now - count.last < FORGET_AFTER);
@@ -97,7 +97,7 @@ mod tests {
 
     #[test]
     fn pauses_grow_for_the_guesser_alone() {
-        let (mut pauses, mut now) = (Pauses::default(), Instant::now());
+        let (mut pauses, mut now) = (Throttle::default(), Instant::now());
         let guesser = at("2001:db8::1");
         for _ in 0..FREE_PER_USER {
             pauses.admit(guesser, "alice", now).unwrap();
@@ -117,7 +117,7 @@ mod tests {
 
     #[test]
     fn one_password_for_many_users_is_slowed_although_the_guesser_logs_in_between() {
-        let (mut pauses, now, from) = (Pauses::default(), Instant::now(), at("192.0.2.1"));
+        let (mut pauses, now, from) = (Throttle::default(), Instant::now(), at("192.0.2.1"));
         for number in 0..FREE_PER_ADDRESS {
             pauses.admit(from, "mallory", now).unwrap();
             pauses.take_back(from, "mallory", now);

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::history::History;
-use super::{Live, Standing, epoch_ms};
+use super::{Live, LoginStatus, epoch_ms};
 use crate::http::answer::{Refused, session_over};
 
 /// The maximum number of users that have a look at once.
@@ -20,19 +20,23 @@ type Owner = (String, Option<u64>);
 
 /// The live views of the cluster, one for each logged-in user.
 #[derive(Default)]
-pub(crate) struct Looks {
+pub(crate) struct LiveViews {
     /// Each with the time at which it was last asked for.
     all: Mutex<HashMap<Owner, (Arc<Live>, Instant)>>,
 }
 
-impl Looks {
+impl LiveViews {
     /// The look of this login's user. A new one uses this login, and ends with it.
     pub(crate) fn of(
         &self,
         client: &Client,
-        standing: &watch::Receiver<Standing>,
+        login_status: &watch::Receiver<LoginStatus>,
     ) -> Result<Arc<Live>, Refused> {
-        let user = standing.borrow().user.clone().ok_or_else(session_over)?;
+        let user = login_status
+            .borrow()
+            .user
+            .clone()
+            .ok_or_else(session_over)?;
         let owner = (user.name, user.created_at.as_ref().map(epoch_ms));
         // The guarded data is changed by single calls that do not panic halfway.
         let mut all = self.all.lock().unwrap_or_else(PoisonError::into_inner);
@@ -48,7 +52,7 @@ impl Looks {
             let oldest = oldest.map(|(owner, _)| owner.clone());
             all.remove(&oldest.ok_or_else(too_many)?);
         }
-        let live = Arc::new(Live::with(History::sparse(), client, standing.clone())?);
+        let live = Arc::new(Live::with(History::sparse(), client, login_status.clone())?);
         all.insert(owner, (Arc::clone(&live), Instant::now()));
         Ok(live)
     }
@@ -68,24 +72,24 @@ mod tests {
     use super::*;
 
     /// Its look waits for an answer that never comes, so it connects to nobody.
-    fn login(name: &str) -> watch::Sender<Standing> {
+    fn login(name: &str) -> watch::Sender<LoginStatus> {
         let user = User {
             name: name.to_owned(),
             ..User::default()
         };
-        watch::Sender::new(Standing {
+        watch::Sender::new(LoginStatus {
             user: Some(user),
-            ..Standing::default()
+            ..LoginStatus::default()
         })
     }
 
     #[tokio::test]
     async fn a_user_has_one_look_and_a_look_that_nobody_reads_makes_room() {
         let (looks, client) = (
-            Looks::default(),
+            LiveViews::default(),
             Client::connect_lazy("localhost:1").unwrap(),
         );
-        let of = |login: &watch::Sender<Standing>| looks.of(&client, &login.subscribe());
+        let of = |login: &watch::Sender<LoginStatus>| looks.of(&client, &login.subscribe());
         let logins = Vec::from_iter((0..LOOKS_MAX).map(|number| login(&number.to_string())));
         let mut read = Vec::from_iter(logins.iter().map(|login| of(login).unwrap()));
         assert!(Arc::ptr_eq(&of(&login("0")).unwrap(), &read[0]));

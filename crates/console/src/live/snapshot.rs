@@ -16,7 +16,7 @@ use super::tls::Tls;
 
 /// A snapshot of the cluster, with its differences from the previous one.
 #[derive(Debug, Default)]
-pub(crate) struct Look {
+pub(crate) struct Snapshot {
     /// The look's number. Numbers are consecutive.
     pub(crate) version: u64,
     /// The time of the look, by the cluster's clock, in milliseconds since 1970.
@@ -76,7 +76,7 @@ pub(crate) struct NodeEvent {
     text: String,
 }
 
-impl Look {
+impl Snapshot {
     /// How many queues and groups it saw.
     pub(crate) fn queues(&self) -> usize {
         self.queues.len() + self.groups.len()
@@ -102,7 +102,7 @@ impl Look {
 
 /// What the last look saw.
 #[derive(Debug, Default)]
-pub(super) struct Table {
+pub(super) struct Tracker {
     version: u64,
     cluster: Cluster,
     /// When it was made.
@@ -115,13 +115,13 @@ pub(super) struct Table {
     pub(super) with_quota: Vec<Namespace>,
 }
 
-impl Table {
+impl Tracker {
     /// Records the exchanges that have lost messages. The next look reports them.
     pub(super) fn note_losing(&mut self, exchanges: Vec<Exchange>) {
         self.listed = Some(exchanges);
     }
 
-    pub(super) fn note(&mut self, seen: Overview) -> Look {
+    pub(super) fn note(&mut self, seen: Overview) -> Snapshot {
         let at = now_ms(&seen);
         self.version += 1;
         let cluster = cluster(&seen, at);
@@ -147,7 +147,7 @@ impl Table {
             "needs": needs,
         });
         self.cluster = cluster.clone();
-        Look {
+        Snapshot {
             version: self.version,
             at,
             cluster,
@@ -274,13 +274,13 @@ mod tests {
         seen
     }
 
-    fn told(look: &Look, since: Option<u64>) -> Value {
+    fn told(look: &Snapshot, since: Option<u64>) -> Value {
         serde_json::from_str(&look.since(since)).unwrap()
     }
 
     #[test]
     fn a_page_is_told_what_changed_and_else_all() {
-        let mut table = Table::default();
+        let mut table = Tracker::default();
         let first = table.note(seen(1, vec![row(1, 5), row(2, 0)]));
         assert_eq!(told(&first, None)["queues"].as_array().unwrap().len(), 2);
         let second = table.note(seen(1, vec![row(1, 6), row(3, 0)]));
@@ -303,18 +303,18 @@ mod tests {
         waiting.oldest_ready_age = Some(day);
         let mut seen = seen(1, vec![waiting]);
         seen.clock = Some(ticketrail_client::Clock::showing(UNIX_EPOCH + 3 * day));
-        let look = Table::default().note(seen);
+        let look = Tracker::default().note(seen);
         assert_eq!(look.at / millis(day), 3);
         assert_eq!(look.queues[0].oldest_at, Some(look.at - millis(day)));
     }
 
     #[test]
     fn what_happens_to_nodes_is_told_once() {
-        let mut table = Table::default();
+        let mut table = Tracker::default();
         assert_eq!(table.note(seen(1, vec![])).events, []);
         let mut lost = seen(2, vec![]);
         lost.nodes[0].state = NodeState::Silent;
-        let kinds = |look: Look| {
+        let kinds = |look: Snapshot| {
             look.events
                 .iter()
                 .map(|event| event.kind)

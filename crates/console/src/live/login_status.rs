@@ -15,7 +15,7 @@ const REFUSED_PAUSE: Duration = Duration::from_secs(10);
 
 /// The status of a login, as the cluster last reported it.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(crate) struct Standing {
+pub(crate) struct LoginStatus {
     /// The first question has ended, with an answer or without.
     pub(crate) is_asked: bool,
     /// None until a node has said it. Releases up to 0.2.0 never do.
@@ -24,20 +24,20 @@ pub(crate) struct Standing {
     pub(crate) is_shut: bool,
 }
 
-impl Standing {
+impl LoginStatus {
     /// Follows the login that the console was started with, or `anonymous`. That may be shut out, and let in again.
     pub(crate) fn of_own(client: &Client, ended: CancellationToken) -> watch::Receiver<Self> {
-        let (client, (told, standing)) = (client.clone(), watch::channel(Self::default()));
+        let (client, (told, login_status)) = (client.clone(), watch::channel(Self::default()));
         tokio::spawn(ended.run_until_cancelled_owned(async move {
             // After a timeout it is asked again at once.
             let _ = timeout(FIRST_ANSWER_MAX, ask(&client, &told)).await;
-            told.send_modify(|standing| standing.is_asked = true);
+            told.send_modify(|login_status| login_status.is_asked = true);
             loop {
                 let is_refused = ask(&client, &told).await;
                 sleep(if is_refused { REFUSED_PAUSE } else { ASK_EVERY }).await;
             }
         }));
-        standing
+        login_status
     }
 
     /// Follows a user's login until `ended` is cancelled, and cancels that when the cluster refuses the login.
@@ -46,7 +46,7 @@ impl Standing {
         user: User,
         ended: CancellationToken,
     ) -> watch::Receiver<Self> {
-        let (told, standing) = watch::channel(Self {
+        let (told, login_status) = watch::channel(Self {
             is_asked: true,
             user: Some(user),
             is_shut: false,
@@ -60,30 +60,33 @@ impl Standing {
                 }
             }
         }));
-        standing
+        login_status
     }
 
     /// Waits until it is shut, or until it is not. False if the login ends first.
-    pub(crate) async fn until_shut(standing: &mut watch::Receiver<Self>, is_shut: bool) -> bool {
-        let reached = standing.wait_for(|now| now.is_asked && now.is_shut == is_shut);
+    pub(crate) async fn until_shut(
+        login_status: &mut watch::Receiver<Self>,
+        is_shut: bool,
+    ) -> bool {
+        let reached = login_status.wait_for(|now| now.is_asked && now.is_shut == is_shut);
         // The last value stays after the end.
-        reached.await.is_ok() && standing.has_changed().is_ok()
+        reached.await.is_ok() && login_status.has_changed().is_ok()
     }
 }
 
 /// Says whether the login was refused. Without an answer the standing stays as it is.
-async fn ask(client: &Client, told: &watch::Sender<Standing>) -> bool {
+async fn ask(client: &Client, told: &watch::Sender<LoginStatus>) -> bool {
     match client.who_am_i().await {
         Ok(answer) => {
             let is_anonymous = (answer.user.as_ref()).is_some_and(|user| user.name == ANONYMOUS);
-            told.send_modify(|standing| {
-                standing.is_shut = is_anonymous && !answer.open;
-                standing.user = answer.user;
+            told.send_modify(|login_status| {
+                login_status.is_shut = is_anonymous && !answer.open;
+                login_status.user = answer.user;
             });
             false
         }
         Err(error) if error.is(Reason::NotLoggedIn) => {
-            told.send_modify(|standing| standing.is_shut = true);
+            told.send_modify(|login_status| login_status.is_shut = true);
             true
         }
         Err(_) => false,

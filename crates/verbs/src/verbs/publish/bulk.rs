@@ -9,10 +9,10 @@ use ticketrail_views::text::units::{plural, show_about, show_count};
 use tokio::signal::unix::SignalKind;
 use tokio::sync::mpsc;
 
-use super::before::{self, Before};
 use super::delayed::{self, Waiting};
-use super::go_on::{left_out, refused, stopped};
-use super::input::{Input, Place};
+use super::input::{Input, InputPosition};
+use super::resume_advice::{left_out, refused, stopped};
+use super::resume_check::{self, ProducerState};
 use super::{Context, destination_json, keys, publication};
 use crate::args::Publish;
 use crate::failure::{Failure, Result};
@@ -30,11 +30,11 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 const DRAW_EVERY: Duration = Duration::from_millis(100);
 
 pub(super) async fn publish(context: &Context, args: &Publish, records: Records) -> Result {
-    let opened = before::open(context, args).await?;
+    let opened = resume_check::open(context, args).await?;
     let stored_before = opened.last_sequence();
     let mut input = Input::new(args, records);
     while input.taken() < args.skip && input.next().await?.is_some() {}
-    let before = Before {
+    let before = ProducerState {
         context,
         args,
         producer: &opened,
@@ -44,7 +44,7 @@ pub(super) async fn publish(context: &Context, args: &Publish, records: Records)
         corrected = before.compare(&mut input) => corrected?,
         by = signals::stop_signal() => return Err(stopped(args, by, &Tally::default())),
     };
-    before::tell(context, args, stored_before);
+    resume_check::tell(context, args, stored_before);
     let producer = context
         .client
         .producer()
@@ -94,7 +94,7 @@ async fn send(
     args: &Publish,
     producer: &Producer,
     input: &mut Input<'_>,
-    confirms: mpsc::Sender<(Place, Confirm)>,
+    confirms: mpsc::Sender<(InputPosition, Confirm)>,
 ) -> Result {
     while let Some((place, body)) = input.next().await? {
         // Reserve first, so that no message is sent uncounted, wherever this future is dropped.
@@ -121,20 +121,20 @@ pub(super) struct Tally {
     /// The ids of the stored messages that are delayed.
     ids: Waiting,
     /// The last stored message.
-    pub(super) last: Option<Place>,
-    failed: Option<(Place, Error)>,
+    pub(super) last: Option<InputPosition>,
+    failed: Option<(InputPosition, Error)>,
     /// The signal after which the confirms did not come in time, and how many did not.
     given_up: Option<SignalKind>,
     pub(super) unconfirmed: u64,
     /// Earlier messages that had changed, and were published again.
     corrected: u64,
     /// The last message of the input, if it is still being written.
-    unfinished: Option<Place>,
+    unfinished: Option<InputPosition>,
 }
 
 /// Looks at the confirms in their order, until the first refusal.
 async fn count(
-    mut waiting: mpsc::Receiver<(Place, Confirm)>,
+    mut waiting: mpsc::Receiver<(InputPosition, Confirm)>,
     are_delayed: bool,
     has_ids: bool,
     bar: Option<ProgressBar>,

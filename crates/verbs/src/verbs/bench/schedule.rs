@@ -13,7 +13,7 @@ use crate::failure::{Failure, Result};
 
 /// The schedule for publishing at a steady rate.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Pace {
+pub(super) struct Schedule {
     pub(super) producers: u64,
     pub(super) place: u64,
     pub(super) batch: u64,
@@ -21,7 +21,7 @@ pub(super) struct Pace {
     pub(super) rate: u64,
 }
 
-impl Pace {
+impl Schedule {
     /// How long after the beginning this producer's `turn`-th batch is due. The producers take turns.
     pub(super) fn due(&self, turn: u64) -> Duration {
         let before = (turn * self.producers + self.place) * self.batch;
@@ -38,7 +38,7 @@ pub(super) struct Turns {
 
 impl Turns {
     /// Begins now.
-    pub(super) fn start(pace: Pace) -> Result<Self> {
+    pub(super) fn start(pace: Schedule) -> Result<Self> {
         let open = Arc::new(Semaphore::new(0));
         let (until_dropped, dropped) = channel();
         let (begun, opens) = (Instant::now(), Arc::clone(&open));
@@ -75,7 +75,7 @@ mod tests {
 
     #[test]
     fn producers_take_turns_at_a_steady_rate() {
-        let pace = |place| Pace {
+        let pace = |place| Schedule {
             producers: 2,
             place,
             batch: 5,
@@ -88,7 +88,7 @@ mod tests {
 
     #[tokio::test]
     async fn turns_open_when_they_are_due_and_not_before() {
-        let pace = Pace {
+        let pace = Schedule {
             producers: 1,
             place: 0,
             batch: 1,

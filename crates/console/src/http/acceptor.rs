@@ -16,7 +16,7 @@ use super::listener::{Bounded, Connection};
 const OPENING_MAX: Duration = Duration::from_secs(10);
 
 /// A listener that accepts HTTP and HTTPS on one port.
-pub(crate) struct Door {
+pub(crate) struct Acceptor {
     listener: Bounded,
     certificates: Option<Certificates>,
     /// The handshakes in progress. Each holds one of the listener's connection slots.
@@ -38,7 +38,7 @@ impl Arrival {
     }
 }
 
-impl Door {
+impl Acceptor {
     /// Without certificates every connection is plain.
     pub(crate) fn new(listener: Bounded, certificates: Option<Certificates>) -> Self {
         Self {
@@ -50,7 +50,7 @@ impl Door {
     }
 }
 
-impl Listener for Door {
+impl Listener for Acceptor {
     type Io = Stream<Connection>;
     type Addr = SocketAddr;
 
@@ -94,8 +94,8 @@ async fn open(connection: Connection, certificates: Certificates) -> Option<Stre
         .ok()
 }
 
-impl Connected<IncomingStream<'_, Door>> for Arrival {
-    fn connect_info(stream: IncomingStream<'_, Door>) -> Self {
+impl Connected<IncomingStream<'_, Acceptor>> for Arrival {
+    fn connect_info(stream: IncomingStream<'_, Acceptor>) -> Self {
         Self {
             is_encrypted: stream.io().is_encrypted(),
             from: stream.remote_addr().ip().to_canonical(),
@@ -117,7 +117,7 @@ mod tests {
     /// The first bytes of a TLS record.
     const HALF_A_HELLO: &[u8] = &[22, 3, 1];
 
-    async fn door(opening_max: Duration) -> Door {
+    async fn acceptor(opening_max: Duration) -> Acceptor {
         let valid = SystemTime::now()..SystemTime::now() + 10 * PATIENCE;
         let (ca, _) = Ca::create(valid.clone()).unwrap();
         let settings = Settings {
@@ -128,15 +128,15 @@ mod tests {
             node_name: None,
         };
         let listener = Bounded::new(TcpListener::bind("127.0.0.1:0").await.unwrap(), || true);
-        let door = Door::new(listener, Some(Certificates::new(settings).unwrap()));
-        Door {
+        let acceptor = Acceptor::new(listener, Some(Certificates::new(settings).unwrap()));
+        Acceptor {
             opening_max,
-            ..door
+            ..acceptor
         }
     }
 
-    async fn say(door: &Door, bytes: &[u8]) -> TcpStream {
-        let mut stream = TcpStream::connect(door.local_addr().unwrap())
+    async fn say(acceptor: &Acceptor, bytes: &[u8]) -> TcpStream {
+        let mut stream = TcpStream::connect(acceptor.local_addr().unwrap())
             .await
             .unwrap();
         stream.write_all(bytes).await.unwrap();
@@ -145,19 +145,25 @@ mod tests {
 
     #[tokio::test]
     async fn a_slow_handshake_holds_up_nobody() {
-        let mut door = door(10 * PATIENCE).await;
-        let _slow = [say(&door, b"").await, say(&door, HALF_A_HELLO).await];
-        let quick = say(&door, b"GET").await;
-        let (mut stream, from) = timeout(PATIENCE, door.accept()).await.unwrap();
+        let mut acceptor = acceptor(10 * PATIENCE).await;
+        let _slow = [
+            say(&acceptor, b"").await,
+            say(&acceptor, HALF_A_HELLO).await,
+        ];
+        let quick = say(&acceptor, b"GET").await;
+        let (mut stream, from) = timeout(PATIENCE, acceptor.accept()).await.unwrap();
         assert_eq!(from, quick.local_addr().unwrap());
         assert_eq!(stream.read_u8().await.unwrap(), b'G');
     }
 
     #[tokio::test]
     async fn a_slow_handshake_is_ended() {
-        let mut door = door(Duration::from_millis(50)).await;
-        let slow = [say(&door, b"").await, say(&door, HALF_A_HELLO).await];
-        tokio::spawn(async move { door.accept().await });
+        let mut acceptor = acceptor(Duration::from_millis(50)).await;
+        let slow = [
+            say(&acceptor, b"").await,
+            say(&acceptor, HALF_A_HELLO).await,
+        ];
+        tokio::spawn(async move { acceptor.accept().await });
         for mut stream in slow {
             let ended = timeout(PATIENCE, stream.read_u8()).await.unwrap();
             ended.expect_err("it is closed without a word");

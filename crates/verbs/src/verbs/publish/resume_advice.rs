@@ -6,8 +6,8 @@ use ticketrail_client::{Error, Reason};
 use ticketrail_views::text::units::show_count;
 use tokio::signal::unix::SignalKind;
 
-use super::input::Place;
-use super::many::Tally;
+use super::bulk::Tally;
+use super::input::InputPosition;
 use super::{SAFE_WITH_NAME, explained, source, split};
 use crate::args::Publish;
 use crate::failure::{Effect, Failure};
@@ -15,7 +15,7 @@ use crate::records::Split;
 use crate::show::option::option;
 
 /// Why a message was refused, and what to do.
-pub(super) fn refused(args: &Publish, place: Place, error: Error) -> Failure {
+pub(super) fn refused(args: &Publish, place: InputPosition, error: Error) -> Failure {
     let is_fenced = error.is(Reason::ProducerFenced);
     let is_deleted = error.is(Reason::UnknownProducer);
     let is_unknown = error.is_outcome_unknown();
@@ -72,7 +72,7 @@ pub(super) fn unreadable(args: &Publish, read: u64, error: &io::Error) -> Failur
 }
 
 /// A message lacks the field that has its key or its id.
-pub(super) fn lacks_field(args: &Publish, place: Place, lack: &str) -> Failure {
+pub(super) fn lacks_field(args: &Publish, place: InputPosition, lack: &str) -> Failure {
     let mut lines = vec![format!("{} {lack}", place.in_words(args))];
     match &args.idempotent {
         Some(_) => lines.push(
@@ -85,7 +85,7 @@ pub(super) fn lacks_field(args: &Publish, place: Place, lack: &str) -> Failure {
 }
 
 /// The remark that the last message was left out because it is still being written, and how to publish it.
-pub(super) fn left_out(args: &Publish, place: Place) -> String {
+pub(super) fn left_out(args: &Publish, place: InputPosition) -> String {
     let skip = match &args.idempotent {
         None if place.number - 1 > args.skip => format!(" with --skip {}", place.number - 1),
         _ => String::new(),

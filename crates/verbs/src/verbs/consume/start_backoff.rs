@@ -15,7 +15,7 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 const REMEMBERED_MAX: usize = 100;
 
 #[derive(Debug, Default)]
-pub(super) struct Pace {
+pub(super) struct StartBackoff {
     /// The ids of the messages that failed since the last one that did not, up to [`REMEMBERED_MAX`].
     failed: BTreeSet<u64>,
     slow: Option<Slow>,
@@ -29,7 +29,7 @@ struct Slow {
     next: Instant,
 }
 
-impl Pace {
+impl StartBackoff {
     /// When the next command may begin, if it has to wait.
     pub(super) fn next(&self, now: Instant) -> Option<Instant> {
         let next = self.slow.as_ref().map(|slow| slow.next);
@@ -91,7 +91,7 @@ mod tests {
     #[test]
     fn from_the_third_message_in_a_row_that_failed_on_the_next_one_waits() {
         let mut now = Instant::now();
-        let mut pace = Pace::default();
+        let mut pace = StartBackoff::default();
         let mut waits = Vec::new();
         for message_id in 0..10 {
             pace.begun(now);
@@ -111,7 +111,7 @@ mod tests {
     #[test]
     fn one_message_that_always_fails_slows_nothing_down() {
         let now = Instant::now();
-        let mut pace = Pace::default();
+        let mut pace = StartBackoff::default();
         for _ in 0..10 {
             assert!(!pace.failed(7, now, now));
         }
@@ -121,7 +121,7 @@ mod tests {
     #[test]
     fn the_same_messages_that_fail_again_make_the_wait_no_longer() {
         let mut now = Instant::now();
-        let mut pace = Pace::default();
+        let mut pace = StartBackoff::default();
         for message_id in [1, 2, 3].repeat(10) {
             now += SECOND;
             pace.failed(message_id, now, now);
@@ -132,7 +132,7 @@ mod tests {
     #[test]
     fn many_that_fail_at_once_count_as_one() {
         let start = Instant::now();
-        let mut pace = Pace::default();
+        let mut pace = StartBackoff::default();
         for message_id in 0..100 {
             pace.failed(message_id, start, start + SECOND);
         }

@@ -57,7 +57,7 @@ pub(super) async fn run(
     mut consumer: Consumer,
     stop: &CancellationToken,
 ) -> Result<u64> {
-    let mut look = Look {
+    let mut look = Preview {
         context,
         args,
         held_max: held_max as usize,
@@ -83,7 +83,7 @@ pub(super) async fn run(
     Ok(shown)
 }
 
-struct Look<'a> {
+struct Preview<'a> {
     context: &'a Context,
     args: &'a Consume,
     held_max: usize,
@@ -92,7 +92,7 @@ struct Look<'a> {
     is_told: bool,
 }
 
-impl Look<'_> {
+impl Preview<'_> {
     async fn take(&mut self, consumer: &mut Consumer, stop: &CancellationToken) -> Result {
         let mut last = Instant::now();
         // The hold time starts with the first message, since no other consumer gets it meanwhile.
