@@ -3,7 +3,7 @@
 //! Each is written and synced under a temporary name in its own folder. Only when all are there do they get their names. So a running
 //! node never reads half a file, and a full disk changes nothing.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File, Metadata, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
 use std::path::{Path, PathBuf};
@@ -104,11 +104,18 @@ impl FileSet {
         }
         drop(staged);
         for change in &self.changes {
-            // The files are there. Some file systems cannot sync a folder.
-            let _ = File::open(folder_of(&change.path)).and_then(|folder| folder.sync_all());
+            sync_folder_of(&change.path);
         }
         Ok(())
     }
+}
+
+/// Creates or replaces a single file in one step. Only its owner can read it afterwards.
+pub(crate) fn write_private(path: &Path, text: &str) -> io::Result<()> {
+    let staged = Staged::write(path, text, Readers::Owner, None)?;
+    fs::rename(&staged.0, path)?;
+    sync_folder_of(path);
+    Ok(())
 }
 
 /// A file of a folder, without a `./` that nobody typed.
@@ -140,34 +147,13 @@ impl Change {
     }
 
     fn stage(&self, text: &str) -> io::Result<Staged> {
-        let name = format!(".ticketrail-{:016x}.tmp", rand::random::<u64>());
-        let path = self.path.with_file_name(name);
-        let mode = match self.before {
-            Before::Absent(Readers::Anybody) => 0o666,
-            Before::Absent(Readers::Owner) | Before::Text(_) => 0o600,
-        };
-        let mut options = OpenOptions::new();
-        let mut file = options
-            .write(true)
-            .create_new(true)
-            .mode(mode)
-            .open(&path)?;
-        let staged = Staged(path);
-        if !self.is_new() {
-            // Else a file that root renews would be closed to the service.
-            let (old, new) = (fs::metadata(&self.path)?, file.metadata()?);
-            if (old.uid(), old.gid()) != (new.uid(), new.gid()) {
-                fchown(&file, Some(old.uid()), Some(old.gid())).map_err(|error| {
-                    io::Error::other(format!(
-                        "the new file cannot get the owner and the group of this one ({error}): run the command as root"
-                    ))
-                })?;
+        match self.before {
+            Before::Absent(readers) => Staged::write(&self.path, text, readers, None),
+            Before::Text(_) => {
+                let old = fs::metadata(&self.path)?;
+                Staged::write(&self.path, text, Readers::Owner, Some(old))
             }
-            file.set_permissions(old.permissions())?;
         }
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        Ok(staged)
     }
 
     fn put(&self, staged: &Staged) -> io::Result<()> {
@@ -192,6 +178,38 @@ impl Change {
             Before::Absent(_) => fs::remove_file(&self.path),
             Before::Text(text) => self.put(&self.stage(text)?),
         }
+    }
+}
+
+impl Staged {
+    /// Writes and syncs a file beside `path`. It gets the owner and the mode of `old`, if that is given.
+    fn write(path: &Path, text: &str, readers: Readers, old: Option<Metadata>) -> io::Result<Self> {
+        let path = path.with_file_name(format!(".ticketrail-{:016x}.tmp", rand::random::<u64>()));
+        let mode = match readers {
+            Readers::Anybody => 0o666,
+            Readers::Owner => 0o600,
+        };
+        let mut file = OpenOptions::new()
+            .write(true)
+            .create_new(true)
+            .mode(mode)
+            .open(&path)?;
+        let staged = Self(path);
+        if let Some(old) = old {
+            // Else a file that root renews would be closed to the service.
+            let new = file.metadata()?;
+            if (old.uid(), old.gid()) != (new.uid(), new.gid()) {
+                fchown(&file, Some(old.uid()), Some(old.gid())).map_err(|error| {
+                    io::Error::other(format!(
+                        "the new file cannot get the owner and the group of this one ({error}): run the command as root"
+                    ))
+                })?;
+            }
+            file.set_permissions(old.permissions())?;
+        }
+        file.write_all(text.as_bytes())?;
+        file.sync_all()?;
+        Ok(staged)
     }
 }
 
@@ -233,6 +251,11 @@ fn failed(path: &Path, error: &io::Error) -> Failure {
         ),
         _ => Failure::local(path.display(), error),
     }
+}
+
+fn sync_folder_of(path: &Path) {
+    // The file is there either way. Some file systems cannot sync a folder.
+    let _ = File::open(folder_of(path)).and_then(|folder| folder.sync_all());
 }
 
 #[cfg(test)]

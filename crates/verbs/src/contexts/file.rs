@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::fs::{self, DirBuilder, OpenOptions};
-use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::fs::{self, DirBuilder};
+use std::io;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -13,6 +13,7 @@ use ticketrail_tls::text;
 
 use super::StoredLogin;
 use crate::failure::{Failure, Result};
+use crate::file_set::write_private;
 
 /// The variable that overrides the file's path.
 pub const FILE_VARIABLE: &str = "TICKETRAIL_CONTEXTS_FILE";
@@ -138,21 +139,7 @@ fn replace(path: &Path, text: &str) -> io::Result<()> {
             .mode(0o700)
             .create(folder)?;
     }
-    let new = path.with_extension(format!("{:08x}.new", rand::random::<u32>()));
-    let mut options = OpenOptions::new();
-    let mut file = options
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(&new)?;
-    let written = file
-        .write_all(text.as_bytes())
-        .and_then(|()| file.sync_all());
-    written
-        .and_then(|()| fs::rename(&new, &path))
-        .inspect_err(|_| {
-            let _ = fs::remove_file(&new);
-        })
+    write_private(&path, text)
 }
 
 fn failed(path: &Path, error: impl std::fmt::Display) -> Failure {
