@@ -2,4 +2,32 @@
 //!
 //! The polling is released API of the Rust library, so it is defined there.
 
+use std::time::Duration;
+
+use ticketrail_client::proto::TlsPolicy;
+
 pub use ticketrail_client::overview::*;
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// The word for a node's TLS policy.
+pub fn tls_policy(policy: TlsPolicy) -> &'static str {
+    match policy {
+        TlsPolicy::AllowPlain => "allow-plain",
+        TlsPolicy::RequireForClients => "require-for-clients",
+        TlsPolicy::Require => "require",
+        TlsPolicy::Unspecified => "unknown",
+    }
+}
+
+/// How long before its end a certificate with this lifetime gets a warning.
+///
+/// cert-manager and certbot renew when a third is left. `deploy/prometheus/alerts.yml` has the same numbers.
+pub fn expiry_warning(lifetime: Duration) -> Duration {
+    (30 * DAY).min(lifetime / 4)
+}
+
+/// How long before the end of such a certificate the warning becomes urgent.
+pub fn urgent_expiry_warning(lifetime: Duration) -> Duration {
+    (7 * DAY).min(lifetime / 10)
+}

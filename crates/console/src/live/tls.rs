@@ -1,16 +1,15 @@
 //! The TLS of the nodes, as the pages get it.
 
+use std::time::Duration;
+
 use serde::Serialize;
 use ticketrail_client::proto::{CertificateInUse, CertificateUse, NodeTls, TlsPolicy};
-use ticketrail_views::overview::Overview;
+use ticketrail_views::overview::{Overview, expiry_warning, tls_policy, urgent_expiry_warning};
 
 use super::epoch_ms;
+use super::row::millis;
 
 pub(super) const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
-/// (days, n): a certificate expires soon within these last days, but not before the last 1/n of its life. cert-manager and certbot
-/// renew when a third is left. `deploy/prometheus/alerts.yml` has the same numbers.
-const SOON: (u64, u64) = (30, 4);
-const VERY_SOON: (u64, u64) = (7, 10);
 
 /// The TLS of one node.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -69,12 +68,7 @@ impl Tls {
             Vec::from_iter(distinct.filter_map(|one| Certificate::new(one, now_ms)));
         certificates.sort_by_key(|one| one.expires_at);
         Self {
-            policy: match tls.policy() {
-                TlsPolicy::Unspecified => "unknown",
-                TlsPolicy::AllowPlain => "allow-plain",
-                TlsPolicy::RequireForClients => "require-for-clients",
-                TlsPolicy::Require => "require",
-            },
+            policy: tls_policy(tls.policy()),
             between_nodes: tls.between_nodes,
             certificates,
             plain_clients: tls.plain_client_count,
@@ -93,11 +87,11 @@ impl Certificate {
         let expires_at = epoch_ms(certificate.expires_at.as_ref()?);
         let life_ms =
             expires_at.saturating_sub(certificate.valid_from.as_ref().map_or(0, epoch_ms));
-        let last_ms = |(days, part): (u64, u64)| (days * DAY_MS).min(life_ms / part);
+        let life = Duration::from_millis(life_ms);
         let end = match expires_at.checked_sub(now_ms) {
             None => End::Past,
-            Some(left_ms) if left_ms < last_ms(VERY_SOON) => End::VerySoon,
-            Some(left_ms) if left_ms < last_ms(SOON) => End::Soon,
+            Some(left_ms) if left_ms < millis(urgent_expiry_warning(life)) => End::VerySoon,
+            Some(left_ms) if left_ms < millis(expiry_warning(life)) => End::Soon,
             Some(_) => End::Far,
         };
         Some(Self {

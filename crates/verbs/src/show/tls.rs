@@ -3,22 +3,12 @@
 use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
-use ticketrail_client::proto::{CertificateInUse, CertificateUse, NodeTls, TlsPolicy};
+use ticketrail_client::proto::{CertificateInUse, CertificateUse, NodeTls};
 use ticketrail_tls::{NODE_GRACE, time_text};
+use ticketrail_views::overview::{expiry_warning, tls_policy};
 use ticketrail_views::text::units::plural;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-/// How long before its expiry a certificate gets a warning.
-const EXPIRES_SOON: Duration = Duration::from_secs(30 * DAY.as_secs());
-
-pub(crate) fn policy(policy: TlsPolicy) -> &'static str {
-    match policy {
-        TlsPolicy::AllowPlain => "allow-plain",
-        TlsPolicy::RequireForClients => "require-for-clients",
-        TlsPolicy::Require => "require",
-        TlsPolicy::Unspecified => "unknown",
-    }
-}
 
 pub(crate) fn used_for(certificate: &CertificateInUse) -> &'static str {
     match certificate.used_for() {
@@ -117,11 +107,11 @@ fn expiry(
     ))
 }
 
-/// The warning period, as in the alerts: the last quarter of a short lifetime, since cert-manager and certbot renew before that.
+/// How long before its end this certificate gets a warning.
 fn soon(certificate: &CertificateInUse, end: SystemTime) -> Duration {
     let begin = certificate.valid_from.and_then(|time| time.try_into().ok());
     let life = begin.and_then(|begin| end.duration_since(begin).ok());
-    life.map_or(EXPIRES_SOON, |life| EXPIRES_SOON.min(life / 4))
+    expiry_warning(life.unwrap_or(Duration::MAX))
 }
 
 pub(crate) fn json(tls: &NodeTls) -> Value {
@@ -139,7 +129,7 @@ pub(crate) fn json(tls: &NodeTls) -> Value {
     let peers = tls.plain_peers.iter();
     let peers = peers.map(|peer| json!({ "node_id": peer.node_id, "why": peer.why }));
     json!({
-        "policy": policy(tls.policy()),
+        "policy": tls_policy(tls.policy()),
         "between_nodes": tls.between_nodes,
         "certificates": certificates.collect::<Vec<_>>(),
         "trusted_cas": tls.trusted_cas,

@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 use serde_json::{Value, json};
 use ticketrail_client::Reason;
 use ticketrail_client::proto::{DiskUse, GetClusterResponse, PublishesRefused};
-use ticketrail_views::overview::{self, Answers, KnownNode};
+use ticketrail_views::overview::{self, Answers, KnownNode, tls_policy};
 use ticketrail_views::text::units::{plural, show_bytes, show_count};
 
 use super::openness;
@@ -159,7 +159,7 @@ fn table(answers: &Answers) -> String {
                 .map_or_else(|| "-".to_owned(), show_count),
             own(&|seen| seen.server_version.clone()),
             match row.tls() {
-                Some(own) => tls::policy(own.policy()).to_owned(),
+                Some(own) => tls_policy(own.policy()).to_owned(),
                 None if has_tls => own(&|_| "no certificate".to_owned()),
                 None => String::new(),
             },

@@ -6,6 +6,7 @@ mod survey;
 use serde_json::{Value, json};
 use ticketrail_client::proto::{NodeTls, TlsPolicy};
 use ticketrail_tls::time_text;
+use ticketrail_views::overview::tls_policy;
 
 use crate::args::TlsChange;
 use crate::failure::Result;
@@ -52,7 +53,7 @@ fn nodes(survey: &Survey) -> String {
     for Member { id, said } in &survey.members {
         let [policy, to_nodes, clients] = match said {
             TlsReport::Tls(own) => [
-                tls::policy(own.policy()).to_owned(),
+                tls_policy(own.policy()).to_owned(),
                 to_nodes(own),
                 own.plain_client_count.to_string(),
             ],

@@ -5,12 +5,13 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 use ticketrail_client::Code;
 use ticketrail_client::proto::TlsPolicy;
+use ticketrail_views::overview::tls_policy;
 
 use super::super::status;
 use super::survey::{self, Member, RECENT, Survey, TlsReport};
 use crate::failure::{Failure, Result};
 use crate::invocation::{Context, consent};
-use crate::show::{self, tls};
+use crate::show;
 
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
@@ -31,7 +32,7 @@ pub(super) async fn set(context: &Context, wanted: TlsPolicy, force: bool) -> Re
     };
     let unanswered = || members.iter().filter(|member| member.policy().is_none());
     let object = json!({
-        "policy": tls::policy(wanted),
+        "policy": tls_policy(wanted),
         "unchanged": set.unchanged,
         "unanswered_node_ids": unanswered().map(|member| member.id).collect::<Vec<_>>(),
     });
@@ -106,7 +107,7 @@ async fn until_enforced(context: &Context, wanted: TlsPolicy) -> Result<Vec<Memb
         if began.elapsed() >= context.global.timeout {
             return Err(Failure::Unwell(format!(
                 "the policy `{}` is stored, but not in force yet on {lagging}: see `ticketrail cluster tls`",
-                tls::policy(wanted)
+                tls_policy(wanted)
             )));
         }
         tokio::time::sleep(LOOK_EVERY).await;

@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use futures::future::join_all;
 use ticketrail_client::proto::{NodeTls, PlainClient, TlsPolicy};
-use ticketrail_views::overview::{Answers, KnownNode};
+use ticketrail_views::overview::{Answers, KnownNode, tls_policy};
 use ticketrail_views::text::units::{show_about, show_count};
 
 use super::super::{clients, status};
@@ -118,7 +118,7 @@ impl Survey {
 
     /// A remark if the nodes with certificates do not enforce the same.
     pub(super) fn different_policies(&self) -> Option<String> {
-        let groups = self.grouped(|own| Some(show::tls::policy(own.policy()).to_owned()));
+        let groups = self.grouped(|own| Some(tls_policy(own.policy()).to_owned()));
         (groups.len() > 1).then(|| {
             format!(
                 "the nodes enforce different policies: {}. Set one for all, with `ticketrail cluster tls require` or \
