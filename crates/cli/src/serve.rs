@@ -1,11 +1,10 @@
 //! `ticketrail serve`: gathers the configuration, sets up logging, and runs one node.
 
-use std::ffi::CString;
 use std::future::pending;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 
+use rustix::fs::{Access, access};
 use ticketrail_client::ClientOptions;
 use ticketrail_console::{Console, Options};
 use ticketrail_gateway::listen::files::has_files_to_spare;
@@ -69,9 +68,7 @@ fn hint_for_a_service(data_dir: &Path) -> &'static str {
     // Set by systemd for each run of a service.
     let is_service = std::env::var_os("INVOCATION_ID").is_some();
     let there = data_dir.ancestors().find(|folder| folder.exists());
-    let there = there.and_then(|folder| CString::new(folder.as_os_str().as_bytes()).ok());
-    // SAFETY: the path ends with a zero and outlives the call, which only reads it.
-    let is_closed = |path: CString| unsafe { libc::access(path.as_ptr(), libc::W_OK) } != 0;
+    let is_closed = |folder: &Path| access(folder, Access::WRITE_OK).is_err();
     match is_service && there.is_some_and(is_closed) {
         true => {
             "; the service cannot write to `data_dir`: outside of /var/lib/ticketrail it must belong to the service's user, and a drop-in \

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 use ticketrail_client::Client;
 use ticketrail_client::proto::NewSecret;
 use ticketrail_client::proto::new_secret::Kind;
@@ -91,23 +92,14 @@ fn line(input: impl BufRead) -> io::Result<String> {
 }
 
 /// A guard that turns off the terminal's echo.
-struct EchoOff(libc::termios);
+struct EchoOff(Termios);
 
 impl EchoOff {
     fn begin(what: &str) -> io::Result<Self> {
-        // SAFETY: a `termios` of zeros is a valid one, and each call uses only the value that it is given.
-        let before = unsafe {
-            let mut before: libc::termios = std::mem::zeroed();
-            if libc::tcgetattr(libc::STDIN_FILENO, &raw mut before) != 0 {
-                return Err(io::Error::last_os_error());
-            }
-            let mut quiet = before;
-            quiet.c_lflag &= !libc::ECHO;
-            if libc::tcsetattr(libc::STDIN_FILENO, libc::TCSANOW, &raw const quiet) != 0 {
-                return Err(io::Error::last_os_error());
-            }
-            before
-        };
+        let before = tcgetattr(io::stdin())?;
+        let mut without_echo = before.clone();
+        without_echo.local_modes.remove(LocalModes::ECHO);
+        tcsetattr(io::stdin(), OptionalActions::Now, &without_echo)?;
         let quiet = Self(before);
         write!(io::stderr().lock(), "{what}: ")?;
         Ok(quiet)
@@ -116,8 +108,8 @@ impl EchoOff {
 
 impl Drop for EchoOff {
     fn drop(&mut self) {
-        // SAFETY: the call only reads our value. If it fails, the terminal is gone.
-        unsafe { libc::tcsetattr(libc::STDIN_FILENO, libc::TCSANOW, &raw const self.0) };
+        // If this fails, the terminal is gone.
+        let _ = tcsetattr(io::stdin(), OptionalActions::Now, &self.0);
         crate::show::remark("");
     }
 }

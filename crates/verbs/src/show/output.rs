@@ -7,6 +7,10 @@ use std::os::unix::fs::FileTypeExt;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use rustix::event::{PollFd, PollFlags, Timespec};
+use rustix::io::ioctl_fionread;
+use rustix::net::{SendFlags, send};
+
 /// How many times to poll without a pause whether a message was read: a waiting reader takes it at once.
 const LOOKS_AT_ONCE: u32 = 100;
 /// Later pauses are the time waited so far divided by this, so a fairly fast reader waits little for its next message.
@@ -103,13 +107,9 @@ impl Output {
     /// Writes as much as fits, without waiting.
     fn write_some(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if self.kind == Kind::Socket {
-            let file = self.file.as_raw_fd();
-            // SAFETY: the file is open, and the call reads these bytes.
-            let sent =
-                unsafe { libc::send(file, bytes.as_ptr().cast(), bytes.len(), libc::MSG_DONTWAIT) };
-            return usize::try_from(sent).map_err(|_| io::Error::last_os_error());
+            return Ok(send(&self.file, bytes, SendFlags::DONTWAIT)?);
         }
-        if poll(&self.file, libc::POLLOUT, Duration::ZERO) == 0 {
+        if poll(&self.file, PollFlags::OUT, Duration::ZERO).is_empty() {
             return Err(io::ErrorKind::WouldBlock.into());
         }
         // A writable pipe always has room for this many bytes.
@@ -121,7 +121,7 @@ impl Output {
         let began = Instant::now();
         loop {
             let left = at_most.saturating_sub(began.elapsed());
-            if poll(&self.file, libc::POLLOUT, left) != 0 {
+            if !poll(&self.file, PollFlags::OUT, left).is_empty() {
                 return Ok(());
             }
             if left.is_zero() {
@@ -156,20 +156,21 @@ impl Output {
         }
     }
 
-    /// Whether everything that was written has been read.
+    /// Whether everything that was written has been read. True if the system cannot tell.
     fn is_taken(&self) -> bool {
-        let request = match self.kind {
-            Kind::Pipe => libc::FIONREAD,
-            // On Linux the same as SIOCOUTQ.
-            Kind::Socket => libc::TIOCOUTQ,
-            Kind::Other => return true,
-        };
-        let mut left: libc::c_int = 0;
-        // SAFETY: the file is open, and both requests write one `int`. Where it cannot be told, it counts as taken.
-        unsafe { libc::ioctl(self.file.as_raw_fd(), request, &raw mut left) };
-        // Unread data in a socket is discarded when its reader leaves, which is reported as an error.
-        let went_with_reader = || poll(&self.file, 0, Duration::ZERO) & libc::POLLERR != 0;
-        left == 0 && !(self.kind == Kind::Socket && went_with_reader())
+        match self.kind {
+            Kind::Pipe => ioctl_fionread(&self.file).unwrap_or(0) == 0,
+            Kind::Socket => {
+                let mut left: libc::c_int = 0;
+                // SAFETY: the file is open, and the request, which on Linux is SIOCOUTQ, writes one `int`.
+                unsafe { libc::ioctl(self.file.as_raw_fd(), libc::TIOCOUTQ, &raw mut left) };
+                // Unread data in a socket is discarded when its reader leaves, which is reported as an error.
+                left == 0
+                    && !poll(&self.file, PollFlags::empty(), Duration::ZERO)
+                        .contains(PollFlags::ERR)
+            }
+            Kind::Other => true,
+        }
     }
 }
 
@@ -178,21 +179,15 @@ pub(crate) fn is_reader_gone() -> bool {
     is_gone(&io::stdout())
 }
 
-fn is_gone(file: &impl AsRawFd) -> bool {
-    poll(file, 0, Duration::ZERO) != 0
+fn is_gone(file: &impl AsFd) -> bool {
+    !poll(file, PollFlags::empty(), Duration::ZERO).is_empty()
 }
 
-/// Polls a file for these events and for errors. Returns 0 on a timeout or an interruption.
-fn poll(file: &impl AsRawFd, events: libc::c_short, at_most: Duration) -> libc::c_short {
-    let mut look = libc::pollfd {
-        fd: file.as_raw_fd(),
-        events,
-        revents: 0,
-    };
-    let at_most_ms = libc::c_int::try_from(at_most.as_millis()).unwrap_or(libc::c_int::MAX);
-    // SAFETY: it is one `pollfd`, which outlives the call. Where that fails, it changes nothing.
-    unsafe { libc::poll(&raw mut look, 1, at_most_ms) };
-    look.revents
+/// Polls a file for these events and for errors. Returns none on a timeout or an interruption.
+fn poll(file: &impl AsFd, events: PollFlags, at_most: Duration) -> PollFlags {
+    let mut polled = [PollFd::new(file, events)];
+    let _ = rustix::event::poll(&mut polled, Timespec::try_from(at_most).ok().as_ref());
+    polled[0].revents()
 }
 
 /// The error for a reader that did not take the output in time.

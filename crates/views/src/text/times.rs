@@ -1,35 +1,39 @@
 //! Parses and formats points in time. The time zone is this machine's; the current time always comes from the cluster.
 
-use std::ffi::CStr;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use jiff::civil::{DateTime, Time};
+use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
+use jiff::{SignedDuration, ToSpan as _};
 use prost_types::Timestamp;
 
-const DAY: i64 = 86_400;
+const DAY: Duration = Duration::from_secs(86_400);
+const EPOCH: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
 
 /// A time as somebody wrote it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TimeInput {
     /// A time with an explicit zone.
     Exact(Timestamp),
-    /// A local date and time, stored as if it were UTC.
-    Local(Timestamp),
-    /// A local time of day, in seconds from midnight.
-    Daily(i64),
+    /// A local date and time.
+    Local(DateTime),
+    /// A local time of day.
+    Daily(Time),
 }
 
 /// Parses `2026-01-31T18:30:00Z`, or with `+01:00` for the zone; `2026-01-31 18:30` as local time; and `18:30` as the next
 /// occurrence of that local time.
 pub fn parse_time(text: &str) -> Result<TimeInput, String> {
-    if let Some((hour, minute)) = clock(text) {
-        return Ok(TimeInput::Daily(i64::from(hour * 3_600 + minute * 60)));
+    if let Some(time) = clock(text) {
+        return Ok(TimeInput::Daily(time));
     }
+    let local = |text: String| civil(text.parse().ok()?, Offset::UTC).map(TimeInput::Local);
     let clock = text.get(10..).unwrap_or_default();
     let time = match clock.matches(':').count() {
         _ if clock.contains(['Z', 'z', '+', '-']) => text.parse().ok().map(TimeInput::Exact),
         0 => None,
-        1 => format!("{text}:00Z").parse().ok().map(TimeInput::Local),
-        _ => format!("{text}Z").parse().ok().map(TimeInput::Local),
+        1 => local(format!("{text}:00Z")),
+        _ => local(format!("{text}Z")),
     };
     time.ok_or_else(|| {
         format!(
@@ -44,104 +48,117 @@ impl TimeInput {
     pub fn meant(self, now: SystemTime) -> Timestamp {
         let now = now.duration_since(UNIX_EPOCH).unwrap_or_default();
         let now = i64::try_from(now.as_secs()).unwrap_or_default();
-        self.in_zone(now, |time| local(time).map_or(0, |shown| shown.tm_gmtoff))
+        self.in_zone(now, &system_zone())
     }
 
     /// Resolves the time into the past: `18:30` is the last 18:30, and a time that occurs twice means its first occurrence.
     pub fn meant_before(self, now: SystemTime) -> Timestamp {
-        let yesterday = now.checked_sub(Duration::from_secs(DAY.unsigned_abs()));
+        let yesterday = now.checked_sub(DAY);
         match self {
             Self::Daily(_) => self.meant(yesterday.unwrap_or(UNIX_EPOCH)),
             Self::Exact(_) | Self::Local(_) => self.meant(UNIX_EPOCH),
         }
     }
 
-    /// `ahead` says by how many seconds the clocks of the zone are ahead of UTC at a time.
-    fn in_zone(self, now: i64, ahead: impl Fn(i64) -> i64) -> Timestamp {
+    fn in_zone(self, now: i64, zone: &TimeZone) -> Timestamp {
         match self {
             Self::Exact(time) => time,
             Self::Local(shown) => {
-                let [first, last] = times_showing(shown.seconds, &ahead);
+                let [first, last] = times_showing(shown, zone);
                 let seconds = if first > now { first } else { last };
-                Timestamp { seconds, ..shown }
+                Timestamp {
+                    seconds,
+                    nanos: shown.subsec_nanosecond(),
+                }
             }
-            Self::Daily(time) => {
-                let shown_now = now + ahead(now);
-                let today = shown_now - shown_now.rem_euclid(DAY) + time;
-                // A time that the clocks have jumped over is past.
-                let is_to_come = |shown: i64, then: i64| {
-                    then > now && (then + ahead(then) == shown || shown > shown_now)
-                };
-                let next = (-1..=2).map(|days| today + days * DAY).find_map(|shown| {
-                    let times = times_showing(shown, &ahead);
-                    times.into_iter().find(|then| is_to_come(shown, *then))
-                });
-                let seconds = next.unwrap_or(now);
-                Timestamp { seconds, nanos: 0 }
-            }
+            Self::Daily(time) => Timestamp {
+                seconds: next_showing(time, now, zone).unwrap_or(now),
+                nanos: 0,
+            },
         }
-    }
-}
-
-/// The first and the last time at which the clocks of a zone show this. Mostly they are the same.
-fn times_showing(shown: i64, ahead: impl Fn(i64) -> i64) -> [i64; 2] {
-    let [before, after] = [-DAY, DAY].map(|apart| shown - ahead(shown + apart));
-    let shows = |time: i64| time + ahead(time) == shown;
-    match (shows(before), shows(after)) {
-        (true, true) => [before, after],
-        (false, true) => [after, after],
-        (_, false) => [before, before],
     }
 }
 
 /// Formats a local time with its offset, so that it can be parsed again: `2026-01-31T18:30:00+01:00`.
 pub fn show_local(time: &Timestamp) -> Option<String> {
-    let shown = local(time.seconds)?;
-    let minutes = shown.tm_gmtoff / 60;
-    let sign = if minutes < 0 { '-' } else { '+' };
+    let (shown, offset) = local(time.seconds, &system_zone())?;
+    let sign = if offset.is_negative() { '-' } else { '+' };
+    let minutes = offset.seconds().abs() / 60;
     Some(format!(
-        "{:04}-{:02}-{:02}T{:02}:{:02}:{:02}{sign}{:02}:{:02}",
-        shown.tm_year + 1_900,
-        shown.tm_mon + 1,
-        shown.tm_mday,
-        shown.tm_hour,
-        shown.tm_min,
-        shown.tm_sec,
-        minutes.abs() / 60,
-        minutes.abs() % 60,
+        "{shown}{sign}{:02}:{:02}",
+        minutes / 60,
+        minutes % 60
     ))
 }
 
 /// Formats a local time with the name of its zone: `2026-01-31 18:30:00 CET`.
 pub fn show_with_zone(time: &Timestamp) -> Option<String> {
-    let name = local(time.seconds)?.tm_zone;
-    let shown = show_local(time)?.replace('T', " ");
-    let (clock, ahead) = shown.split_at(shown.len() - "+01:00".len());
-    // SAFETY: `localtime_r` has pointed it at a string of the C library, which stays because this program never changes its zone.
-    let name = (!name.is_null()).then(|| unsafe { CStr::from_ptr(name) }.to_string_lossy());
-    Some(format!("{clock} {}", name.as_deref().unwrap_or(ahead)))
+    let zone = system_zone();
+    let (shown, _) = local(time.seconds, &zone)?;
+    let info = zone.to_offset_info(instant(time.seconds));
+    Some(format!(
+        "{} {} {}",
+        shown.date(),
+        shown.time(),
+        info.abbreviation()
+    ))
 }
 
-/// Hour and minute of `18:30`.
-fn clock(text: &str) -> Option<(i32, i32)> {
+/// Parses a time of day: `18:30`.
+fn clock(text: &str) -> Option<Time> {
     let (hour, minute) = text.split_once(':')?;
-    let number = |text: &str, below: i32| {
+    let number = |text: &str| {
         let is_written_so =
             (1..=2).contains(&text.len()) && text.bytes().all(|b| b.is_ascii_digit());
-        let number: i32 = text.parse().ok().filter(|_| is_written_so)?;
-        (number < below).then_some(number)
+        text.parse().ok().filter(|_| is_written_so)
     };
-    Some((number(hour, 24)?, number(minute, 60)?))
+    Time::new(number(hour)?, number(minute)?, 0, 0).ok()
 }
 
-/// The local date and time.
-fn local(seconds: i64) -> Option<libc::tm> {
-    // SAFETY: a `tm` of zeros is a valid one, and the call writes only into it.
-    unsafe {
-        let mut shown: libc::tm = std::mem::zeroed();
-        let found = libc::localtime_r(&raw const seconds, &raw mut shown);
-        (!found.is_null()).then_some(shown)
-    }
+/// The zone of `TZ` or of this machine; UTC if that cannot be found.
+fn system_zone() -> TimeZone {
+    TimeZone::try_system().unwrap_or(TimeZone::UTC)
+}
+
+/// The first time after `now` at which the clocks of a zone show this time of day.
+fn next_showing(time: Time, now: i64, zone: &TimeZone) -> Option<i64> {
+    let (shown_now, _) = local(now, zone)?;
+    let days = shown_now.date().yesterday().ok()?.series(1.day());
+    days.map(|day| day.to_datetime(time)).find_map(|shown| {
+        // A time that the clocks have jumped over is past.
+        let offset = zone.to_ambiguous_timestamp(shown).offset();
+        let was_skipped = matches!(offset, AmbiguousOffset::Gap { .. }) && shown <= shown_now;
+        let mut times = times_showing(shown, zone).into_iter();
+        times.find(|then| *then > now && !was_skipped)
+    })
+}
+
+/// The first and the last time at which the clocks of a zone show this. Mostly they are the same.
+fn times_showing(shown: DateTime, zone: &TimeZone) -> [i64; 2] {
+    let offsets = match zone.to_ambiguous_timestamp(shown).offset() {
+        AmbiguousOffset::Unambiguous { offset } => [offset; 2],
+        AmbiguousOffset::Gap { before, .. } => [before; 2],
+        AmbiguousOffset::Fold { before, after } => [before, after],
+    };
+    offsets.map(|offset| shown.duration_since(EPOCH).as_secs() - i64::from(offset.seconds()))
+}
+
+/// What the clocks of a zone show at a time, and their offset from UTC.
+fn local(seconds: i64, zone: &TimeZone) -> Option<(DateTime, Offset)> {
+    let offset = zone.to_offset(instant(seconds));
+    Some((civil(Timestamp { seconds, nanos: 0 }, offset)?, offset))
+}
+
+/// The date and time at an offset from UTC. jiff's own timestamps end before 9999-12-31, which people write for "never".
+fn civil(time: Timestamp, offset: Offset) -> Option<DateTime> {
+    let seconds = time.seconds.checked_add(offset.seconds().into())?;
+    EPOCH
+        .checked_add(SignedDuration::new(seconds, time.nanos))
+        .ok()
+}
+
+fn instant(seconds: i64) -> jiff::Timestamp {
+    jiff::Timestamp::from_second(seconds).unwrap_or(jiff::Timestamp::MAX)
 }
 
 #[cfg(test)]
@@ -203,8 +220,7 @@ mod tests {
     fn hours_that_are_repeated_or_skipped_are_no_surprise() {
         let at = |text: &str| text.parse::<Timestamp>().unwrap().seconds;
         // Clocks jump from 02:00 to 03:00 in March, and from 24:00 back to 23:00 in October.
-        let summer = at("2026-03-29T02:00:00+01:00")..at("2026-10-25T00:00:00+02:00");
-        let ahead = |time| if summer.contains(&time) { 7_200 } else { 3_600 };
+        let zone = TimeZone::posix("CET-1CEST,M3.5.0/2,M10.5.0/0").unwrap();
         for (now, written, meant) in [
             ("07-01T12:00:00+02:00", "18:30", "07-01T18:30:00+02:00"),
             ("07-01T18:30:00+02:00", "18:30", "07-02T18:30:00+02:00"),
@@ -233,7 +249,7 @@ mod tests {
             ),
         ] {
             let found = parse_time(written).unwrap();
-            let found = found.in_zone(at(&format!("2026-{now}")), ahead);
+            let found = found.in_zone(at(&format!("2026-{now}")), &zone);
             assert_eq!(
                 found.seconds,
                 at(&format!("2026-{meant}")),

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use rustix::param::{clock_ticks_per_second, page_size};
 use serde_json::{Value, json};
 
 use crate::failure::{Failure, Result};
@@ -80,7 +81,7 @@ fn rounded(value: f64) -> f64 {
 /// User and system time of a process.
 fn cpu_us(process: &str) -> Option<f64> {
     let stat = fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
-    Some(ticks(&stat)? as f64 * 1e6 / setting(libc::_SC_CLK_TCK)?)
+    Some(ticks(&stat)? as f64 * 1e6 / clock_ticks_per_second() as f64)
 }
 
 /// The 14th and 15th field together; the second is a name that may contain anything.
@@ -95,7 +96,7 @@ fn ticks(stat: &str) -> Option<u64> {
 fn resident_mib(pid: u32) -> Option<u64> {
     let statm = fs::read_to_string(format!("/proc/{pid}/statm")).ok()?;
     let pages: f64 = statm.split_whitespace().nth(1)?.parse().ok()?;
-    Some((pages * setting(libc::_SC_PAGESIZE)? / 1024.0 / 1024.0) as u64)
+    Some((pages * page_size() as f64 / 1024.0 / 1024.0) as u64)
 }
 
 fn written_bytes(device: &str) -> Option<u64> {
@@ -109,12 +110,6 @@ fn sectors_written(disks: &str, device: &str) -> Option<u64> {
         let mut fields = line.split_whitespace();
         (fields.nth(2) == Some(device)).then(|| fields.nth(6)?.parse().ok())?
     })
-}
-
-fn setting(name: libc::c_int) -> Option<f64> {
-    // SAFETY: takes a number, touches no memory of ours.
-    let value = unsafe { libc::sysconf(name) };
-    (value > 0).then_some(value as f64)
 }
 
 #[cfg(test)]

@@ -3,12 +3,16 @@
 //! Ctrl-C goes to the terminal's foreground processes. A command is not among them, so one that has started can finish. Its
 //! session also lets us stop everything that it started.
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 use std::process::{ExitStatus, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use std::{fmt, io};
 
+use rustix::process::{
+    Pid, Resource, Signal, getrlimit, kill_process_group, setrlimit, setsid,
+    test_kill_process_group,
+};
 use ticketrail_client::CancellationToken;
 use ticketrail_views::text::units::show_duration;
 use tokio::io::AsyncWriteExt;
@@ -16,16 +20,16 @@ use tokio::process::{Child, Command};
 use tokio::time::{sleep, timeout};
 
 use super::relay::Relay;
-use crate::process::child::stop_with_parent;
+use crate::process::child::{pid, stop_with_parent};
 
 /// How long a command may take to end by itself when its time is over.
 const END_MAX: Duration = Duration::from_secs(5);
 /// How often to check meanwhile whether it has exited.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// The open files of this process for one command: its three streams, both ends of them while it starts, and the process itself.
-const FILES_PER_COMMAND: libc::rlim_t = 8;
+const FILES_PER_COMMAND: u64 = 8;
 /// The open files for everything else.
-const FILES_BESIDES: libc::rlim_t = 64;
+const FILES_BESIDES: u64 = 64;
 
 /// How a command ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,7 +61,7 @@ impl Ran {
 
 /// The commands that run, by their process groups.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Commands(Arc<Mutex<BTreeSet<libc::pid_t>>>);
+pub(super) struct Commands(Arc<Mutex<HashSet<Pid>>>);
 
 impl Commands {
     /// Runs a command with this input and a time limit.
@@ -106,18 +110,17 @@ impl Commands {
     /// Kills all running commands and the processes that they started.
     pub(super) fn kill(&self) {
         for group in self.lock().iter() {
-            signal(*group, libc::SIGKILL);
+            signal(*group, Signal::KILL);
         }
     }
 
     fn add(&self, child: &Child) -> Group<'_> {
-        let id = child.id().and_then(|id| libc::pid_t::try_from(id).ok());
-        let id = id.expect("a process that was not waited for has a number");
+        let id = pid(child).expect("a process that was not waited for has a number");
         self.lock().insert(id);
         Group { id, commands: self }
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeSet<libc::pid_t>> {
+    fn lock(&self) -> MutexGuard<'_, HashSet<Pid>> {
         self.0
             .lock()
             .expect("nothing panics while it holds this lock")
@@ -126,18 +129,12 @@ impl Commands {
 
 /// Raises the open-file limit as far as this many concurrent commands need, and no further: they inherit it.
 pub(super) fn allow_files_for(commands: u16) {
-    let wanted = FILES_BESIDES + FILES_PER_COMMAND * libc::rlim_t::from(commands);
-    let mut limit = libc::rlimit {
-        rlim_cur: libc::RLIM_INFINITY,
-        rlim_max: libc::RLIM_INFINITY,
-    };
-    // SAFETY: both calls use a value of ours that lives through them. If one fails, the limit is as it was.
-    unsafe {
-        libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit);
-        if limit.rlim_cur < wanted {
-            limit.rlim_cur = wanted.min(limit.rlim_max);
-            libc::setrlimit(libc::RLIMIT_NOFILE, &raw const limit);
-        }
+    let wanted = FILES_BESIDES + FILES_PER_COMMAND * u64::from(commands);
+    let mut limit = getrlimit(Resource::Nofile);
+    if limit.current.is_some_and(|current| current < wanted) {
+        limit.current = Some(wanted.min(limit.maximum.unwrap_or(wanted)));
+        // After a failure the limit is as it was.
+        let _ = setrlimit(Resource::Nofile, limit);
     }
 }
 
@@ -148,10 +145,7 @@ pub(super) fn allow_files_for(commands: u16) {
 pub(super) fn in_own_session(command: &mut Command) {
     // SAFETY: setsid is async-signal-safe and touches no memory of the parent.
     unsafe {
-        command.pre_exec(|| match libc::setsid() {
-            -1 => Err(io::Error::last_os_error()),
-            _ => Ok(()),
-        });
+        command.pre_exec(|| Ok(setsid().map(drop)?));
     }
 }
 
@@ -173,18 +167,18 @@ async fn end_of(child: &mut Child, input: &[u8]) -> io::Result<ExitStatus> {
 
 /// A command that runs, and all that it started.
 struct Group<'a> {
-    id: libc::pid_t,
+    id: Pid,
     commands: &'a Commands,
 }
 
 impl Group<'_> {
     /// Asks all processes of the group to exit, and kills those that remain after a while.
     async fn end(&self, child: &mut Child) -> io::Result<()> {
-        signal(self.id, libc::SIGTERM);
+        signal(self.id, Signal::TERM);
         let all_ended = async {
             child.wait().await?;
             // What the shell started may take longer than the shell.
-            while signal(self.id, 0) {
+            while test_kill_process_group(self.id).is_ok() {
                 sleep(LOOK_EVERY).await;
             }
             io::Result::Ok(())
@@ -192,7 +186,7 @@ impl Group<'_> {
         if let Ok(ended) = timeout(END_MAX, all_ended).await {
             return ended;
         }
-        signal(self.id, libc::SIGKILL);
+        signal(self.id, Signal::KILL);
         child.wait().await.map(drop)
     }
 }
@@ -203,11 +197,10 @@ impl Drop for Group<'_> {
     }
 }
 
-/// Sends a signal to a process group; 0 only probes. Returns whether the group has any process.
-fn signal(group: libc::pid_t, number: libc::c_int) -> bool {
-    // SAFETY: it touches no memory. The group has the number of a process that we started, which no other process gets
-    // while anybody is left in the group.
-    unsafe { libc::kill(-group, number) == 0 }
+/// Sends a signal to a process group. No other process gets the number of a group while any process is left in it.
+fn signal(group: Pid, signal: Signal) {
+    // An error means that all of them have exited.
+    let _ = kill_process_group(group, signal);
 }
 
 impl fmt::Display for Ended {

@@ -5,12 +5,13 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::{ExitStatus, Stdio};
 
+use rustix::process::{Signal, kill_process};
 use tokio::process::{Child, Command};
 use tokio::sync::mpsc;
 
 use super::plan::Plan;
 use crate::failure::{Failure, Result};
-use crate::process::child::stop_with_parent;
+use crate::process::child::{pid, stop_with_parent};
 
 /// On Linux the file that a process was started from, whatever has become of its name.
 const RUNNING_PROGRAM: &str = "/proc/self/exe";
@@ -147,9 +148,7 @@ fn describe(status: ExitStatus) -> String {
 }
 
 fn terminate(child: &Child) {
-    let Some(pid) = child.id().and_then(|pid| libc::pid_t::try_from(pid).ok()) else {
-        return;
-    };
-    // SAFETY: kill has no memory effects; the pid is that of our own child, which was not waited for.
-    unsafe { libc::kill(pid, libc::SIGTERM) };
+    if let Some(pid) = pid(child) {
+        let _ = kill_process(pid, Signal::TERM);
+    }
 }
