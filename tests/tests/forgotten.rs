@@ -85,7 +85,7 @@ mod forgotten {
         for files in [
             "crates/core/tests/random/generator*",
             "crates/proto/tests/it/arbitrary*",
-            "tests/src/model/generate/wild*",
+            "tests/model/src/generate/wild*",
         ] {
             let source = text(files);
             let is_drawn = |name: &str| {

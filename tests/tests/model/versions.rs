@@ -172,7 +172,7 @@ fn a_command_needs_a_newer_version_than_each_release_that_lacks_a_part_of_it() {
     let unseen = &new - &seen;
     assert!(
         unseen.is_empty(),
-        "tests/src/model/generate never draws {unseen:#?}"
+        "tests/model/src/generate never draws {unseen:#?}"
     );
 }
 
