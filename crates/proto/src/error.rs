@@ -11,7 +11,7 @@ mod streams;
 mod transaction;
 mod users;
 
-pub use access::Wanted;
+pub use access::RequiredRight;
 pub use problem::{Problem, reason_of, retry_after_of};
 pub use problems::Problems;
 pub use rejection::public_field;

@@ -14,7 +14,7 @@ mod entry;
 mod error;
 mod exchange;
 mod job;
-mod kept;
+mod kept_bodies;
 mod labels;
 mod message;
 mod parts;
@@ -34,7 +34,7 @@ pub use command::{Origin, StoredCommand, decode_command, encode_command, encode_
 pub use entry::{ENTRY_VERSION, StoredEntry, decode_entry, encode_entry};
 pub use error::DecodeError;
 pub use exchange::{header_value_bytes, header_value_of};
-pub use kept::{Items, keep_bodies};
+pub use kept_bodies::{Items, keep_bodies};
 pub use message::{correction_of, decode_message, encode_corrected, encode_message};
 pub use row::{decode_row, encode_row};
 pub use row_key::{decode_row_key, encode_row_key};

@@ -77,7 +77,7 @@ names! {
 names! {
     OUTCOMES, outcome_name, Outcome:
     Done, Rejected, Queue, Declared, Unbound, PartlyDeleted, Deleted, Purged, Job, Moved, Cancelled, LeasesEnded,
-    Producer, Published, Received, Attached, Settled, Removed, Sought, Transacted, TransactionRefused, TlsPolicySet,
+    Producer, Published, Received, Attached, Settled, Removed, PositionMoved, Transacted, TransactionRefused, TlsPolicySet,
     UserChanged
 }
 
@@ -99,7 +99,7 @@ names! {
 }
 names! {
     EVENTS, event_name, Event:
-    Delivered, LeasesLost, SessionEnded, SessionMoved, Ready, GivenUp, RemovedUnused, QueueDeleted, Sought
+    Delivered, LeasesLost, SessionEnded, SessionMoved, Ready, GivenUp, RemovedUnused, QueueDeleted, PositionMoved
 }
 
 names! {

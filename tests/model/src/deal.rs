@@ -9,7 +9,7 @@ use ticketrail_core::{
     Fence, Grant, Happened, LeaseTime, Offset, QueueId, Recipient, SessionId, limits,
 };
 
-use super::state::{Attempt, Message, Model, Queue, Session, Standing};
+use super::state::{Attempt, Message, Model, Phase, Queue, Session};
 use super::{Answer, normal::invalid};
 
 /// What a consumer's turn is for.
@@ -240,7 +240,7 @@ impl Model {
         message.deliveries += 1;
         message.fence = Some(fence);
         message.granted_at = granted_at;
-        message.standing = Standing::Leased { deadline, holder };
+        message.phase = Phase::Leased { deadline, holder };
         let grant = message.grant(id).expect("just leased");
         queue.tally.granted += 1;
         if grant.delivery_count > 1 {

@@ -5,7 +5,7 @@ use ticketrail_core::outcome::Rejection;
 use ticketrail_core::{Event, LeaseTime, QueueId, QueueSettings, SessionId, limits};
 
 use super::queues::{check_length, check_name};
-use super::state::{Model, Queue, Standing};
+use super::state::{Model, Phase, Queue};
 
 impl Model {
     /// Makes the queue of a consumer that wants one for itself.
@@ -42,12 +42,12 @@ impl Model {
             .jobs
             .values()
             .any(|job| job.queue == queue.id && !job.has_ended());
-        let comes = |m: &super::Message| match m.standing {
-            Standing::Delayed { .. } | Standing::Scheduled { .. } => true,
-            Standing::Parked { .. } => {
+        let comes = |m: &super::Message| match m.phase {
+            Phase::Delayed { .. } | Phase::Scheduled { .. } => true,
+            Phase::Parked { .. } => {
                 has_job || queue.settings.dead_letter.is_some() && !m.holds_key()
             }
-            Standing::Ready | Standing::Leased { .. } => has_job,
+            Phase::Ready | Phase::Leased { .. } => has_job,
         };
         self.version >= 3 && (queue.settings.paused || queue.messages.iter().any(comes))
     }
@@ -66,7 +66,7 @@ impl Model {
     /// Nobody used a queue for too long: it is deleted, or as much of it as one entry removes. How many messages that were.
     pub(super) fn end_unused(&mut self, id: QueueId) -> usize {
         let queue = &self.queues[&id];
-        let is_leased = |s: &Standing| matches!(s, Standing::Leased { .. });
+        let is_leased = |s: &Phase| matches!(s, Phase::Leased { .. });
         let in_use = !self.sessions_on(id).is_empty() || queue.count(is_leased) > 0;
         if queue.exclusive.is_none() && in_use {
             self.reached("unused queue that somebody has messages of");

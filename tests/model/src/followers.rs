@@ -6,7 +6,7 @@ use ticketrail_core::outcome::Rejection;
 use ticketrail_core::{Grant, KeyHash, Offset, QueueId, Recipient, SessionId, limits};
 
 use super::deal::fitting;
-use super::keys::Place;
+use super::keys::LineRank;
 use super::normal::invalid;
 use super::settings::is_next_alone;
 use super::state::{Message, Model, Session};
@@ -42,8 +42,8 @@ impl Model {
     ) -> Grant {
         let grant = self.lease(id, offset, lease_ms, to);
         let message = self.queue_mut(id).message_mut(offset);
-        if message.place == Some(Place::Behind) {
-            message.place = Some(Place::Follower(grant.first_fence.0));
+        if message.place == Some(LineRank::Behind) {
+            message.place = Some(LineRank::Follower(grant.first_fence.0));
         } else {
             self.reached("follower granted again");
         }
@@ -157,7 +157,7 @@ impl Model {
     /// A lease has ended. If its message stays a follower, nobody remembers it.
     pub(super) fn forget_lease_of_follower(&mut self, id: QueueId, offset: Offset) {
         let message = self.queue_mut(id).message_mut(offset);
-        if matches!(message.place, Some(Place::Follower(_))) {
+        if matches!(message.place, Some(LineRank::Follower(_))) {
             message.fence = None;
         }
     }

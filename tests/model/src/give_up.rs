@@ -7,7 +7,7 @@ use ticketrail_core::{
 
 use super::settings::{backoff, deliveries_max, is_next_alone};
 use super::settle::remember;
-use super::state::{Message, Model, Queue, Standing};
+use super::state::{Message, Model, Phase, Queue};
 
 /// Where a given-up message can go.
 pub(super) enum Exit {
@@ -52,7 +52,7 @@ impl Model {
         let backoff_ms = || backoff_ms(&backoff, message.deliveries, draw, seed);
         let delay = delay_ms.unwrap_or_else(backoff_ms);
         if delay > 0 {
-            message.standing = Standing::Delayed {
+            message.phase = Phase::Delayed {
                 due: now.plus_ms(delay),
             };
         } else {
@@ -86,7 +86,7 @@ impl Model {
         let message = queue.message(offset).expect("the caller saw it here");
         let alone = is_careful && is_next_alone(&queue.settings, message);
         let message = queue.message_mut(offset);
-        message.standing = Standing::Ready;
+        message.phase = Phase::Ready;
         let is_aside = message.is_aside();
         message.alone = alone && !is_aside;
         if is_aside {
@@ -175,8 +175,8 @@ impl Model {
     }
 
     fn why_parked(&self, id: QueueId, offset: Offset) -> DeathReason {
-        match self.queues[&id].message(offset).map(|m| m.standing) {
-            Some(Standing::Parked { reason, .. }) => reason,
+        match self.queues[&id].message(offset).map(|m| m.phase) {
+            Some(Phase::Parked { reason, .. }) => reason,
             _ => unreachable!("what is given up is parked until it goes"),
         }
     }
@@ -204,7 +204,7 @@ impl Model {
         }
         let offset = Offset(queue.next_offset);
         queue.next_offset += 1;
-        let standing = message.standing;
+        let phase = message.phase;
         queue.messages.push(Message {
             offset,
             deliveries: 0,
@@ -212,7 +212,7 @@ impl Model {
             is_failing: false,
             ..message
         });
-        if standing == Standing::Ready {
+        if phase == Phase::Ready {
             self.make_ready(id, offset);
         }
     }

@@ -7,7 +7,7 @@ use ticketrail_core::{Fence, Offset, QueueId, join_group};
 
 use super::queues::{check_name, queue_answer};
 use super::settings::check_group_settings;
-use super::state::{Message, Model, Queue, Standing};
+use super::state::{Message, Model, Phase, Queue};
 use super::{Answer, normal::invalid};
 
 /// What a group has beside what a work queue has.
@@ -76,7 +76,7 @@ impl Model {
         from_there.retain(|m| m.offset >= offset);
         let done = from_there.iter();
         let replayed = done.filter(|m| queue.message(m.offset).is_none()).count() as u64;
-        self.events.push(Event::Sought { queue: id });
+        self.events.push(Event::PositionMoved { queue: id });
         let skipped = self.clear_for_seek(id, offset);
         if replayed > 0 {
             self.reached("replayed by a seek");
@@ -92,7 +92,7 @@ impl Model {
             first_fence: Fence(queue.last_fence + 1),
             ..group
         });
-        Ok(Outcome::Sought {
+        Ok(Outcome::PositionMoved {
             offset,
             previous,
             replayed,
@@ -121,7 +121,7 @@ impl Model {
                 self.queue_mut(id).take(offset);
                 skipped += u64::from(offset < to);
             }
-            if matches!(message.standing, Standing::Leased { .. }) {
+            if matches!(message.phase, Phase::Leased { .. }) {
                 self.end_lease(id, holder);
                 self.line_up(holder);
             }
@@ -137,10 +137,10 @@ impl Model {
         let queue = self.queue_mut(id);
         let was_passed = queue.group.is_some_and(|group| offset < group.position);
         queue.pass(offset);
-        let place = match queue.message(offset).map(|m| m.standing) {
+        let place = match queue.message(offset).map(|m| m.phase) {
             None => return,
-            Some(Standing::Leased { .. }) => return self.reached("cut while it is leased"),
-            Some(Standing::Parked { .. }) => "cut while it is parked",
+            Some(Phase::Leased { .. }) => return self.reached("cut while it is leased"),
+            Some(Phase::Parked { .. }) => "cut while it is parked",
             Some(_) if was_passed => "cut before its retry",
             Some(_) => "cut before a group read it",
         };

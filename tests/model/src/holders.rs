@@ -5,7 +5,7 @@ use ticketrail_core::outcome::Outcome;
 use ticketrail_core::{HolderView, LeaseTime, Offset, limits};
 
 use super::Answer;
-use super::state::{Attempt, Message, Model, Queue, Standing};
+use super::state::{Attempt, Message, Model, Phase, Queue};
 
 impl Model {
     pub(super) fn end_leases(&mut self, c: &EndLeases) -> Answer {
@@ -13,7 +13,7 @@ impl Model {
         queue.refuse_stream()?;
         let id = queue.id;
         let held = queue.messages.iter().filter(|m| {
-            let is_held = matches!(m.standing, Standing::Leased { .. });
+            let is_held = matches!(m.phase, Phase::Leased { .. });
             is_held && (c.holder.is_none() || queue.who_holds(m) == c.holder)
         });
         let held: Vec<Offset> = held.map(|m| m.offset).collect();
@@ -61,7 +61,7 @@ impl Model {
     pub(super) fn holders(&self, queue: &Queue) -> Vec<HolderView> {
         let mut holders: Vec<HolderView> = Vec::new();
         for message in &queue.messages {
-            let Standing::Leased { deadline, .. } = message.standing else {
+            let Phase::Leased { deadline, .. } = message.phase else {
                 continue;
             };
             let holder = queue.who_holds(message);

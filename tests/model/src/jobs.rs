@@ -12,7 +12,7 @@ use ticketrail_core::{
 };
 
 use super::settings::check_target;
-use super::state::{Message, Model, Standing};
+use super::state::{Message, Model, Phase};
 use super::{Answer, normal::invalid};
 
 /// What becomes of one letter.
@@ -221,7 +221,7 @@ impl Model {
     pub(super) fn letter(&self, at: MessageAt) -> Option<&Message> {
         let queue = self.queues.get(&at.queue).filter(|q| q.stream.is_none())?;
         let message = queue.message(at.offset)?;
-        let is_held = matches!(message.standing, Standing::Leased { .. });
+        let is_held = matches!(message.phase, Phase::Leased { .. });
         (message.id == at.message && !is_held).then_some(message)
     }
 
@@ -375,7 +375,7 @@ impl Model {
             self.arrive(
                 job.queue,
                 Message {
-                    standing: Standing::Ready,
+                    phase: Phase::Ready,
                     ..message
                 },
             );

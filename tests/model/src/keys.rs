@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use ticketrail_core::{DeathReason, KeyHash, Offset, OnKeyFailure, QueueId, WallTime};
 
 use super::settings::is_next_alone;
-use super::state::{Message, Model, Queue, Standing};
+use super::state::{Message, Model, Phase, Queue};
 
 /// Where a message is in the line of its key. A line is sorted by this, and then by offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Place {
+pub enum LineRank {
     /// The first one.
     Head,
     /// It was granted behind another one, for the first time under this fence.
@@ -21,12 +21,12 @@ pub enum Place {
 impl Message {
     /// It is the first one of a line.
     pub fn is_head(&self) -> bool {
-        self.place == Some(Place::Head)
+        self.place == Some(LineRank::Head)
     }
 
     /// It is ready, and waits for an earlier message of its key.
     pub fn is_aside(&self) -> bool {
-        self.is_ready() && self.place.is_some_and(|place| place != Place::Head)
+        self.is_ready() && self.place.is_some_and(|place| place != LineRank::Head)
     }
 
     /// It is parked, and may go to the dead-letter target by itself.
@@ -68,8 +68,8 @@ impl Queue {
             return;
         };
         self.message_mut(offset).place = Some(match self.is_busy(key) {
-            true => Place::Behind,
-            false => Place::Head,
+            true => LineRank::Behind,
+            false => LineRank::Head,
         });
     }
 
@@ -81,7 +81,7 @@ impl Queue {
         };
         let (offset, alone) = (first.offset, is_next_alone(&self.settings, first));
         let head = self.message_mut(offset);
-        head.place = Some(Place::Head);
+        head.place = Some(LineRank::Head);
         if head.is_ready() {
             head.alone = alone;
             self.became_ready = true;
@@ -109,14 +109,14 @@ impl Model {
         let has_failed = matches!(reason, DeathReason::Rejected | DeathReason::MaxDeliveries);
         let holds = has_failed && queue.settings.on_key_failure == OnKeyFailure::Hold;
         let message = queue.message_mut(offset);
-        message.standing = Standing::Parked { reason, at };
+        message.phase = Phase::Parked { reason, at };
         message.until_done = None;
         let (Some(key), Some(place)) = (message.key, message.place) else {
             return;
         };
-        if holds && place != Place::Behind {
+        if holds && place != LineRank::Behind {
             return self.reached(match place {
-                Place::Head => "key held by its head",
+                LineRank::Head => "key held by its head",
                 _ => "key held by a follower",
             });
         }

@@ -74,8 +74,8 @@ use ticketrail_core::{Position, limits};
 
 pub use deduplication::Remembered;
 pub use groups::Group;
-pub use keys::Place;
-pub use state::{Exchange, Message, Model, Producer, Queue, Request, Session, Standing};
+pub use keys::LineRank;
+pub use state::{Exchange, Message, Model, Phase, Producer, Queue, Request, Session};
 pub use streams::Stream;
 pub use transactions::Transaction;
 

@@ -2,7 +2,7 @@
 
 use ticketrail_core::{Fence, LeaseTime, SessionId, WallTime, limits};
 
-use super::state::{Message, Model, Queue, Session, Standing};
+use super::state::{Message, Model, Phase, Queue, Session};
 
 /// Changes the model where that can be told from the core; false where there is nothing to change.
 pub type Lie = fn(&mut Model) -> bool;
@@ -32,7 +32,7 @@ pub const LIES: [(&str, Lie); 37] = [
         let holder = None;
         change(m, Message::is_ready, |message| {
             message.fence = Some(Fence(u64::MAX));
-            message.standing = Standing::Leased { deadline, holder };
+            message.phase = Phase::Leased { deadline, holder };
         })
     }),
     ("a lease has another fence", |m| {
@@ -42,7 +42,7 @@ pub const LIES: [(&str, Lie); 37] = [
     }),
     ("a lease ends earlier", |m| {
         change(m, is_leased, |message| {
-            if let Standing::Leased { deadline, .. } = &mut message.standing {
+            if let Phase::Leased { deadline, .. } = &mut message.phase {
                 *deadline = LeaseTime(deadline.0 - 1);
             }
         })
@@ -267,5 +267,5 @@ fn change(
 }
 
 fn is_leased(message: &Message) -> bool {
-    matches!(message.standing, Standing::Leased { .. })
+    matches!(message.phase, Phase::Leased { .. })
 }

@@ -8,7 +8,7 @@ use ticketrail_core::{
 };
 
 use super::give_up::Exit;
-use super::state::{Message, Model, Queue, Standing};
+use super::state::{Message, Model, Phase, Queue};
 use super::{Answer, normal::invalid};
 
 impl Model {
@@ -105,7 +105,7 @@ impl Model {
     /// What a message went through, with what it was parked for.
     pub fn history(&self, id: QueueId, message: &Message) -> History {
         let mut history = message.history.clone();
-        if let Standing::Parked { reason, at } = message.standing {
+        if let Phase::Parked { reason, at } = message.phase {
             let queue = &self.queues[&id];
             add_death(
                 &mut history.deaths,
@@ -132,7 +132,7 @@ impl Model {
         let history = self.history(id, message);
         Message {
             history,
-            standing: Standing::Ready,
+            phase: Phase::Ready,
             ..self.queue_mut(id).take(offset)
         }
     }
@@ -191,7 +191,7 @@ impl Model {
             self.reached("dead letters that an exchange has no capacity for");
             return false;
         }
-        let Standing::Parked { reason, .. } = message.standing else {
+        let Phase::Parked { reason, .. } = message.phase else {
             unreachable!("it is parked");
         };
         if targets.len() < reached.len() {
@@ -235,7 +235,7 @@ impl Message {
     }
 
     pub(super) fn is_parked(&self) -> bool {
-        matches!(self.standing, Standing::Parked { .. })
+        matches!(self.phase, Phase::Parked { .. })
     }
 }
 

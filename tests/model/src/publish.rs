@@ -14,7 +14,7 @@ use super::copies::Copies;
 use super::producers::{Claim, check_claim, check_digests};
 use super::quotas::Room;
 use super::requests::check_request;
-use super::state::{Message, Model, Producer, Standing};
+use super::state::{Message, Model, Phase, Producer};
 use super::{Answer, normal::invalid};
 
 /// What becomes of one message of a publish.
@@ -442,9 +442,9 @@ impl Model {
                         fence: None,
                         granted_at: None,
                         alone: false,
-                        standing: match stored.ready_at {
-                            Some(at) => Standing::Scheduled { at },
-                            None => Standing::Ready,
+                        phase: match stored.ready_at {
+                            Some(at) => Phase::Scheduled { at },
+                            None => Phase::Ready,
                         },
                     };
                     for queue in &queues {

@@ -14,7 +14,7 @@ use ticketrail_core::{Offset, QueueId, QueueKind, QueueSettings, limits, split_g
 use super::settings::{
     check_group_settings, check_queue_settings, differences, filled_in, is_next_alone,
 };
-use super::state::{Message, Model, Queue, Standing};
+use super::state::{Message, Model, Phase, Queue};
 use super::streams::Stream;
 use super::{Answer, normal::invalid};
 
@@ -57,7 +57,7 @@ impl Model {
         if !self.is_careful() {
             // So far nobody remembered how leases ended.
             let messages = self.queues.values_mut().flat_map(|q| &mut q.messages);
-            for message in messages.filter(|m| !matches!(m.standing, Standing::Leased { .. })) {
+            for message in messages.filter(|m| !matches!(m.phase, Phase::Leased { .. })) {
                 message.fence = None;
             }
         }
@@ -382,9 +382,9 @@ impl Model {
 impl Queue {
     /// What a purge removes, in its order.
     pub(super) fn to_purge(&self, include_delayed: bool, include_parked: bool) -> Vec<&Message> {
-        let is_ready = |m: &&Message| m.standing == Standing::Ready;
-        let is_delayed = |m: &&Message| matches!(m.standing, Standing::Delayed { .. });
-        let is_scheduled = |m: &&Message| matches!(m.standing, Standing::Scheduled { .. });
+        let is_ready = |m: &&Message| m.phase == Phase::Ready;
+        let is_delayed = |m: &&Message| matches!(m.phase, Phase::Delayed { .. });
+        let is_scheduled = |m: &&Message| matches!(m.phase, Phase::Scheduled { .. });
         let all = || self.messages.iter();
         let mut wanted: Vec<&Message> = all().filter(is_ready).collect();
         if include_delayed {
@@ -413,7 +413,7 @@ impl Queue {
             let ready = message
                 .is_ready()
                 .then_some((message.priority, alone, is_aside));
-            let kind = |offset: u64| Some((offset, message.standing, ready));
+            let kind = |offset: u64| Some((offset, message.phase, ready));
             let has_ended = key_before.is_some() && (key_before != message.key || moved_up);
             if before != kind(message.offset.0) || message.is_parked() || has_ended {
                 neighbourhoods += 1;

@@ -2,7 +2,7 @@
 
 use ticketrail_core::{Fence, Offset, QueueId, SessionId, limits};
 
-use super::state::{Model, Standing};
+use super::state::{Model, Phase};
 
 impl Model {
     /// A consumer settled or extended a lease: those that it got later last as long from now on as a new one. That is noted
@@ -42,8 +42,8 @@ impl Model {
         let renewed = message.holder().and_then(|id| self.sessions[&id].renewed);
         if let Some((after, until)) = renewed
             && message.fence > Some(after)
-            && let Standing::Leased { deadline, .. } =
-                &mut self.queue_mut(id).message_mut(offset).standing
+            && let Phase::Leased { deadline, .. } =
+                &mut self.queue_mut(id).message_mut(offset).phase
         {
             *deadline = until.max(*deadline);
         }

@@ -7,7 +7,7 @@ use ticketrail_core::{
 };
 
 use super::failures::{Said, said};
-use super::state::{Model, Queue, Settled, Standing};
+use super::state::{Model, Phase, Queue, Settled};
 use super::{Answer, normal::invalid};
 
 impl Model {
@@ -125,7 +125,7 @@ impl Model {
             SettleKind::Extend { lease_ms } => {
                 let deadline = now.plus_ms(lease_ms);
                 let message = self.queue_mut(id).message_mut(offset);
-                message.standing = Standing::Leased { deadline, holder };
+                message.phase = Phase::Leased { deadline, holder };
                 if std::mem::take(&mut message.alone) && holder.is_some() {
                     self.reached("extended what was granted alone");
                 }
@@ -164,9 +164,9 @@ impl Model {
             return false;
         }
         let holder = message.holder();
-        let is_held = matches!(message.standing, Standing::Leased { .. });
-        let had_it_last = match message.standing {
-            Standing::Leased { holder, .. } => holder,
+        let is_held = matches!(message.phase, Phase::Leased { .. });
+        let had_it_last = match message.phase {
+            Phase::Leased { holder, .. } => holder,
             _ => self.who_let_end(id, last),
         };
         let had_it_before = (Fence(1)..last).contains(&fence);
@@ -236,7 +236,7 @@ impl Model {
         let message = self.queue_mut(id).message_mut(offset);
         message.deliveries -= 1;
         if delay_ms > 0 {
-            message.standing = Standing::Delayed { due };
+            message.phase = Phase::Delayed { due };
             self.reached("given back for later");
         } else {
             self.make_ready(id, offset);
@@ -265,8 +265,8 @@ pub(super) fn current_lease(
     wanted: Fence,
 ) -> Option<Option<SessionId>> {
     let message = queue.message(offset)?;
-    match message.standing {
-        Standing::Leased { holder, .. } if message.fence == Some(wanted) => Some(holder),
+    match message.phase {
+        Phase::Leased { holder, .. } if message.fence == Some(wanted) => Some(holder),
         _ => None,
     }
 }

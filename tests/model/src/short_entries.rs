@@ -4,7 +4,7 @@ use ticketrail_core::event::SessionEnd;
 use ticketrail_core::limits::{self, DELETED_PER_COMMAND_MAX as PART};
 use ticketrail_core::{Binding, Destination, Offset, Outcome, QueueId, SessionId};
 
-use super::state::{Model, Standing};
+use super::state::{Model, Phase};
 
 impl Model {
     pub(super) fn has_short_entries(&self) -> bool {
@@ -46,7 +46,7 @@ impl Model {
         let held = self.queues[&id]
             .messages
             .iter()
-            .filter(|m| matches!(m.standing, Standing::Leased { .. }));
+            .filter(|m| matches!(m.phase, Phase::Leased { .. }));
         let held: Vec<_> = held.map(|m| (m.offset, m.holder())).collect();
         if self.is_too_many(held.len().max(self.sessions_on(id).len())) {
             let queue = self.queue_mut(id);

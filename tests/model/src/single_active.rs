@@ -2,7 +2,7 @@
 
 use ticketrail_core::{QueueId, SessionId};
 
-use super::state::{Model, Queue, Standing};
+use super::state::{Model, Phase, Queue};
 
 impl Model {
     /// Who alone gets messages now, where that is one at a time. If it has no connection while another one could take its place, its
@@ -53,7 +53,7 @@ impl Queue {
     pub(super) fn is_receivable(&self) -> bool {
         let mut ready = self.messages.iter().filter(|m| m.is_ready()).peekable();
         let all_wait = ready.peek().is_some() && ready.all(super::Message::is_aside);
-        let in_flight = self.count(|s| matches!(s, Standing::Leased { .. }));
+        let in_flight = self.count(|s| matches!(s, Phase::Leased { .. }));
         let is_taken = self.active.is_some() || in_flight > 0;
         let is_taken = self.settings.single_active_consumer && is_taken;
         self.deliveries_allowed() > 0 && !self.settings.paused && !is_taken && !all_wait
@@ -61,8 +61,8 @@ impl Queue {
 
     /// Somebody else holds messages than the only one that may.
     pub(super) fn waits_for_others(&self) -> bool {
-        let holds = |m: &super::Message| match m.standing {
-            Standing::Leased { holder, .. } => holder != self.active || holder.is_none(),
+        let holds = |m: &super::Message| match m.phase {
+            Phase::Leased { holder, .. } => holder != self.active || holder.is_none(),
             _ => false,
         };
         self.settings.single_active_consumer && self.messages.iter().any(holds)

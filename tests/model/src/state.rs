@@ -17,7 +17,7 @@ use ticketrail_core::{
 
 use super::deduplication::Remembered;
 use super::groups::Group;
-use super::keys::Place;
+use super::keys::LineRank;
 use super::streams::Stream;
 use super::transactions::Transaction;
 use super::users::{self, Users};
@@ -182,7 +182,7 @@ pub struct Message {
     /// Its key.
     pub key: Option<KeyHash>,
     /// Its place in the line of that key, while it is in it.
-    pub place: Option<Place>,
+    pub place: Option<LineRank>,
     /// Its deduplication id, while its queue remembers that until it is done.
     pub until_done: Option<DeduplicationHash>,
     /// When it was published.
@@ -208,12 +208,12 @@ pub struct Message {
     /// It may have broken its consumers: who gets it gets nothing else, until it extends it.
     pub alone: bool,
     /// Where it stands.
-    pub standing: Standing,
+    pub phase: Phase,
 }
 
 /// Where a message stands in its queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum Phase {
     /// Can be granted.
     Ready,
     /// Becomes ready later.
@@ -342,25 +342,25 @@ pub struct Request {
 impl Message {
     /// Can be granted.
     pub fn is_ready(&self) -> bool {
-        self.standing == Standing::Ready
+        self.phase == Phase::Ready
     }
 
     /// Is in flight.
     pub fn is_leased(&self) -> bool {
-        matches!(self.standing, Standing::Leased { .. })
+        matches!(self.phase, Phase::Leased { .. })
     }
 
     /// The session that holds it.
     pub fn holder(&self) -> Option<SessionId> {
-        match self.standing {
-            Standing::Leased { holder, .. } => holder,
+        match self.phase {
+            Phase::Leased { holder, .. } => holder,
             _ => None,
         }
     }
 
     /// The lease as it is told to its holder; `None` where there is none.
     pub fn grant(&self, queue: QueueId) -> Option<Grant> {
-        let Standing::Leased { deadline, .. } = self.standing else {
+        let Phase::Leased { deadline, .. } = self.phase else {
             return None;
         };
         Some(Grant {
@@ -380,8 +380,8 @@ impl Message {
 
 impl Queue {
     /// How many messages stand like this.
-    pub fn count(&self, wanted: impl Fn(&Standing) -> bool) -> u64 {
-        self.messages.iter().filter(|m| wanted(&m.standing)).count() as u64
+    pub fn count(&self, wanted: impl Fn(&Phase) -> bool) -> u64 {
+        self.messages.iter().filter(|m| wanted(&m.phase)).count() as u64
     }
 
     /// The message at an offset, if it is still in the queue.
@@ -399,7 +399,7 @@ impl Queue {
     pub(super) fn take(&mut self, offset: Offset) -> Message {
         let mut message = self.lift(offset);
         message.until_done = None;
-        if let (Some(key), Some(Place::Head)) = (message.key, message.place.take()) {
+        if let (Some(key), Some(LineRank::Head)) = (message.key, message.place.take()) {
             self.move_up(key);
         }
         message

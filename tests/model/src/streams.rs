@@ -3,7 +3,7 @@
 use ticketrail_core::outcome::Rejection;
 use ticketrail_core::{History, Offset, QueueId, StreamPosition, WallTime, limits};
 
-use super::state::{Message, Model, Queue, Standing};
+use super::state::{Message, Model, Phase, Queue};
 
 /// What a stream has beside its delayed messages, which wait as in a work queue.
 #[derive(Clone, Debug, Default)]
@@ -147,7 +147,7 @@ impl Model {
             fence: None,
             granted_at: None,
             alone: false,
-            standing: Standing::Ready,
+            phase: Phase::Ready,
             ..message
         };
         for group in self.groups_of(id) {
@@ -200,7 +200,7 @@ impl Model {
     pub(super) fn is_past_age(&self, queue: &Queue, message: &Message) -> bool {
         let stream = queue.group.map_or(queue.id, |group| group.stream);
         let age = self.queues[&stream].settings.max_age_ms;
-        let is_leased = matches!(message.standing, Standing::Leased { .. });
+        let is_leased = matches!(message.phase, Phase::Leased { .. });
         !is_leased && age.is_some_and(|age| message.published_at.plus_ms(age) <= self.wall_now)
     }
 

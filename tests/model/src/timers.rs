@@ -2,7 +2,7 @@
 
 use ticketrail_core::{FailureKind, LeaseTime, Offset, QueueId, SessionId, WallTime, limits};
 
-use super::state::{Model, Queue, Standing};
+use super::state::{Model, Phase, Queue};
 
 /// One thing that happens by itself. Of several that are due at the same moment, the smaller goes
 /// first.
@@ -95,12 +95,12 @@ impl Model {
 
     fn timers(&self) -> impl Iterator<Item = (LeaseTime, Timer)> {
         let messages = self.queues.values().flat_map(|queue| {
-            queue.messages.iter().filter_map(|m| match m.standing {
-                Standing::Leased { deadline, .. } => {
+            queue.messages.iter().filter_map(|m| match m.phase {
+                Phase::Leased { deadline, .. } => {
                     Some((deadline, Timer::Lease(queue.id, m.offset)))
                 }
-                Standing::Delayed { due } => Some((due, Timer::Delay(queue.id, m.offset))),
-                Standing::Ready | Standing::Scheduled { .. } | Standing::Parked { .. } => None,
+                Phase::Delayed { due } => Some((due, Timer::Delay(queue.id, m.offset))),
+                Phase::Ready | Phase::Scheduled { .. } | Phase::Parked { .. } => None,
             })
         });
         let graces = self.sessions.iter();

@@ -4,7 +4,7 @@ use ticketrail_core::command::{CancelDelayed, Timing};
 use ticketrail_core::outcome::Outcome;
 use ticketrail_core::{DeathReason, Happened, MessageId, Offset, QueueId, WallTime, limits};
 
-use super::state::{Message, Model, Queue, Standing};
+use super::state::{Message, Model, Phase, Queue};
 use super::{Answer, normal::invalid};
 
 impl Model {
@@ -90,8 +90,8 @@ impl Model {
 
     /// The next time on the wall at which something happens by itself.
     pub(super) fn next_time(&self) -> Option<WallTime> {
-        let times = self.timed_messages().filter_map(|m| match m.standing {
-            Standing::Ready => m.expires_at,
+        let times = self.timed_messages().filter_map(|m| match m.phase {
+            Phase::Ready => m.expires_at,
             _ => m.scheduled_at(),
         });
         let queues = self.queues.values();
@@ -152,8 +152,8 @@ impl Model {
 impl Message {
     /// When it is ready, if it waits for its time.
     pub(super) fn scheduled_at(&self) -> Option<WallTime> {
-        match self.standing {
-            Standing::Scheduled { at } => Some(at),
+        match self.phase {
+            Phase::Scheduled { at } => Some(at),
             _ => None,
         }
     }

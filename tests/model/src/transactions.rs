@@ -7,7 +7,7 @@ use ticketrail_core::outcome::{AcceptedRange, Outcome, Rejection, SettleExceptio
 use ticketrail_core::{DeathReason, LeaseTime, Position, WallTime, limits};
 
 use super::settle::{current_lease, is_invalid, status_of_stale};
-use super::state::{Model, Standing};
+use super::state::{Model, Phase};
 use super::{Answer, normal::invalid};
 
 /// A transaction that is known again by the id of its request.
@@ -159,7 +159,7 @@ impl Model {
                 let before = self.queues[id].message(message.offset);
                 if !before.is_some_and(|before| before.is_ready()) {
                     let due = self.lease_now;
-                    message.standing = Standing::Delayed { due };
+                    message.phase = Phase::Delayed { due };
                 }
             }
         }
@@ -179,9 +179,9 @@ impl Model {
         let queue = &self.queues[&range.queue];
         let status = status_of_stale(queue, offset, fence, self.lease_now);
         let was_last = queue.message(offset).filter(|m| m.fence == Some(fence));
-        let counts_late = was_last.is_some_and(|message| match (message.standing, range.kind) {
-            (Standing::Parked { reason, .. }, SettleKind::Ack) => reason != DeathReason::Rejected,
-            (Standing::Parked { .. }, _) => false,
+        let counts_late = was_last.is_some_and(|message| match (message.phase, range.kind) {
+            (Phase::Parked { reason, .. }, SettleKind::Ack) => reason != DeathReason::Rejected,
+            (Phase::Parked { .. }, _) => false,
             (_, kind) => matches!(kind, SettleKind::Ack | SettleKind::Reject),
         });
         let counts_late = counts_late

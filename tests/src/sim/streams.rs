@@ -53,7 +53,8 @@ impl StreamRecord {
         let meanwhile = meanwhile.fold(Limits::default(), Limits::and);
         self.retention.after(applied.index, kept, meanwhile)?;
         for (command, outcome) in applied.entry.commands.iter().zip(applied.outcomes) {
-            if let (Command::SeekGroup(seek), Outcome::Sought { offset, .. }) = (command, outcome)
+            if let (Command::SeekGroup(seek), Outcome::PositionMoved { offset, .. }) =
+                (command, outcome)
                 && let Some(group) = state.queue(NAMESPACE, &seek.name)
             {
                 let last_fence = last_fences.get(&group.id).copied().unwrap_or_default();

@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 
 use ticketrail_core::{ANONYMOUS, Permission, SecretId, WallTime};
-use ticketrail_proto::error::Wanted;
+use ticketrail_proto::error::RequiredRight;
 use tokio::time::Instant;
 
 use super::lock;
@@ -161,7 +161,7 @@ impl Activity {
     }
 
     /// `anonymous` has used a right.
-    pub(super) fn used(&self, recent: &Recent, source: &Source, wanted: Wanted<'_>) {
+    pub(super) fn used(&self, recent: &Recent, source: &Source, wanted: RequiredRight<'_>) {
         let now_ms = self.now_ms();
         if !recent.count(wanted, now_ms) {
             let thing = Thing::Right(wanted);
@@ -169,7 +169,7 @@ impl Activity {
         }
     }
 
-    pub(super) fn refused(&self, user: &str, source: &Source, wanted: Wanted<'_>) {
+    pub(super) fn refused(&self, user: &str, source: &Source, wanted: RequiredRight<'_>) {
         self.count_refusal(user, source, Thing::Right(wanted));
     }
 

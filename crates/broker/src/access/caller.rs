@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use ticketrail_core::{Act, NodeId, Right, SecretId, SecretKind, UserId, UserRow};
-use ticketrail_proto::error::{Problem, Wanted};
+use ticketrail_proto::error::{Problem, RequiredRight};
 
 use super::Access;
 use super::directory::{Account, Standing, without_rights};
@@ -424,12 +424,12 @@ fn allows(row: &UserRow, right: Right, on: On<'_>) -> bool {
     row.may(right, on.namespace, on.name, on.group)
 }
 
-fn wanted(right: Right, on: On<'_>) -> Wanted<'_> {
+fn wanted(right: Right, on: On<'_>) -> RequiredRight<'_> {
     let on = match right {
         Right::Admin => On::name("*", "*"),
         _ => on.in_full(),
     };
-    Wanted {
+    RequiredRight {
         right,
         namespace: on.namespace,
         name: on.name,

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use arc_swap::ArcSwapOption;
 use ticketrail_core::Permission;
-use ticketrail_proto::error::Wanted;
+use ticketrail_proto::error::RequiredRight;
 
 use super::lock;
 use super::source::Source;
@@ -21,7 +21,7 @@ const TEXT_CHARS_MAX: usize = 255;
 /// What is counted.
 #[derive(Clone, Copy, Hash)]
 pub(super) enum Thing<'a> {
-    Right(Wanted<'a>),
+    Right(RequiredRight<'a>),
     FailedLogin(&'static str),
 }
 
@@ -91,7 +91,7 @@ fn drop_oldest(lines: &mut BTreeMap<u64, Arc<Occurrences>>) {
 
 impl Recent {
     /// Counts a use if its line is among the recent ones.
-    pub(super) fn count(&self, wanted: Wanted<'_>, now_ms: u64) -> bool {
+    pub(super) fn count(&self, wanted: RequiredRight<'_>, now_ms: u64) -> bool {
         self.lines.iter().any(|line| {
             let line = line.load();
             let found = line.as_deref().filter(|tally| tally.is_of(wanted));
@@ -136,7 +136,7 @@ impl Occurrences {
         self.last_ms.store(now_ms, Ordering::Relaxed);
     }
 
-    fn is_of(&self, wanted: Wanted<'_>) -> bool {
+    fn is_of(&self, wanted: RequiredRight<'_>) -> bool {
         let is_it = |own: &Permission| {
             own.right == wanted.right
                 && own.name == wanted.name
@@ -153,8 +153,8 @@ mod tests {
 
     use super::*;
 
-    fn publish(name: &str) -> Wanted<'_> {
-        Wanted {
+    fn publish(name: &str) -> RequiredRight<'_> {
+        RequiredRight {
             right: Right::Publish,
             namespace: "default",
             name,

@@ -148,7 +148,7 @@ impl Hub {
                     }
                     continue;
                 }
-                Event::Sought { .. } => {
+                Event::PositionMoved { .. } => {
                     *lock(&self.sought_at) = Some(at);
                     continue;
                 }

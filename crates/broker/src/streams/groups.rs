@@ -164,7 +164,7 @@ impl OnBehalf {
             let (position, outcome) = submitted.await?;
             (Some(position), outcome)
         };
-        let Outcome::Sought {
+        let Outcome::PositionMoved {
             offset,
             previous,
             replayed,

@@ -4,7 +4,7 @@ use ticketrail_core::command::{
     CreateBinding, CreateExchange, Creation, DeleteBinding, DeleteExchange, UpdateExchange,
 };
 use ticketrail_core::row::LabelsOf;
-use ticketrail_core::view::{BindingFilter, BindingPlace, ExchangeView};
+use ticketrail_core::view::{BindingCursor, BindingFilter, ExchangeView};
 use ticketrail_core::{
     Binding, Command, Destination, ExchangeSettings, Labels, Rejection, Right, State,
 };
@@ -24,7 +24,7 @@ const BUDGET_UNIT_BYTES: usize = 1_024;
 const PASSED_BUDGET: usize = 2_000;
 
 /// A binding as a list has it.
-type Listed = (BindingPlace, Binding, Labels);
+type Listed = (BindingCursor, Binding, Labels);
 
 impl OnBehalf {
     /// Creates an exchange, and returns whether it is new. Writes nothing if it exists with the same settings.
@@ -163,7 +163,7 @@ impl OnBehalf {
         &self,
         namespace: &str,
         filter: BindingFilter<'_>,
-        from: BindingPlace,
+        from: BindingCursor,
         limit: usize,
         deadline: Instant,
     ) -> Result<Vec<Listed>, Problem> {

@@ -14,7 +14,7 @@ use crate::data::settings::DeadLetter;
 use crate::data::trace::{Happened, MovedTo};
 use crate::dead_letters::give_up::Move;
 use crate::dead_letters::letters::LetterState;
-use crate::exchanges::{Asked, route};
+use crate::exchanges::{LazyHeaders, route};
 use crate::state::State;
 
 /// What a step needs to know of its job.
@@ -217,7 +217,7 @@ impl State {
         };
         let key = to.routing_key.as_deref().unwrap_or(&letter.routing_key);
         let read = || letter.headers.clone();
-        let mut headers = Asked::new(&read);
+        let mut headers = LazyHeaders::new(&read);
         match route(
             &self.exchanges,
             exchange,

@@ -9,7 +9,7 @@ use crate::data::id::{ExchangeId, LeaseTime, QueueId, SessionId};
 use crate::data::limits;
 use crate::data::limits::ENTRY_EFFORT_MAX;
 use crate::data::row::RouteTarget;
-use crate::exchanges::{Asked, route};
+use crate::exchanges::{LazyHeaders, route};
 use crate::queue::Queue;
 use crate::state::State;
 
@@ -123,7 +123,7 @@ impl State {
             };
             while item < end {
                 let read = move || headers.headers(0, item);
-                let mut asked = Asked::new(&read);
+                let mut asked = LazyHeaders::new(&read);
                 let left = ENTRY_EFFORT_MAX.saturating_sub(effort) as usize;
                 let Some(routed) = route(
                     &self.exchanges,

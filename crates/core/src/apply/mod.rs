@@ -2,10 +2,10 @@
 //!
 //! Each effect begins only when every check has passed, so that a [`Rejection`] leaves no trace.
 
-mod acts;
 mod admit_node;
 mod advance_job;
 mod attach_consumer;
+mod audit_entries;
 mod bootstrap;
 mod cancel_delayed;
 mod change_job;

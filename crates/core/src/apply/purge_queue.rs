@@ -5,7 +5,7 @@ use crate::command::PurgeQueue;
 use crate::data::group_name::split_group;
 use crate::data::outcome::{Outcome, PurgeRest};
 use crate::data::version::DEAD_LETTERS;
-use crate::queue::purge::Wanted;
+use crate::queue::purge::PurgeScope;
 use crate::state::State;
 
 impl State {
@@ -29,7 +29,7 @@ impl State {
         };
         let next = context.messages[queue.source].next_offset;
         let below = command.rest.map_or(next, |rest| rest.below);
-        let wanted = Wanted {
+        let wanted = PurgeScope {
             delayed: command.include_delayed,
             parked: command.include_parked && context.has(DEAD_LETTERS),
             ids: true,

@@ -9,7 +9,7 @@ impl State {
     pub(super) fn seek_group(&mut self, command: &SeekGroup) -> Answer {
         let outcome = self.preview_seek(&command.namespace, &command.name, command.to)?;
         let id = self.find_queue(&command.namespace, &command.name)?;
-        if let Outcome::Sought { offset, .. } = outcome
+        if let Outcome::PositionMoved { offset, .. } = outcome
             && let Some((queue, context)) = self.change(id)
         {
             queue.begin_seek(offset);

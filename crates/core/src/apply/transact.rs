@@ -1,12 +1,12 @@
 //! `Transact`.
 //!
-//! The state has no undo. So the settlements are foreseen (`delivery/foresee.rs`), the messages are judged against what these will leave,
+//! The state has no undo. So the settlements are foreseen (`delivery/preview.rs`), the messages are judged against what these will leave,
 //! and only then anything is done.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-use super::publish::{Coming, Outlook, Prospect, count_messages};
+use super::publish::{IncomingLoad, PendingEffects, PendingKeys, count_messages};
 use super::settle::is_in_bounds;
 use super::{Answer, check};
 use crate::command::{Settle, SettleKind, SettleRange, Transact};
@@ -15,7 +15,7 @@ use crate::data::id::Position;
 use crate::data::limits::TRANSACTION_SETTLEMENTS_MAX;
 use crate::data::outcome::{Outcome, Rejection, SettleException};
 use crate::data::version::TRANSACTIONS;
-use crate::delivery::foresee::Foresight;
+use crate::delivery::preview::SettlementPreview;
 use crate::state::State;
 use crate::state::namespace::Namespace;
 
@@ -47,8 +47,8 @@ impl State {
         let are_here = queues.all(|queue| *queue.namespace == *command.namespace);
         let must = "name only queues of the namespace";
         check(are_here, "settle.ranges", must)?;
-        let (prospect, settlements) = self.judge_settlements(namespace, &command.settle);
-        let judged = self.judge(namespace, at, &command.publish, headers, prospect);
+        let (pending, settlements) = self.judge_settlements(namespace, &command.settle);
+        let judged = self.judge(namespace, at, &command.publish, headers, pending);
         if !settlements.is_empty() || judged.has_refusal() {
             let items = judged.into_refused().collect();
             return Ok(Outcome::TransactionRefused { settlements, items });
@@ -69,11 +69,11 @@ impl State {
         &self,
         namespace: &Namespace,
         settle: &Settle,
-    ) -> (Prospect, Vec<SettleException>) {
-        let (mut foresight, mut wrong) = (Foresight::default(), Vec::new());
+    ) -> (PendingEffects, Vec<SettleException>) {
+        let (mut preview, mut wrong) = (SettlementPreview::default(), Vec::new());
         let (has_quota, mut acked_bytes) = (namespace.row.quota.max_bytes > 0, 0);
         for (range, place) in settle.ranges.iter().zip(0..) {
-            if let Err(status) = foresight.add(self, range) {
+            if let Err(status) = preview.add(self, range) {
                 wrong.push(SettleException {
                     range: place,
                     first_offset: range.first_offset,
@@ -84,12 +84,12 @@ impl State {
                 acked_bytes += self.bytes_freed_by(range);
             }
         }
-        let prospect = Prospect {
-            outlook: Outlook::after(self, &foresight),
-            coming: Coming::after(foresight.held),
+        let pending = PendingEffects {
+            pending_keys: PendingKeys::after(self, &preview),
+            incoming: IncomingLoad::after(preview.held),
             acked_bytes,
         };
-        (prospect, wrong)
+        (pending, wrong)
     }
 
     /// An ack in a group frees nothing: the stream keeps the message.

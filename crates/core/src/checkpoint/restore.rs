@@ -16,7 +16,7 @@ use crate::data::row::{
 };
 use crate::data::version::STATE_VERSION;
 use crate::exchanges::Exchange;
-use crate::group::line::Place;
+use crate::group::line::LinePosition;
 use crate::queue::Queue;
 use crate::state::State;
 use crate::state::namespace::Namespace;
@@ -474,7 +474,7 @@ fn put_session(state: &mut State, id: SessionId, session: Session) -> bool {
     if let Some(until) = session.row.grace_until {
         state.context.timers.insert((until, Timer::Grace(id)));
     }
-    if let Some(place) = Place::of(&session.row)
+    if let Some(place) = LinePosition::of(&session.row)
         && queue.group.line.insert(place, id).is_some()
     {
         return false;

@@ -87,17 +87,17 @@ pub struct CreateGroup {
 }
 
 /// Moves a consumer group. It finds the group as other commands do; another kind of queue is `InvalidField` for `name`. Then
-/// `PositionOutOfRange`. Answer: `Sought`. It is a use of the group.
+/// `PositionOutOfRange`. Answer: `PositionMoved`. It is a use of the group.
 ///
 /// The group has every message from the new position on ready, as if it had never been granted: without deliveries, failures or a history
 /// of this group. Of earlier ones it keeps only those that are parked. What it remembers of settlements, attempts and lapses stays.
 ///
 /// * `skipped` counts the kept messages before the position that were ready, leased or delayed. A leased one that is cut counts as `cut`.
 /// * `replayed` counts the messages from the position on that the group had in no state. A parked one is ready again without being counted.
-/// * The events are `Sought`, then `LeasesLost` by offset, then the hand-out. Nothing is traced. Consumers that get credit again join the
+/// * The events are `PositionMoved`, then `LeasesLost` by offset, then the hand-out. Nothing is traced. Consumers that get credit again join the
 ///   line in that order.
 ///
-/// If a seek takes several entries, each emits `Sought` before its part. Meanwhile the old leases are void: to settle one is
+/// If a seek takes several entries, each emits `PositionMoved` before its part. Meanwhile the old leases are void: to settle one is
 /// `LeaseLost`, and no message is given up because one ends.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SeekGroup {

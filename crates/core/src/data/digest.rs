@@ -167,7 +167,7 @@ impl Fold {
                 self.word(*messages);
                 self.word(*bindings);
             }
-            Outcome::Sought {
+            Outcome::PositionMoved {
                 offset,
                 previous,
                 replayed,
@@ -591,7 +591,7 @@ impl Fold {
                 self.word(4);
                 self.word(queue.0);
             }
-            Event::Sought { queue } => {
+            Event::PositionMoved { queue } => {
                 self.word(8);
                 self.word(queue.0);
             }

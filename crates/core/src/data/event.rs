@@ -76,7 +76,7 @@ pub enum Event {
         count: u64,
     },
     /// A consumer group is moved. The `LeasesLost` that follow for it are caused by this seek.
-    Sought {
+    PositionMoved {
         /// The group's incarnation.
         queue: QueueId,
     },

@@ -56,7 +56,7 @@ pub enum Outcome {
         rest: Option<PurgeRest>,
     },
     /// A consumer group was moved.
-    Sought {
+    PositionMoved {
         /// The group's new position.
         offset: Offset,
         /// Its oldest pending offset before the seek.

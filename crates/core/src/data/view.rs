@@ -256,7 +256,7 @@ pub enum BindingFilter<'a> {
 }
 
 /// A binding's place among all: its exchange, and its number there.
-pub type BindingPlace = (ExchangeId, u64);
+pub type BindingCursor = (ExchangeId, u64);
 
 /// The current state of an idempotent producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

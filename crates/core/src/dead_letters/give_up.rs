@@ -14,7 +14,7 @@ use crate::data::row::{ParkedRow, Run};
 use crate::data::settings::OnReject;
 use crate::data::trace::{Happened, MovedTo};
 use crate::data::version::{CAREFUL_DELIVERY, DEAD_LETTERS};
-use crate::group::failed::{Record, Standing};
+use crate::group::failed::{FailureStatus, Record};
 use crate::messages::store::MessageStore;
 use crate::queue::capacity::Held;
 use crate::queue::retry::LastLease;
@@ -54,10 +54,10 @@ impl Move {
     /// The failure record that a message keeps after this move.
     pub(crate) fn failures_after(self, before: Record) -> Option<Record> {
         match self {
-            Self::DeadLetter => Some(before.shown()?.with(Standing::Shown)),
+            Self::DeadLetter => Some(before.shown()?.with(FailureStatus::Shown)),
             Self::Redrive(JobId::NONE) => None,
-            Self::Redrive(_) => Some(before.shown()?.with(Standing::SetAside)),
-            Self::Undo => Some(before.with(Standing::Shown)),
+            Self::Redrive(_) => Some(before.shown()?.with(FailureStatus::SetAside)),
+            Self::Undo => Some(before.with(FailureStatus::Shown)),
         }
     }
 }
@@ -360,8 +360,8 @@ impl Queue {
         self.park(offset, row, context);
         self.change_failures(offset, offset.plus(1), context, |before| {
             match before.standing {
-                Standing::Failing => Some(before.with(Standing::Shown)),
-                Standing::Shown | Standing::SetAside => Some(before),
+                FailureStatus::Failing => Some(before.with(FailureStatus::Shown)),
+                FailureStatus::Shown | FailureStatus::SetAside => Some(before),
             }
         });
     }

@@ -75,7 +75,7 @@ impl State {
         };
         let parked = (queue.group.parked.len(), queue.group.parked.held_len());
         if queue.group.seeking().is_some() {
-            self.context.events.push(Event::Sought { queue: id });
+            self.context.events.push(Event::PositionMoved { queue: id });
             while self.context.sweep_left > 0 && self.end_void_leases(id).is_some() {}
         }
         let Some((queue, context)) = self.change(id) else {

@@ -5,7 +5,7 @@ use crate::state::State;
 
 /// Neighbouring leases of one range that can end together, otherwise than by an ack.
 #[derive(Clone, Copy)]
-pub(crate) struct Unfollowed {
+pub(crate) struct EndingLeases {
     /// Where their range begins.
     pub(crate) start: Offset,
     pub(crate) first: Offset,
@@ -14,7 +14,7 @@ pub(crate) struct Unfollowed {
     pub(crate) recalled: usize,
 }
 
-impl Unfollowed {
+impl EndingLeases {
     pub(crate) fn end(self) -> Offset {
         self.first.plus(self.count.into())
     }
@@ -34,7 +34,7 @@ impl State {
         from: Offset,
         end: Offset,
         owner: Option<Owner>,
-    ) -> Option<Unfollowed> {
+    ) -> Option<EndingLeases> {
         let queue = self.queues.get(&id).filter(|_| from < end)?;
         let leased = queue.group.leased_at_or_after(from);
         let (start, count) = leased.filter(|(start, _)| *start < end)?;
@@ -52,7 +52,7 @@ impl State {
         for at in &behind {
             self.recall(id, *at, owner);
         }
-        Some(Unfollowed {
+        Some(EndingLeases {
             start,
             first,
             count: saturating_u32(end.0 - first.0),

@@ -13,26 +13,26 @@ use crate::data::exchange::{BindingRule, HeaderMatch, Headers};
 /// The bindings of a headers exchange, indexed by the headers that they require.
 #[derive(Default)]
 pub(super) struct HeaderIndex {
-    wanted: BTreeMap<Box<[Wanted]>, Numbers>,
+    wanted: BTreeMap<Box<[HeaderHash]>, Numbers>,
 }
 
 /// A hash of a header's name and value. Lists of them are ascending.
-type Wanted = u64;
+type HeaderHash = u64;
 
-fn wanted(name: &str, value: Option<&[u8]>) -> Wanted {
+fn wanted(name: &str, value: Option<&[u8]>) -> HeaderHash {
     let name = digest::bytes(0, name.as_bytes());
     value.map_or(name, |value| digest::bytes(name, value))
 }
 
-fn ascending(all: impl Iterator<Item = Wanted>) -> Vec<Wanted> {
-    let mut all: Vec<Wanted> = all.collect();
+fn ascending(all: impl Iterator<Item = HeaderHash>) -> Vec<HeaderHash> {
+    let mut all: Vec<HeaderHash> = all.collect();
     all.sort_unstable();
     all.dedup();
     all
 }
 
 impl HeaderMatch {
-    fn wanted(&self) -> Wanted {
+    fn wanted(&self) -> HeaderHash {
         wanted(&self.name, self.value.as_deref())
     }
 
@@ -75,13 +75,13 @@ impl HeaderIndex {
     }
 
     /// Finds the bindings whose lists start with `begun` and continue only with headers that the message `has`.
-    fn follow(&self, begun: &mut Vec<Wanted>, mut has: &[Wanted], found: &mut Vec<u64>) {
+    fn follow(&self, begun: &mut Vec<HeaderHash>, mut has: &[HeaderHash], found: &mut Vec<u64>) {
         while let Some((next, rest)) = has.split_first() {
             has = rest;
             begun.push(*next);
             let mut lists = self
                 .wanted
-                .range::<[Wanted], _>((Included(begun.as_slice()), Unbounded))
+                .range::<[HeaderHash], _>((Included(begun.as_slice()), Unbounded))
                 .peekable();
             if let Some((_, numbers)) = lists.next_if(|(list, _)| list[..] == begun[..]) {
                 found.extend(numbers.iter().map(|(number, ())| *number));
@@ -99,7 +99,7 @@ impl HeaderIndex {
 
 impl BindingRule {
     /// The header lists under which the rule is indexed.
-    fn lists(&self) -> Vec<Box<[Wanted]>> {
+    fn lists(&self) -> Vec<Box<[HeaderHash]>> {
         let all = ascending(self.headers.iter().map(HeaderMatch::wanted));
         match self.any {
             true => all.chunks(1).map(Box::from).collect(),

@@ -6,7 +6,7 @@ use alloc::collections::BTreeMap;
 use core::ops::ControlFlow;
 
 use super::headers::HeaderIndex;
-use super::route::Asked;
+use super::route::LazyHeaders;
 use super::topic::PatternTree;
 use crate::collections::small_map::SmallMap;
 use crate::collections::tracked::Tracked;
@@ -72,7 +72,7 @@ impl BindingIndex {
         &self,
         all: &Tracked<u64, BindingRow>,
         key: &str,
-        headers: &mut Asked<'_>,
+        headers: &mut LazyHeaders<'_>,
         tell: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> ControlFlow<()> {
         match self {
@@ -161,7 +161,7 @@ mod tests {
                     vec![(name, value.unwrap())]
                 };
                 let mut taking = Vec::new();
-                let mut headers = Asked::new(&read);
+                let mut headers = LazyHeaders::new(&read);
                 let (index, all) = (&exchange.index, &exchange.bindings);
                 let told = index.each(all, &key(customer), &mut headers, &mut |number| {
                     taking.push(number);

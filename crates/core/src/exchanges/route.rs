@@ -11,12 +11,12 @@ use crate::data::id::{ExchangeId, QueueId};
 use crate::data::row::RouteTarget;
 
 /// The headers of one message, read when they are asked for.
-pub(crate) struct Asked<'a> {
+pub(crate) struct LazyHeaders<'a> {
     read: &'a dyn Fn() -> Headers,
     known: Option<Headers>,
 }
 
-impl<'a> Asked<'a> {
+impl<'a> LazyHeaders<'a> {
     pub(crate) fn new(read: &'a dyn Fn() -> Headers) -> Self {
         Self { read, known: None }
     }
@@ -45,7 +45,7 @@ impl Exchange {
     fn each_match(
         &self,
         key: &str,
-        headers: &mut Asked<'_>,
+        headers: &mut LazyHeaders<'_>,
         tell: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> ControlFlow<()> {
         self.index.each(&self.bindings, key, headers, tell)
@@ -59,7 +59,7 @@ pub(crate) fn route(
     exchanges: &Tracked<ExchangeId, Exchange>,
     from: ExchangeId,
     key: &str,
-    headers: &mut Asked<'_>,
+    headers: &mut LazyHeaders<'_>,
     hops_max: usize,
     mut note: impl FnMut(ExchangeId, Option<u64>),
 ) -> Option<Routed> {

@@ -17,12 +17,12 @@ pub(crate) struct Cursor {
     /// The messages that were corrected for this group, each a run of one: see `queue/corrections.rs`.
     pub(crate) corrections: Tracked<Offset, Run>,
     /// The keys under which the stream's indexes list this group.
-    pub(crate) listed: Listed,
+    pub(crate) listed: ReaderIndexEntry,
 }
 
 /// What a stream must do for a group. It follows from the rows.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Listed {
+pub(crate) struct ReaderIndexEntry {
     /// A consumer has credit: wake the group when the stream's end is beyond this offset.
     pub(crate) waits_at: Option<Offset>,
     /// The group's first exception that is not cut yet: sweep the group when this offset is cut.
@@ -37,7 +37,7 @@ impl Cursor {
             row,
             histories: Tracked::new(),
             corrections: Tracked::new(),
-            listed: Listed::default(),
+            listed: ReaderIndexEntry::default(),
         }
     }
 }

@@ -13,7 +13,7 @@ use crate::data::limits::REASON_ID_MAX;
 #[derive(Default)]
 pub(crate) struct Failed {
     pub(crate) records: Spans<Record>,
-    /// The messages that are [`Standing::Failing`]. This set is not stored.
+    /// The messages that are [`FailureStatus::Failing`]. This set is not stored.
     failing: Spans<()>,
 }
 
@@ -23,14 +23,14 @@ pub(crate) struct Record {
     pub(crate) count: u32,
     pub(crate) kind: FailureKind,
     pub(crate) reason: Option<ReasonId>,
-    pub(crate) standing: Standing,
+    pub(crate) standing: FailureStatus,
     /// How many of its deliveries in this queue were unanswered, below 255. None if all count as such, as they did before version 4.
     pub(crate) unanswered: Option<u8>,
 }
 
 /// What its failures mean for a message.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub(crate) enum FailureStatus {
     /// The failures are shown.
     Shown,
     /// The failures are shown, and the queue counts the message as failing.
@@ -119,7 +119,7 @@ impl Failed {
     /// Builds what is derived from the rows. False if they name a reason that is not there.
     pub(crate) fn derive(&mut self, reasons: &mut Reasons) -> bool {
         self.records.iter().all(|(first, span)| {
-            if span.value.standing == Standing::Failing {
+            if span.value.standing == FailureStatus::Failing {
                 self.failing.insert(first, span.count, ());
             }
             reasons.hold(span.value.reason, span.count)
@@ -137,14 +137,14 @@ impl Failed {
 
     fn remove(&mut self, first: Offset, end: Offset, record: Record) {
         self.records.remove(first, end);
-        if record.standing == Standing::Failing {
+        if record.standing == FailureStatus::Failing {
             self.failing.remove(first, end);
         }
     }
 
     fn insert(&mut self, first: Offset, count: u64, record: Record) {
         self.records.insert(first, count, record);
-        if record.standing == Standing::Failing {
+        if record.standing == FailureStatus::Failing {
             self.failing.insert(first, count, ());
         }
     }
@@ -153,7 +153,7 @@ impl Failed {
 impl Record {
     /// None if it is set aside.
     pub(crate) fn shown(self) -> Option<Self> {
-        (self.standing != Standing::SetAside).then_some(self)
+        (self.standing != FailureStatus::SetAside).then_some(self)
     }
 
     /// How many of a message's deliveries in this queue were unanswered. The record may be older than a move or a redrive.
@@ -162,7 +162,7 @@ impl Record {
             .map_or(deliveries, |count| deliveries.min(count.into()))
     }
 
-    pub(crate) fn with(self, standing: Standing) -> Self {
+    pub(crate) fn with(self, standing: FailureStatus) -> Self {
         Self { standing, ..self }
     }
 }
@@ -183,9 +183,9 @@ impl Value for Record {
             FailureKind::ConsumerLost => 3,
         };
         let standing = match self.standing {
-            Standing::Shown => 0,
-            Standing::Failing => 1,
-            Standing::SetAside => 2,
+            FailureStatus::Shown => 0,
+            FailureStatus::Failing => 1,
+            FailureStatus::SetAside => 2,
         };
         let reason = u64::from(self.reason.map_or(0, |id| id.0));
         kind | standing << STANDING_SHIFT
@@ -208,9 +208,9 @@ impl Value for Record {
             unanswered: ((word >> UNANSWERED_SHIFT) as u8).checked_sub(1),
             reason: (reason > 0).then_some(ReasonId(reason)),
             standing: match word >> STANDING_SHIFT & 3 {
-                0 => Standing::Shown,
-                1 => Standing::Failing,
-                2 => Standing::SetAside,
+                0 => FailureStatus::Shown,
+                1 => FailureStatus::Failing,
+                2 => FailureStatus::SetAside,
                 _ => return None,
             },
         };

@@ -23,13 +23,13 @@ const PART_SHIFT: u32 = 62;
 
 /// A consumer's place in line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Place {
+pub(crate) struct LinePosition {
     part: u8,
     priority: Reverse<i32>,
     turn: u64,
 }
 
-impl Place {
+impl LinePosition {
     /// None while a consumer is not in line.
     pub(crate) fn of(row: &SessionRow) -> Option<Self> {
         let turn = row.turn?;
@@ -69,7 +69,7 @@ impl ConsumerGroup {
             };
             session.row.turn = Some(self.next_turn | u64::from(part) << PART_SHIFT);
             self.next_turn = self.next_turn.saturating_add(1);
-            if let Some(place) = Place::of(&session.row) {
+            if let Some(place) = LinePosition::of(&session.row) {
                 self.line.insert(place, id);
             }
         }
@@ -85,7 +85,7 @@ impl ConsumerGroup {
             self.keep_none_free(context);
         }
         let session = context.sessions.get_mut(&id)?;
-        if let Some(place) = Place::of(&session.row) {
+        if let Some(place) = LinePosition::of(&session.row) {
             self.line.remove(&place);
             session.row.turn = None;
         }
@@ -95,7 +95,7 @@ impl ConsumerGroup {
     /// The consumers in line, in order, except those that get nothing for now.
     pub(crate) fn in_line(&self) -> impl Iterator<Item = SessionId> {
         let parts = [TAKERS, LATE].into_iter();
-        let places = parts.flat_map(|part| self.line.range(Place::all_of(part)));
+        let places = parts.flat_map(|part| self.line.range(LinePosition::all_of(part)));
         places.map(|(_, id)| *id)
     }
 
@@ -104,14 +104,14 @@ impl ConsumerGroup {
         let places = match self.active.as_deref() {
             Some(active) => {
                 let session = context.sessions.get(active);
-                let place = session.and_then(|session| Place::of(&session.row));
+                let place = session.and_then(|session| LinePosition::of(&session.row));
                 let place = place.filter(|place| place.part != RESTING);
                 place.map(|place| place..=place)
             }
             None => {
                 let first = self.line.first_key_value();
                 let is_late = first.is_some_and(|(first, _)| first.part == LATE);
-                Some(Place::all_of(if is_late { LATE } else { TAKERS }))
+                Some(LinePosition::all_of(if is_late { LATE } else { TAKERS }))
             }
         };
         let found = places.map(|places| self.line.range(places));
@@ -123,7 +123,7 @@ impl ConsumerGroup {
         if self.active.is_some() {
             return 0;
         }
-        let behind_equals = Place {
+        let behind_equals = LinePosition {
             part: TAKERS,
             priority: Reverse(priority),
             turn: u64::MAX,

@@ -35,7 +35,7 @@ use crate::data::row::{Allowance, AttemptRow, Lapse, LeaseRow, QueueRow};
 use crate::group::cursor::Cursor;
 use crate::group::failed::Failed;
 use crate::group::keys::Keys;
-use crate::group::line::Place;
+use crate::group::line::LinePosition;
 use crate::group::parked::Parked;
 use crate::group::ready::Ready;
 
@@ -70,7 +70,7 @@ pub(crate) struct ConsumerGroup {
     pub(crate) attempts: Tracked<u64, AttemptRow>,
     pub(crate) attempts_by_id: OnDemand<BTreeMap<Vec<u8>, u64>>,
     /// Consumers that can take messages, in the order in which they get some.
-    pub(crate) line: OnDemand<BTreeMap<Place, SessionId>>,
+    pub(crate) line: OnDemand<BTreeMap<LinePosition, SessionId>>,
     /// The next turn is that of messages which are granted alone: see `turns`.
     pub(crate) alone_next: bool,
     /// Boxed, like the next fields, because few queues have them.

@@ -8,7 +8,7 @@ use crate::data::id::ExchangeId;
 use crate::data::limits::{ROUTE_HOPS_MAX, ROUTE_HOPS_TOLD_MAX};
 use crate::data::outcome::Rejection;
 use crate::data::row::{BindingRow, RouteTarget};
-use crate::exchanges::{Asked, route};
+use crate::exchanges::{LazyHeaders, route};
 use crate::state::State;
 
 impl State {
@@ -39,7 +39,7 @@ impl State {
             &self.exchanges,
             from,
             key,
-            &mut Asked::new(&read),
+            &mut LazyHeaders::new(&read),
             ROUTE_HOPS_MAX,
             note,
         );

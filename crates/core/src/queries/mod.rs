@@ -23,7 +23,7 @@ use crate::data::job::{JobPlace, JobRow};
 use crate::data::row::{NodeRow, RouteTarget};
 use crate::data::tls::TlsRule;
 use crate::data::view::{
-    BindingFilter, BindingPlace, ExchangeView, MessageState, NamedProducer, Peeked, ProducerView,
+    BindingCursor, BindingFilter, ExchangeView, MessageState, NamedProducer, Peeked, ProducerView,
     QueueView, SessionView,
 };
 use crate::state::State;
@@ -157,8 +157,8 @@ impl State {
         &'a self,
         namespace: &'a str,
         filter: BindingFilter<'_>,
-        from: BindingPlace,
-    ) -> impl Iterator<Item = (BindingPlace, Binding)> + 'a {
+        from: BindingCursor,
+    ) -> impl Iterator<Item = (BindingCursor, Binding)> + 'a {
         let exchange = |name: &str| self.find_exchange(namespace, name).ok();
         let to = match filter {
             BindingFilter::ToQueue(name) => {

@@ -7,7 +7,7 @@ use crate::data::limits::FAILING_DELIVERIES_MIN;
 use crate::data::trace::{Happened, ReasonAt};
 use crate::data::version::{FAILURES, ISOLATION_AFTER_SILENCE};
 use crate::data::view::FailingView;
-use crate::group::failed::{Record, Standing};
+use crate::group::failed::{FailureStatus, Record};
 use crate::queue::Queue;
 
 /// How a delivery failed, and what its consumer said.
@@ -123,10 +123,10 @@ impl Delivery {
             .filter(|few| unanswered < count && *few < u8::MAX)
     }
 
-    fn standing(self) -> Standing {
+    fn standing(self) -> FailureStatus {
         match self {
-            Self::Retried(FAILING_DELIVERIES_MIN..) | Self::Spared(_) => Standing::Failing,
-            Self::Retried(_) | Self::Last(_) | Self::Ended => Standing::Shown,
+            Self::Retried(FAILING_DELIVERIES_MIN..) | Self::Spared(_) => FailureStatus::Failing,
+            Self::Retried(_) | Self::Last(_) | Self::Ended => FailureStatus::Shown,
         }
     }
 }

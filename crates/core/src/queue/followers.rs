@@ -14,7 +14,7 @@ use crate::queue::Queue;
 use crate::queue::credit::Credit;
 
 /// What the holder of a head can get of its line.
-enum Behind {
+enum AvailableFollowers {
     /// Nothing, until the line changes.
     Nothing,
     /// Nothing, for the next message is granted alone. A change of the settings may end that.
@@ -76,12 +76,12 @@ impl Queue {
             let mut credit = Credit::of_consumer(Turn::OF_FOLLOWERS, session);
             self.limit_turn(&mut credit, context);
             let followers = match self.behind(head, session.row.key_prefetch, context) {
-                Behind::Next(followers) => followers,
-                Behind::Nothing => {
+                AvailableFollowers::Next(followers) => followers,
+                AvailableFollowers::Nothing => {
                     self.group.keys.close(id, head, head.plus(1));
                     continue;
                 }
-                Behind::Worn => {
+                AvailableFollowers::Worn => {
                     from = head.plus(1);
                     continue;
                 }
@@ -120,7 +120,9 @@ impl Queue {
         let mut grants = Vec::new();
         for granted in heads.iter().filter(|_| key_prefetch > 1) {
             for head in (0..granted.count).map(|k| granted.first_offset.plus(k.into())) {
-                while let Behind::Next(followers) = self.behind(head, key_prefetch, context) {
+                while let AvailableFollowers::Next(followers) =
+                    self.behind(head, key_prefetch, context)
+                {
                     match self.grant_followers(followers, credit, granted.deadline, None, context) {
                         Some(grant) => grants.push(grant),
                         None => return grants,
@@ -132,9 +134,14 @@ impl Queue {
     }
 
     /// `head` is leased.
-    fn behind(&self, head: Offset, key_prefetch: u32, context: &ApplyContext) -> Behind {
+    fn behind(
+        &self,
+        head: Offset,
+        key_prefetch: u32,
+        context: &ApplyContext,
+    ) -> AvailableFollowers {
         let Some(key) = self.key_of(&context.messages, head) else {
-            return Behind::Nothing;
+            return AvailableFollowers::Nothing;
         };
         let (keys, leased) = (&self.group.keys, self.leased_followers(key));
         let room = u64::from(key_prefetch).saturating_sub(1 + leased as u64);
@@ -144,15 +151,15 @@ impl Queue {
         };
         let next = next.filter(|(first, _)| room > 0 && self.expired_at(*first, context) == 0);
         let Some((first, count)) = next else {
-            return Behind::Nothing;
+            return AvailableFollowers::Nothing;
         };
         let deliveries = self.group.returned.get(first).unwrap_or(0);
         let (alone, end) = self.isolation(first, first.plus(count), deliveries, context);
         if alone {
-            return Behind::Worn;
+            return AvailableFollowers::Worn;
         }
         let count = room.min(end.0 - first.0);
-        Behind::Next(Followers { key, first, count })
+        AvailableFollowers::Next(Followers { key, first, count })
     }
 
     /// How many followers of a key are leased. They are its first ones.

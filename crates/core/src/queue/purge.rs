@@ -11,7 +11,7 @@ use crate::queue::Queue;
 
 /// What is removed besides ready messages.
 #[derive(Clone, Copy)]
-pub(crate) struct Wanted {
+pub(crate) struct PurgeScope {
     pub(crate) delayed: bool,
     pub(crate) parked: bool,
     /// The deduplication ids of the messages. A queue that is deleted loses all at once.
@@ -21,7 +21,7 @@ pub(crate) struct Wanted {
 impl Queue {
     /// Removes messages that are not in flight, up to one command's limit. Returns how many, and whether that was all.
     pub(crate) fn purge_all(&mut self, context: &mut ApplyContext) -> (u64, bool) {
-        let wanted = Wanted {
+        let wanted = PurgeScope {
             delayed: true,
             parked: true,
             ids: false,
@@ -36,7 +36,7 @@ impl Queue {
     pub(crate) fn purge(
         &mut self,
         below: Offset,
-        wanted: Wanted,
+        wanted: PurgeScope,
         context: &mut ApplyContext,
     ) -> (u64, bool) {
         let mut messages: u64 = 0;
@@ -96,7 +96,7 @@ impl Queue {
 
 impl ConsumerGroup {
     /// The first neighbours below an offset that a purge removes.
-    fn purgeable(&self, below: Offset, wanted: Wanted) -> Option<(Offset, u64)> {
+    fn purgeable(&self, below: Offset, wanted: PurgeScope) -> Option<(Offset, u64)> {
         let cut = |(first, count): (Offset, u64)| {
             let there = below.0.checked_sub(first.0)?;
             (there > 0).then_some((first, count.min(there)))

@@ -20,7 +20,7 @@ impl Queue {
         let before = below(to);
         let all = group.messages() + (stream.next_offset.0 - cursor.seen_end.0);
         let not_done = all - before - group.parked.len_below(to);
-        Some(Outcome::Sought {
+        Some(Outcome::PositionMoved {
             offset: to,
             previous: view.oldest_pending_offset,
             replayed: stream.next_offset.0 - to.0 - not_done,

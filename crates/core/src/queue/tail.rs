@@ -8,7 +8,7 @@ use crate::data::id::Offset;
 use crate::data::limits::PRIORITY_DEFAULT;
 use crate::data::row::{Counters, CursorRow};
 use crate::data::view::GroupView;
-use crate::group::cursor::Listed;
+use crate::group::cursor::ReaderIndexEntry;
 use crate::messages::Messages;
 use crate::messages::store::MessageStore;
 use crate::queue::Queue;
@@ -18,13 +18,13 @@ const EMPTY_GROUP_EFFORT: u64 = 5;
 
 /// What happened in a stream since a group caught up.
 #[derive(Clone, Copy, Default)]
-struct Unbooked {
+struct StreamDelta {
     published: u64,
     /// How many messages of the group's tail were cut, including new ones.
     cut: u64,
 }
 
-impl Unbooked {
+impl StreamDelta {
     fn of(cursor: &CursorRow, stream: &Messages) -> Self {
         Self {
             published: stream.next_offset.0.saturating_sub(cursor.seen_end.0),
@@ -56,7 +56,7 @@ impl Queue {
             return;
         };
         let (row, stream) = (&mut cursor.row, &store[self.source]);
-        let (unbooked, ready) = (Unbooked::of(row, stream), &mut self.group.ready);
+        let (unbooked, ready) = (StreamDelta::of(row, stream), &mut self.group.ready);
         if unbooked.published > 0 {
             ready.put(row.seen_end, unbooked.published, PRIORITY_DEFAULT, false);
             row.seen_end = stream.next_offset;
@@ -68,10 +68,10 @@ impl Queue {
         unbooked.add_to(&mut self.counters);
     }
 
-    fn unbooked(&self, store: &MessageStore) -> Unbooked {
+    fn unbooked(&self, store: &MessageStore) -> StreamDelta {
         let cursor = self.group.cursor.as_deref();
-        cursor.map_or_else(Unbooked::default, |cursor| {
-            Unbooked::of(&cursor.row, &store[self.source])
+        cursor.map_or_else(StreamDelta::default, |cursor| {
+            StreamDelta::of(&cursor.row, &store[self.source])
         })
     }
 
@@ -84,7 +84,7 @@ impl Queue {
 
     /// How many messages are ready, as if it had caught up.
     pub(crate) fn ready_count(&self, store: &MessageStore) -> u64 {
-        let Unbooked { published, cut } = self.unbooked(store);
+        let StreamDelta { published, cut } = self.unbooked(store);
         let ready = self.group.ready.len().saturating_add(published);
         ready.saturating_sub(cut)
     }
@@ -160,11 +160,11 @@ impl Queue {
     }
 
     /// What its stream must do for it now; none unless it is a group.
-    pub(crate) fn needs(&self) -> Option<Listed> {
+    pub(crate) fn needs(&self) -> Option<ReaderIndexEntry> {
         let (cursor, group) = (self.group.cursor_row()?, &self.group);
         let waits = !group.line.is_empty() && !self.settings.paused;
         let exception = group.exception_at_or_after(cursor.cut_below);
-        Some(Listed {
+        Some(ReaderIndexEntry {
             waits_at: waits.then_some(cursor.seen_end),
             exception: exception.map(|(first, _)| first),
             seeks: cursor.seeking.is_some(),

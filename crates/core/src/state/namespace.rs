@@ -10,7 +10,7 @@ use crate::data::id::{ExchangeId, ProducerId, QueueId};
 use crate::data::outcome::Rejection;
 use crate::data::row::{BindingRow, NamespaceRow, RouteTarget};
 use crate::data::version::STREAMS;
-use crate::data::view::BindingPlace;
+use crate::data::view::BindingCursor;
 use crate::messages::meters::Meter;
 use crate::messages::store::Source;
 use crate::state::State;
@@ -138,7 +138,7 @@ impl State {
         &self,
         namespace: &str,
         binding: &Binding,
-    ) -> Result<BindingPlace, Rejection> {
+    ) -> Result<BindingCursor, Rejection> {
         let id = self.find_exchange(namespace, &binding.exchange)?;
         let binding = self.binding_row(namespace, binding)?;
         let exchange = self.exchanges.get(&id);

@@ -5,12 +5,12 @@
 use alloc::collections::BTreeSet;
 
 use crate::data::id::{Offset, QueueId};
-use crate::group::cursor::Listed;
+use crate::group::cursor::ReaderIndexEntry;
 use crate::messages::Messages;
 use crate::messages::store::Source;
 use crate::state::State;
 
-/// The groups of one stream, which has at least one. [`Listed`] explains the indexes.
+/// The groups of one stream, which has at least one. [`ReaderIndexEntry`] explains the indexes.
 #[derive(Default)]
 pub(crate) struct Readers {
     /// The group that has waited longest comes first.
@@ -37,7 +37,7 @@ impl Readers {
         self.to_sweep(stream).is_some() || self.to_wake(stream).next().is_some()
     }
 
-    fn relist(&mut self, id: QueueId, before: Listed, now: Listed) {
+    fn relist(&mut self, id: QueueId, before: ReaderIndexEntry, now: ReaderIndexEntry) {
         let relist = |index: &mut BTreeSet<_>, before: Option<Offset>, now: Option<Offset>| {
             if before != now {
                 if let Some(before) = before {
@@ -84,11 +84,11 @@ impl State {
     }
 
     /// A group is gone.
-    pub(crate) fn unlist_group(&mut self, kept: Source, id: QueueId, listed: Listed) {
+    pub(crate) fn unlist_group(&mut self, kept: Source, id: QueueId, listed: ReaderIndexEntry) {
         let kept = &mut self.context.messages[kept];
         if let (Some(readers), Some(stream)) = (self.readers.get_mut(&kept.owner), &mut kept.stream)
         {
-            readers.relist(id, listed, Listed::default());
+            readers.relist(id, listed, ReaderIndexEntry::default());
             stream.groups -= 1;
             self.group_count -= 1;
             if stream.groups == 0 {

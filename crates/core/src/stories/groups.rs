@@ -37,7 +37,7 @@ pub(super) fn delete(queue: &str) -> Command {
 }
 
 fn sought(offset: u64, previous: u64, replayed: u64, skipped: u64) -> Outcome {
-    Outcome::Sought {
+    Outcome::PositionMoved {
         offset: Offset(offset),
         previous: Offset(previous),
         replayed,

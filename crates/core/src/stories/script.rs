@@ -510,7 +510,7 @@ fn event_in_words(event: &Event) -> String {
             format!("s{session} leaves connection {}", from.connection)
         }
         Event::Ready { queue } => format!("q{queue} ready"),
-        Event::Sought { queue } => format!("q{queue} sought"),
+        Event::PositionMoved { queue } => format!("q{queue} sought"),
         Event::GivenUp {
             queue,
             count,

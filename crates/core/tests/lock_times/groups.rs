@@ -194,7 +194,7 @@ fn many_leases() {
     lease_every_other(&mut bench);
     bench.look(&name(0));
     let (half, quarter) = (size() / 2, size() / 4);
-    let sought = Outcome::Sought {
+    let sought = Outcome::PositionMoved {
         offset: Offset(half),
         previous: Offset(0),
         replayed: quarter,

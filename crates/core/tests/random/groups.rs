@@ -6,7 +6,7 @@ use ticketrail_core::*;
 
 /// What a run with streams must have reached.
 pub(crate) const WANTED: &str = "
-    outcome Sought, event Sought, rejected GroupNotFound, rejected GroupRequired, rejected NotAStream,
+    outcome PositionMoved, event PositionMoved, rejected GroupNotFound, rejected GroupRequired, rejected NotAStream,
     rejected PositionOutOfRange, row KeptRuns, row KeptDeaths, row KeptExpirySpans, row KeptKeySpans, row AsideSpans, row Held,
     group cut, group replayed, group skipped, group expired, group dead letter, group parked, group redriven,
     group moved, group holds what is cut";
@@ -72,13 +72,13 @@ impl Ledger {
 
     fn note(&mut self, applied: &EntryEffects, at: &str) {
         let mut answers = applied.outcomes.iter().filter_map(|outcome| match outcome {
-            Outcome::Sought {
+            Outcome::PositionMoved {
                 replayed, skipped, ..
             } => Some((replayed, skipped)),
             _ => None,
         });
         for event in &applied.events {
-            if let Event::Sought { queue } = event {
+            if let Event::PositionMoved { queue } = event {
                 let (replayed, skipped) = answers.next().expect("each seek is answered");
                 let sum = self.sought.entry(*queue).or_default();
                 *sum = (sum.0 + replayed, sum.1 + skipped);

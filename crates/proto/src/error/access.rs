@@ -13,7 +13,7 @@ const HOW_TO_LOG_IN: &str =
 
 /// A right that a caller needs, and the object that it needs it on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Wanted<'a> {
+pub struct RequiredRight<'a> {
     /// The right.
     pub right: Right,
     /// The namespace, spelled out.
@@ -24,7 +24,7 @@ pub struct Wanted<'a> {
     pub group: &'a str,
 }
 
-impl Wanted<'_> {
+impl RequiredRight<'_> {
     /// The words that follow "may not" in the error message.
     fn deed(&self) -> String {
         if self.right.is_cluster_wide() {
@@ -82,7 +82,7 @@ impl Wanted<'_> {
 impl Problem {
     /// A user who has logged in lacks a right.
     #[must_use]
-    pub fn not_allowed(user: &str, wanted: Wanted<'_>) -> Self {
+    pub fn not_allowed(user: &str, wanted: RequiredRight<'_>) -> Self {
         let (deed, command) = (wanted.deed(), wanted.command(user));
         let message =
             format!("user `{user}` may not {deed}; an administrator can allow it: {command}");
@@ -91,7 +91,7 @@ impl Problem {
 
     /// `anonymous` lacks this right, or has none at all. `remark` says why the client's certificate is no login.
     #[must_use]
-    pub fn login_missing(wanted: Option<Wanted<'_>>, remark: Option<&str>) -> Self {
+    pub fn login_missing(wanted: Option<RequiredRight<'_>>, remark: Option<&str>) -> Self {
         let lacks = match wanted {
             Some(wanted) => format!("a client without a login may not {}", wanted.deed()),
             None => "this cluster needs a login".to_owned(),
@@ -274,7 +274,7 @@ mod tests {
     use super::*;
 
     fn refusal(right: Right, [namespace, name, group]: [&str; 3]) -> String {
-        let wanted = Wanted {
+        let wanted = RequiredRight {
             right,
             namespace,
             name,
@@ -312,7 +312,7 @@ mod tests {
 
     #[test]
     fn the_refusal_of_a_declaration_names_watch_before_the_way_out() {
-        let wanted = Wanted {
+        let wanted = RequiredRight {
             right: Right::Configure,
             namespace: "default",
             name: "a",

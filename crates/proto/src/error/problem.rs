@@ -21,11 +21,11 @@ const FURTHER_BYTES_MAX: usize = 2_048;
 /// A refusal on its way to a client, independent of whether it refuses a call or one item. It becomes
 /// a [`Status`] or a [`Refusal`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Problem(Box<Facts>);
+pub struct Problem(Box<ProblemData>);
 
 /// Boxed, so that a `Result` that nearly always is `Ok` stays small.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Facts {
+struct ProblemData {
     reason: Reason,
     message: String,
     metadata: BTreeMap<String, String>,
@@ -39,7 +39,7 @@ struct Facts {
     own_details: Vec<u8>,
 }
 
-impl Facts {
+impl ProblemData {
     /// The field that the problem is about, and what is wrong with it.
     fn wrong(&self) -> Option<(String, String)> {
         let named = || Some((self.metadata.get("field")?.clone(), self.message.clone()));
@@ -51,7 +51,7 @@ impl Problem {
     /// A problem; `message` names the thing and says what to do.
     #[must_use]
     pub fn new(reason: Reason, message: impl Into<String>) -> Self {
-        Self(Box::new(Facts {
+        Self(Box::new(ProblemData {
             reason,
             message: message.into(),
             metadata: BTreeMap::new(),

@@ -19,7 +19,7 @@ const SETTLEMENTS: &str = "settlements";
 const ITEMS: &str = "items";
 
 /// A refused item of a transaction.
-struct Named {
+struct RefusedPart {
     /// The field of the request that contains the item.
     list: &'static str,
     index: u32,
@@ -35,7 +35,7 @@ impl Problem {
     pub fn transaction_refused(settlements: Vec<(u32, Self)>, items: Vec<(u32, Self)>) -> Self {
         let refused = settlements.len() + items.len();
         let wait = common_wait(settlements.iter().chain(&items).map(|(_, problem)| problem));
-        let named: Vec<Named> = first_of(SETTLEMENTS, settlements)
+        let named: Vec<RefusedPart> = first_of(SETTLEMENTS, settlements)
             .chain(first_of(ITEMS, items))
             .collect();
         let mut explained = by_interest(&named);
@@ -92,9 +92,9 @@ impl Problem {
     }
 }
 
-fn first_of(list: &'static str, all: Vec<(u32, Problem)>) -> impl Iterator<Item = Named> {
+fn first_of(list: &'static str, all: Vec<(u32, Problem)>) -> impl Iterator<Item = RefusedPart> {
     let first = all.into_iter().take(NAMED_MAX);
-    first.map(move |(index, problem)| Named {
+    first.map(move |(index, problem)| RefusedPart {
         list,
         index,
         problem,
@@ -112,7 +112,7 @@ fn common_wait<'a>(mut problems: impl Iterator<Item = &'a Problem>) -> Option<Du
 }
 
 /// The indexes of `named`: the first item of each reason first, then the others.
-fn by_interest(named: &[Named]) -> Vec<usize> {
+fn by_interest(named: &[RefusedPart]) -> Vec<usize> {
     let mut places: Vec<usize> = (0..named.len()).collect();
     places.sort_by_key(|place| {
         let reason = named[*place].problem.reason();
@@ -125,7 +125,7 @@ fn by_interest(named: &[Named]) -> Vec<usize> {
 
 /// Builds a refusal in which the items at the indexes `explained` have their error messages.
 fn refusal(
-    named: &[Named],
+    named: &[RefusedPart],
     explained: &[usize],
     refused: usize,
     wait: Option<Duration>,
@@ -155,7 +155,7 @@ fn refusal(
 }
 
 /// Items with the same reason and sentence are named together.
-fn in_words(named: &[Named], explained: &[usize]) -> String {
+fn in_words(named: &[RefusedPart], explained: &[usize]) -> String {
     let mut groups: Vec<(String, String)> = Vec::new();
     for item in named {
         let problem = &item.problem;
@@ -179,12 +179,12 @@ fn in_words(named: &[Named], explained: &[usize]) -> String {
     groups.join("; ")
 }
 
-fn details(named: &[Named], explained: &[usize], list: &str) -> Vec<RefusedItem> {
+fn details(named: &[RefusedPart], explained: &[usize], list: &str) -> Vec<RefusedItem> {
     let own = named
         .iter()
         .enumerate()
         .filter(|(_, item)| item.list == list);
-    let detail = |(place, item): (usize, &Named)| {
+    let detail = |(place, item): (usize, &RefusedPart)| {
         let problem = match explained.contains(&place) {
             true => item.problem.clone(),
             false => Problem::new(item.problem.reason(), ""),

@@ -3,7 +3,7 @@ use prost::Message as _;
 
 use super::entry::check_version;
 use super::error::DecodeError;
-use super::kept::{KEPT, decode_kept};
+use super::kept_bodies::{KEPT, decode_kept};
 use super::message::correction_of;
 use crate::store;
 use crate::store::command::Kind;

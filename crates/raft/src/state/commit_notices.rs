@@ -112,7 +112,7 @@ fn owner(event: &Event) -> Option<NodeId> {
         Event::SessionMoved { from, .. } => Some(from.node),
         Event::Ready { .. }
         | Event::GivenUp { .. }
-        | Event::Sought { .. }
+        | Event::PositionMoved { .. }
         | Event::RemovedUnused { .. }
         | Event::QueueDeleted { .. } => None,
     }

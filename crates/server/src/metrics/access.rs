@@ -4,12 +4,12 @@ use hyper::header::{AUTHORIZATION, HeaderMap, USER_AGENT};
 use ticketrail_broker::{Broker, OpenTo};
 use ticketrail_core::Right;
 use ticketrail_gateway::access::{Login, Presented};
-use ticketrail_proto::error::{Problem, Reason, Wanted};
+use ticketrail_proto::error::{Problem, Reason, RequiredRight};
 use tokio::time::Instant;
 
 use crate::limits;
 
-const ALL: Wanted<'static> = Wanted {
+const ALL: RequiredRight<'static> = RequiredRight {
     right: Right::Watch,
     namespace: "*",
     name: "*",

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ticketrail_core::view::KeyView;
 use ticketrail_core::{KeyHash, QueueView};
 
-use super::super::state::{Queue, Standing};
+use super::super::state::{Phase, Queue};
 use super::{Difference, Pair, equal, equal_in};
 
 /// How many at a time, as somebody who turns pages.
@@ -72,8 +72,8 @@ impl Pair {
 
 fn key_view(queue: &Queue, key: KeyHash) -> KeyView {
     let line = queue.line_of(key);
-    let parked_at = match line[0].standing {
-        Standing::Parked { at, .. } => Some(at),
+    let parked_at = match line[0].phase {
+        Phase::Parked { at, .. } => Some(at),
         _ => None,
     };
     let waiting = line[1..].iter().filter(|m| m.is_aside());

@@ -2,14 +2,14 @@
 
 use ticketrail_core::exchange::{MessageHeaders, RouteStep};
 use ticketrail_core::outcome::{Outcome, Rejection};
-use ticketrail_core::view::{BindingFilter, BindingPlace};
+use ticketrail_core::view::{BindingCursor, BindingFilter};
 use ticketrail_core::{Binding, Destination, ExchangeId, ExchangeSettings};
 
 use super::super::headers::DrawnHeaders;
 use super::super::state::Exchange;
 use super::{Difference, Pair, equal, equal_in};
 
-const FIRST: BindingPlace = (ExchangeId(0), 0);
+const FIRST: BindingCursor = (ExchangeId(0), 0);
 
 impl Pair {
     /// Where a message could come back on many ways, the core may tell any.

@@ -8,7 +8,7 @@ use ticketrail_core::view::{MessageState, Peeked, SessionView};
 use ticketrail_core::{BodyRef, LeaseTime, Offset};
 
 use super::super::normal;
-use super::super::state::{Message, Model, Queue, Standing};
+use super::super::state::{Message, Model, Phase, Queue};
 use super::{Difference, Pair, equal, equal_in};
 
 impl Pair {
@@ -74,15 +74,14 @@ impl Pair {
         equal_in(|| of("counters"), &counters, &c)?;
         self.compare_ends(queue, &view)?;
         Self::compare_key_counts(queue, &view)?;
-        let ready = queue.count(|s| *s == Standing::Ready);
+        let ready = queue.count(|s| *s == Phase::Ready);
         equal_in(|| of("ready"), &ready, &view.ready)?;
-        let waits =
-            |s: &Standing| matches!(s, Standing::Delayed { .. } | Standing::Scheduled { .. });
+        let waits = |s: &Phase| matches!(s, Phase::Delayed { .. } | Phase::Scheduled { .. });
         let delayed = queue.count(waits);
         equal_in(|| of("delayed"), &delayed, &view.delayed)?;
-        let in_flight = queue.count(|s| matches!(s, Standing::Leased { .. }));
+        let in_flight = queue.count(|s| matches!(s, Phase::Leased { .. }));
         equal_in(|| of("in flight"), &in_flight, &view.in_flight)?;
-        let parked = queue.count(|s| matches!(s, Standing::Parked { .. }));
+        let parked = queue.count(|s| matches!(s, Phase::Parked { .. }));
         equal_in(|| of("parked"), &parked, &view.parked)?;
         let mut failing = queue.messages.iter().filter(|m| m.is_failing);
         equal_in(
@@ -337,18 +336,18 @@ fn stored(model: &Model) -> Vec<(BodyRef, &Message)> {
 
 pub(super) fn peeked(model: &Model, queue: &Queue, message: &Message) -> Peeked {
     let history = model.history(queue.id, message);
-    let (state, due): (MessageState, Option<LeaseTime>) = match message.standing {
-        Standing::Ready => (MessageState::Ready, None),
-        Standing::Delayed { due } => (MessageState::Delayed, Some(due)),
-        Standing::Scheduled { at } => {
+    let (state, due): (MessageState, Option<LeaseTime>) = match message.phase {
+        Phase::Ready => (MessageState::Ready, None),
+        Phase::Delayed { due } => (MessageState::Delayed, Some(due)),
+        Phase::Scheduled { at } => {
             let left_ms = at.0.saturating_sub(model.wall_now.0);
             (
                 MessageState::Delayed,
                 Some(model.lease_now.plus_ms(left_ms)),
             )
         }
-        Standing::Leased { deadline, .. } => (MessageState::InFlight, Some(deadline)),
-        Standing::Parked { .. } => (MessageState::Parked, None),
+        Phase::Leased { deadline, .. } => (MessageState::InFlight, Some(deadline)),
+        Phase::Parked { .. } => (MessageState::Parked, None),
     };
     Peeked {
         offset: message.offset,

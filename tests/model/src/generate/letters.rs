@@ -12,7 +12,7 @@ use ticketrail_core::{
 
 use super::super::headers::DrawnHeaders;
 use super::super::jobs::unread;
-use super::super::state::{Model, Queue, Standing};
+use super::super::state::{Model, Phase, Queue};
 use super::Generator;
 
 impl Generator {
@@ -236,7 +236,7 @@ impl Generator {
     pub(super) fn cancel_delayed(&mut self, model: &Model) -> Command {
         let scheduled = model.queues.values().flat_map(|queue| {
             let messages = queue.messages.iter();
-            let waiting = messages.filter(|m| matches!(m.standing, Standing::Scheduled { .. }));
+            let waiting = messages.filter(|m| matches!(m.phase, Phase::Scheduled { .. }));
             waiting.map(move |m| (queue, m.id))
         });
         let scheduled: Vec<(&Queue, MessageId)> = scheduled.collect();
@@ -264,7 +264,7 @@ impl Generator {
     }
 
     pub(super) fn end_leases(&mut self, model: &Model) -> Command {
-        let is_leased = |standing: &Standing| matches!(standing, Standing::Leased { .. });
+        let is_leased = |phase: &Phase| matches!(phase, Phase::Leased { .. });
         let busy = model.queues.values().filter(|q| q.count(is_leased) > 0);
         let busy: Vec<&Queue> = busy.collect();
         if busy.is_empty() || self.wrong() {

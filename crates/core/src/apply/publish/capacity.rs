@@ -12,7 +12,7 @@ use crate::state::State;
 
 /// Which messages must fit at once. This decides whether the caller is told that they will never fit.
 #[derive(Clone, Copy)]
-pub(crate) enum Together {
+pub(crate) enum MustFit {
     /// A message and all that were accepted before it.
     All,
     /// Each message by itself.
@@ -23,7 +23,7 @@ pub(crate) enum Together {
 
 /// The load that the messages of a publish accepted so far add to queues with limits.
 #[derive(Default)]
-pub(crate) struct Coming {
+pub(crate) struct IncomingLoad {
     loads: BTreeMap<QueueId, Load>,
     /// The message whose place they take.
     taken: Option<Taken>,
@@ -31,7 +31,7 @@ pub(crate) struct Coming {
     settled: BTreeMap<QueueId, Held>,
 }
 
-impl Coming {
+impl IncomingLoad {
     /// For messages that replace `taken`, if it is given.
     pub(crate) fn in_place_of(taken: Option<Taken>) -> Self {
         Self {
@@ -56,7 +56,7 @@ impl Coming {
         count: u32,
         bytes: u64,
         is_delayed: bool,
-        together: Together,
+        together: MustFit,
     ) -> (u32, Option<Rejection>) {
         let (mut fitting, mut refusal) = (count, None);
         for queue in queues.iter().filter_map(|id| state.queues.get(id)) {
@@ -66,7 +66,7 @@ impl Coming {
             if !queue.settings.has_limit() {
                 continue;
             }
-            let coming = self.loads.get(&queue.id).copied().unwrap_or_default();
+            let incoming = self.loads.get(&queue.id).copied().unwrap_or_default();
             let taken = self.taken.filter(|taken| taken.at().queue == queue.id);
             let held = taken.map_or_else(
                 || queue.held(&state.context.messages),
@@ -79,9 +79,9 @@ impl Coming {
             };
             let replaces = matches!(taken, Some(Taken::Message(_)));
             let fits = |n: u32| {
-                let coming = coming.plus(load(n));
-                queue.has_capacity(held, coming, is_delayed)
-                    || replaces && queue.is_no_fuller(&state.context.messages, held, coming)
+                let incoming = incoming.plus(load(n));
+                queue.has_capacity(held, incoming, is_delayed)
+                    || replaces && queue.is_no_fuller(&state.context.messages, held, incoming)
             };
             if fits(fitting) {
                 continue;
@@ -89,9 +89,9 @@ impl Coming {
             let most = most_that_fit(fitting, fits);
             fitting = most;
             let at_once = match together {
-                Together::All => coming.plus(load(most + 1)),
-                Together::One => load(1),
-                Together::Unknown => Load::default(),
+                MustFit::All => incoming.plus(load(most + 1)),
+                MustFit::One => load(1),
+                MustFit::Unknown => Load::default(),
             };
             let evicts = queue.settings.overflow != Overflow::RejectPublish && !is_delayed;
             refusal = Some(Rejection::QueueFull {
@@ -105,8 +105,8 @@ impl Coming {
     /// Adds the load of accepted messages to each of these queues.
     pub(crate) fn add(&mut self, state: &State, queues: &[QueueId], load: Load) {
         for id in queues.iter().filter(|id| state.has_limit(**id)) {
-            let coming = self.loads.entry(*id).or_default();
-            *coming = coming.plus(load);
+            let incoming = self.loads.entry(*id).or_default();
+            *incoming = incoming.plus(load);
         }
     }
 }

@@ -2,11 +2,11 @@
 
 use alloc::vec::Vec;
 
-use super::outlook::Outlook;
-use super::room::{Neighbours, Room};
+use super::pending_keys::PendingKeys;
+use super::quota::{Neighbours, QuotaBudget};
 use super::router::Queues;
-use super::{Prospect, check};
-use crate::apply::publish::capacity::{Coming, Together};
+use super::{PendingEffects, check};
+use crate::apply::publish::capacity::{IncomingLoad, MustFit};
 use crate::command::{ProducerSequence, Publish, PublishRun};
 use crate::data::id::{DeduplicationHash, KeyHash, MessageId};
 use crate::data::limits::ROUTE_HOPS_MAX;
@@ -63,9 +63,9 @@ impl Judged {
 pub(super) struct Judge<'a> {
     pub(super) state: &'a State,
     /// The load that the accepted messages add to queues with limits.
-    coming: Coming,
+    incoming: IncomingLoad,
     /// The room left in the namespace's quota, if that limits bytes.
-    room: Option<Room<'a>>,
+    room: Option<QuotaBudget<'a>>,
     /// As version 1 did: what reaches no queue is dropped unless it is mandatory.
     drops_any_key: bool,
     claim: Option<&'a ProducerSequence>,
@@ -77,7 +77,7 @@ pub(super) struct Judge<'a> {
     pub(super) keys: &'a [Option<KeyHash>],
     pub(super) ids: &'a [Option<DeduplicationHash>],
     pub(super) bounds_keys: bool,
-    pub(super) outlook: Outlook,
+    pub(super) pending_keys: PendingKeys,
     /// Queues that messages of runs with keys or ids may still be routed to.
     pub(super) copies_left: usize,
     /// How many accepted messages take a new id.
@@ -94,7 +94,7 @@ impl<'a> Judge<'a> {
         state: &'a State,
         namespace: &Namespace,
         command: &'a Publish,
-        prospect: Prospect,
+        pending: PendingEffects,
     ) -> Self {
         let claim = command.producer.as_ref();
         let producer = claim
@@ -102,8 +102,8 @@ impl<'a> Judge<'a> {
             .filter(|producer| producer.row.namespace == command.namespace);
         Self {
             state,
-            coming: prospect.coming,
-            room: Room::of(state, namespace, command, prospect.acked_bytes),
+            incoming: pending.incoming,
+            room: QuotaBudget::of(state, namespace, command, pending.acked_bytes),
             drops_any_key: !state.has(CAREFUL_DELIVERY),
             claim,
             producer,
@@ -112,7 +112,7 @@ impl<'a> Judge<'a> {
             keys: state.keys_of(command),
             ids: state.deduplication_ids_of(command),
             bounds_keys: command.takes.is_none(),
-            outlook: prospect.outlook,
+            pending_keys: pending.pending_keys,
             copies_left: ROUTE_HOPS_MAX,
             new_messages: 0,
             is_marked: false,
@@ -202,14 +202,14 @@ impl<'a> Judge<'a> {
             return (count, None);
         }
         let is_delayed = run.timing.ready_at(self.state.wall_now()).is_some();
-        let (coming, state) = (&mut self.coming, self.state);
+        let (incoming, state) = (&mut self.incoming, self.state);
         let together = match (self.atomic, run.count) {
-            (true, _) => Together::All,
-            (false, 1) => Together::One,
-            (false, _) => Together::Unknown,
+            (true, _) => MustFit::All,
+            (false, 1) => MustFit::One,
+            (false, _) => MustFit::Unknown,
         };
         let (mut fitting, mut refusal) =
-            coming.judge(state, queues.ids(), count, bytes, is_delayed, together);
+            incoming.judge(state, queues.ids(), count, bytes, is_delayed, together);
         if let Some(room) = &mut self.room {
             let copies = queues.len();
             let neighbours = Neighbours {
@@ -226,7 +226,7 @@ impl<'a> Judge<'a> {
                 messages: u64::from(fitting),
                 bytes: u128::from(share(bytes, fitting, count)),
             };
-            coming.add(state, queues.ids(), load);
+            incoming.add(state, queues.ids(), load);
         }
         (fitting, refusal)
     }

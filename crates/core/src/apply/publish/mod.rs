@@ -8,17 +8,17 @@
 mod capacity;
 mod correction;
 mod judge;
-mod marked;
-mod outlook;
-mod room;
+mod keys_and_ids;
+mod pending_keys;
+mod quota;
 mod router;
 mod store;
 
 use alloc::vec::Vec;
 
-pub(super) use self::capacity::Coming;
+pub(super) use self::capacity::IncomingLoad;
 use self::judge::{Judge, Judged};
-pub(super) use self::outlook::Outlook;
+pub(super) use self::pending_keys::PendingKeys;
 use self::router::{Queues, Router};
 use super::{Answer, check};
 use crate::command::{Publish, PublishRequest};
@@ -32,9 +32,9 @@ use crate::state::namespace::Namespace;
 
 /// What changes between the verdicts of a publish and its messages: the message whose place they take is gone, or the settlements of
 /// their transaction are done.
-pub(super) struct Prospect {
-    pub(super) coming: Coming,
-    pub(super) outlook: Outlook,
+pub(super) struct PendingEffects {
+    pub(super) incoming: IncomingLoad,
+    pub(super) pending_keys: PendingKeys,
     /// What these settlements free of the quota of bytes, if there is one.
     pub(super) acked_bytes: u128,
 }
@@ -66,12 +66,12 @@ impl State {
                 return self.correct_in_group(at, command, correction);
             }
         }
-        let prospect = Prospect {
-            coming: Coming::in_place_of(command.takes),
-            outlook: Outlook::default(),
+        let pending = PendingEffects {
+            incoming: IncomingLoad::in_place_of(command.takes),
+            pending_keys: PendingKeys::default(),
             acked_bytes: 0,
         };
-        let judged = self.judge(namespace, at, command, headers, prospect);
+        let judged = self.judge(namespace, at, command, headers, pending);
         if command.atomic && judged.has_refusal() {
             return Ok(refuse_all(judged, count));
         }
@@ -101,9 +101,9 @@ impl State {
         at: Position,
         command: &Publish,
         headers: &dyn MessageHeaders,
-        prospect: Prospect,
+        pending: PendingEffects,
     ) -> Judged {
-        let mut judge = Judge::new(self, namespace, command, prospect);
+        let mut judge = Judge::new(self, namespace, command, pending);
         let mut router = Router {
             state: self,
             name: &command.namespace,

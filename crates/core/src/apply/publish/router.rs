@@ -8,7 +8,7 @@ use crate::data::exchange::MessageHeaders;
 use crate::data::id::{Position, QueueId};
 use crate::data::limits;
 use crate::data::outcome::Rejection;
-use crate::exchanges::{Asked, route};
+use crate::exchanges::{LazyHeaders, route};
 use crate::state::State;
 use crate::state::namespace::Namespace;
 
@@ -88,7 +88,7 @@ impl Router<'_> {
             return (Err(rejection), count);
         };
         let read = || self.headers.headers(self.at.place, item);
-        let mut headers = Asked::new(&read);
+        let mut headers = LazyHeaders::new(&read);
         let left = self.hops_left;
         let routed = route(
             &self.state.exchanges,

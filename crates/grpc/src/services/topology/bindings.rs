@@ -4,7 +4,7 @@ use prost::Message as _;
 use ticketrail_broker::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES};
 use ticketrail_broker::{check, namespace_or_default};
 use ticketrail_core::command::{CreateBinding, Creation};
-use ticketrail_core::view::{BindingFilter, BindingPlace};
+use ticketrail_core::view::{BindingCursor, BindingFilter};
 use ticketrail_core::{ExchangeId, Labelled, State};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::receipt::queue_tag;
@@ -126,12 +126,12 @@ fn tag(request: &v1::ListBindingsRequest) -> u32 {
     queue_tag(namespace_or_default(&request.namespace), &filter)
 }
 
-fn page_token(request: &v1::ListBindingsRequest, from: BindingPlace) -> String {
+fn page_token(request: &v1::ListBindingsRequest, from: BindingCursor) -> String {
     let (exchange, number) = from;
     format!("{:08x}:{exchange}:{number}", tag(request))
 }
 
-fn page_from(request: &v1::ListBindingsRequest) -> Checked<BindingPlace> {
+fn page_from(request: &v1::ListBindingsRequest) -> Checked<BindingCursor> {
     if request.page_token.is_empty() {
         return Ok((ExchangeId(0), 0));
     }

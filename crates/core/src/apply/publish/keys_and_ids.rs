@@ -53,7 +53,7 @@ impl Judge<'_> {
         self.copies_left = copies_left.ok_or(Rejection::TooManyCopies { limit })?;
         let (state, mut left_out) = (self.state, None);
         let hash = self.ids.get(item as usize).copied().flatten();
-        let divided = hash.and_then(|hash| self.outlook.divide(state, &queues, hash));
+        let divided = hash.and_then(|hash| self.pending_keys.divide(state, &queues, hash));
         if let Some((storing, knowing, id)) = divided {
             if storing == Queues::None {
                 self.verdicts.push(Verdict::Deduplicated { item, id });
@@ -63,12 +63,12 @@ impl Judge<'_> {
             (queues, left_out) = (storing, Some((place, knowing)));
         }
         if hash.is_some() {
-            self.outlook.check_id(state, queues.ids())?;
+            self.pending_keys.check_id(state, queues.ids())?;
         }
         let key = self.keys.get(item as usize).copied().flatten();
         let key = key.filter(|_| self.bounds_keys);
         if let Some(key) = key {
-            self.outlook.check_key(state, queues.ids(), key)?;
+            self.pending_keys.check_key(state, queues.ids(), key)?;
         }
         let piece = self.piece_of(&queues, earlier).map_or(0, |count| *count);
         let bytes = share(run.bytes, piece + 1, run.count) - share(run.bytes, piece, run.count);
@@ -77,10 +77,10 @@ impl Judge<'_> {
         }
         if let Some(hash) = hash {
             let id = state.next_message_id.0.saturating_add(self.new_messages);
-            self.outlook.add_id(queues.ids(), hash, MessageId(id));
+            self.pending_keys.add_id(queues.ids(), hash, MessageId(id));
         }
         if let Some(key) = key.filter(|_| run.timing.ready_at(state.wall_now()).is_none()) {
-            self.outlook.add_key(state, queues.ids(), key);
+            self.pending_keys.add_key(state, queues.ids(), key);
         }
         self.left_out.extend(left_out);
         self.new_messages += 1;

@@ -8,13 +8,13 @@ use crate::data::limits::{
     DEDUPLICATION_IDS_MAX, KEYS_MAX, NAMESPACE_DEDUPLICATION_IDS_MAX, PUBLISH_MESSAGES_MAX,
 };
 use crate::data::outcome::Rejection;
-use crate::delivery::foresee::Foresight;
+use crate::delivery::preview::SettlementPreview;
 use crate::queue::Queue;
 use crate::state::State;
 
 /// How the keys and deduplication ids will differ from the current state. All queues are in one namespace.
 #[derive(Default)]
-pub(crate) struct Outlook {
+pub(crate) struct PendingKeys {
     /// None for an id that is freed.
     ids: BTreeMap<(QueueId, DeduplicationHash), Option<MessageId>>,
     /// The net change in the number of ids.
@@ -31,21 +31,21 @@ struct KeyChanges {
     added: BTreeSet<KeyHash>,
 }
 
-impl Outlook {
+impl PendingKeys {
     /// The outlook after these settlements.
-    pub(crate) fn after(state: &State, settled: &Foresight) -> Self {
-        let mut outlook = Self::default();
+    pub(crate) fn after(state: &State, settled: &SettlementPreview) -> Self {
+        let mut pending_keys = Self::default();
         for freed in &settled.freed_ids {
-            outlook.ids.insert(*freed, None);
-            outlook.more_ids -= 1;
+            pending_keys.ids.insert(*freed, None);
+            pending_keys.more_ids -= 1;
         }
         for ((id, key), gone) in &settled.out_of_line {
             let mut queue = near_their_bound(state, core::slice::from_ref(id));
             if queue.any(|queue| queue.messages_of_key(*key) == *gone) {
-                outlook.keys.entry(*id).or_default().freed.insert(*key);
+                pending_keys.keys.entry(*id).or_default().freed.insert(*key);
             }
         }
-        outlook
+        pending_keys
     }
 
     /// Splits a message's queues into those that store it and those that remember its id. Also returns the first remembered message.

@@ -1,6 +1,6 @@
 //! Whether the quota of a namespace has room for the messages of a publish. [`crate::command::SetQuota`] has the rules.
 
-use super::capacity::{Together, most_that_fit};
+use super::capacity::{MustFit, most_that_fit};
 use crate::command::{Publish, Taken};
 use crate::data::outcome::Rejection;
 use crate::data::row::share;
@@ -8,7 +8,7 @@ use crate::state::State;
 use crate::state::namespace::Namespace;
 
 /// The bytes that one command may add to a namespace with `max_bytes`.
-pub(super) struct Room<'a> {
+pub(super) struct QuotaBudget<'a> {
     namespace: &'a str,
     limit: u64,
     bytes: u128,
@@ -16,7 +16,7 @@ pub(super) struct Room<'a> {
     taken: u128,
 }
 
-impl<'a> Room<'a> {
+impl<'a> QuotaBudget<'a> {
     /// None where the namespace has no such limit. `acked` are the bytes that the settlements of a transaction free.
     #[inline]
     pub(super) fn of(
@@ -48,7 +48,7 @@ impl<'a> Room<'a> {
         &self,
         neighbours: Neighbours,
         wanted: u32,
-        together: Together,
+        together: MustFit,
     ) -> (u32, Option<Rejection>) {
         let fits = |messages| self.taken + neighbours.bytes_of(messages) <= self.bytes;
         if fits(wanted) {
@@ -56,9 +56,9 @@ impl<'a> Room<'a> {
         }
         let most = most_that_fit(wanted, fits);
         let at_once = match together {
-            Together::All => self.taken + neighbours.bytes_of(most + 1),
-            Together::One => neighbours.bytes_of(1),
-            Together::Unknown => 0,
+            MustFit::All => self.taken + neighbours.bytes_of(most + 1),
+            MustFit::One => neighbours.bytes_of(1),
+            MustFit::Unknown => 0,
         };
         let rejection = Rejection::QuotaFull {
             namespace: self.namespace.into(),

@@ -18,7 +18,7 @@ use crate::state::State;
 
 /// How the state will differ after the settlements that were foreseen so far. Each is of another message.
 #[derive(Default)]
-pub(crate) struct Foresight {
+pub(crate) struct SettlementPreview {
     /// What queues with limits will hold, where that changes.
     pub(crate) held: BTreeMap<QueueId, Held>,
     /// Ids that are remembered until done, and will be free.
@@ -29,7 +29,7 @@ pub(crate) struct Foresight {
     recalled: BTreeSet<(QueueId, Offset)>,
 }
 
-impl Foresight {
+impl SettlementPreview {
     /// Adds the settlement of one lease, unless it is wrong.
     pub(crate) fn add(&mut self, state: &State, range: &SettleRange) -> Result<(), SettleStatus> {
         let (id, at, kind) = (range.queue, range.first_offset, range.kind);
