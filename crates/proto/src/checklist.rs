@@ -7,6 +7,7 @@ use prost::Message;
 use prost::encoding::{DecodeContext, decode_key, skip_field};
 use prost_types::{Duration, FileDescriptorSet};
 
+use crate::public::PUBLIC_DESCRIPTORS;
 use crate::v1::{self, ExchangeType, QueueSettings};
 
 /// Fields of `QueueSettings` that are not set alone: `kind` comes with [`OF_STREAMS`].
@@ -61,7 +62,7 @@ pub struct Setting {
 /// All settings of a queue.
 #[must_use]
 pub fn settings() -> Vec<Setting> {
-    let files = FileDescriptorSet::decode(crate::PUBLIC_DESCRIPTORS).expect("the build made them");
+    let files = FileDescriptorSet::decode(PUBLIC_DESCRIPTORS).expect("the build made them");
     let mut messages = files.file.iter().flat_map(|file| &file.message_type);
     let message = messages.find(|message| message.name() == "QueueSettings");
     let described = message.expect("it is public").field.iter();

@@ -2,8 +2,21 @@
 //! between the stored form and `ticketrail-core`, and the errors that a node sends. The public types come from `ticketrail-api`.
 //!
 //! Called by every crate that reads or writes bytes: `raft` and `broker` (log entries, checkpoint rows,
-//! peer messages), `server` (the public services). It never decides anything: no limits, no
+//! peer messages), the protocols (the public services). It never decides anything: no limits, no
 //! defaults that the core acts on, no IO.
+//!
+//! A folder uses only folders that stand before it in this table.
+//!
+//! | folder | subject |
+//! | --- | --- |
+//! | `store` | the generated records on disk |
+//! | `peer` | the generated messages between nodes |
+//! | `failure` | the reasons of failed deliveries, and their patterns |
+//! | `receipt` | the signed name of a lease |
+//! | `public` | values of the core in the form that clients get |
+//! | `error` | refusals, in a client's words |
+//! | `stored` | commands, entries and rows as bytes, and back |
+//! | `checklist` | support for the tests that find a forgotten setting or type of exchange |
 //!
 //! Start reading at `proto/ticketrail/v1/message.proto`, then [`error`] and, for what is on disk,
 //! `proto/ticketrail/store/v1` and [`stored`].
@@ -13,26 +26,11 @@
 pub mod checklist;
 pub mod error;
 pub mod failure;
-mod peer_header;
+pub mod peer;
 pub mod public;
 pub mod receipt;
+pub mod store;
 pub mod stored;
 
+pub use public::PUBLIC_DESCRIPTORS;
 pub use ticketrail_api::{unary, v1};
-
-/// Node to node, package `ticketrail.peer.v1`.
-pub mod peer {
-    #![allow(missing_docs, unreachable_pub, clippy::all)]
-    tonic::include_proto!("ticketrail.peer.v1");
-}
-
-/// On disk, package `ticketrail.store.v1`.
-pub mod store {
-    #![allow(missing_docs, unreachable_pub, clippy::all)]
-    tonic::include_proto!("ticketrail.store.v1");
-}
-
-/// The encoded descriptor set of `ticketrail.v1` with its imports, for server reflection. The peer and
-/// store packages are left out on purpose.
-pub const PUBLIC_DESCRIPTORS: &[u8] =
-    include_bytes!(concat!(env!("OUT_DIR"), "/ticketrail_v1.fds"));

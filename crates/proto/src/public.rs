@@ -6,6 +6,11 @@ use crate::v1;
 
 const _: () = assert!(ticketrail_api::REASON_BYTES_MAX == core::limits::REASON_BYTES_MAX);
 
+/// The encoded descriptor set of `ticketrail.v1` with its imports, for server reflection. The peer and
+/// store packages are left out on purpose.
+pub const PUBLIC_DESCRIPTORS: &[u8] =
+    include_bytes!(concat!(env!("OUT_DIR"), "/ticketrail_v1.fds"));
+
 /// The type of an exchange.
 #[must_use]
 pub fn exchange_type(kind: core::ExchangeType) -> v1::ExchangeType {

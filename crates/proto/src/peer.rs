@@ -1,4 +1,7 @@
-use crate::peer::Header;
+//! Messages between nodes, package `ticketrail.peer.v1`.
+#![allow(missing_docs, unreachable_pub, clippy::all)]
+
+tonic::include_proto!("ticketrail.peer.v1");
 
 impl Header {
     /// The newest version of the state machine that the sender's program knows.
