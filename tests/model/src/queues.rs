@@ -12,7 +12,7 @@ use ticketrail_core::row::Counters;
 use ticketrail_core::{Offset, QueueId, QueueKind, QueueSettings, limits, split_group};
 
 use super::settings::{
-    check_group_settings, check_queue_settings, differences, filled_in, is_next_alone,
+    check_group_settings, check_queue_settings, differences, filled_in, is_next_alone, overwrite,
 };
 use super::state::{Message, Model, Phase, Queue};
 use super::streams::Stream;
@@ -229,31 +229,8 @@ impl Model {
 
     pub(super) fn update_queue(&mut self, c: &UpdateQueue) -> Answer {
         let queue = self.need_queue(&c.namespace, &c.queue)?;
-        let (there, changes) = (queue.settings.clone(), c.changes.clone());
-        let mut settings = QueueSettings {
-            kind: there.kind,
-            max_age_ms: changes.max_age_ms.unwrap_or(there.max_age_ms),
-            lease_ms: changes.lease_ms.unwrap_or(there.lease_ms),
-            max_deliveries: changes.max_deliveries.unwrap_or(there.max_deliveries),
-            retry_backoff: changes.retry_backoff.unwrap_or(there.retry_backoff),
-            dead_letter: changes.dead_letter.unwrap_or(there.dead_letter),
-            on_reject: changes.on_reject.unwrap_or(there.on_reject),
-            message_ttl_ms: changes.message_ttl_ms.unwrap_or(there.message_ttl_ms),
-            max_messages: changes.max_messages.unwrap_or(there.max_messages),
-            max_bytes: changes.max_bytes.unwrap_or(there.max_bytes),
-            overflow: changes.overflow.unwrap_or(there.overflow),
-            rate: changes.rate.unwrap_or(there.rate),
-            single_active_consumer: changes
-                .single_active_consumer
-                .unwrap_or(there.single_active_consumer),
-            idle_expiry_ms: changes.idle_expiry_ms.unwrap_or(there.idle_expiry_ms),
-            paused: changes.paused.unwrap_or(there.paused),
-            on_key_failure: changes.on_key_failure.unwrap_or(there.on_key_failure),
-            deduplication: changes.deduplication.unwrap_or(there.deduplication),
-            deduplication_window_ms: changes
-                .deduplication_window_ms
-                .unwrap_or(there.deduplication_window_ms),
-        };
+        let mut settings = queue.settings.clone();
+        overwrite(&mut settings, c.changes.clone());
         if !self.is_careful() {
             settings = filled_in(settings);
         }

@@ -73,14 +73,32 @@ impl Model {
         Some((quota, used))
     }
 
+    /// Refuses a queue that would take the namespace over its `max_queues`.
     pub(super) fn check_one_more_queue(&self, namespace: &str) -> Result<(), Rejection> {
-        let (quota, used) = self.quota(namespace).unwrap_or_default();
-        check_count(namespace, "max_queues", quota.max_queues, used.queues)
+        match self.quota(namespace) {
+            Some((quota, used)) if (1..=used.queues).contains(&quota.max_queues) => {
+                Err(Rejection::QuotaExceeded {
+                    namespace: namespace.to_owned(),
+                    quota: "max_queues",
+                    limit: quota.max_queues,
+                })
+            }
+            _ => Ok(()),
+        }
     }
 
+    /// Refuses a route that would take the namespace over its `max_routes`.
     pub(super) fn check_one_more_route(&self, namespace: &str) -> Result<(), Rejection> {
-        let (quota, used) = self.quota(namespace).unwrap_or_default();
-        check_count(namespace, "max_routes", quota.max_routes, used.routes)
+        match self.quota(namespace) {
+            Some((quota, used)) if (1..=used.routes).contains(&quota.max_routes) => {
+                Err(Rejection::QuotaExceeded {
+                    namespace: namespace.to_owned(),
+                    quota: "max_routes",
+                    limit: quota.max_routes,
+                })
+            }
+            _ => Ok(()),
+        }
     }
 
     /// The room of a command that begins now, and removes these messages. None where bytes have no limit.
@@ -103,20 +121,4 @@ impl Model {
             taken: 0,
         })
     }
-}
-
-fn check_count(
-    namespace: &str,
-    quota: &'static str,
-    limit: u64,
-    used: u64,
-) -> Result<(), Rejection> {
-    if limit == 0 || used < limit {
-        return Ok(());
-    }
-    Err(Rejection::QuotaExceeded {
-        namespace: namespace.to_owned(),
-        quota,
-        limit,
-    })
 }

@@ -4,8 +4,8 @@ use std::sync::LazyLock;
 
 use ticketrail_core::outcome::Rejection;
 use ticketrail_core::{
-    DeadLetter, Deduplication, OnKeyFailure, Overflow, QueueKind, QueueSettings, RetryBackoff,
-    limits,
+    DeadLetter, Deduplication, OnKeyFailure, Overflow, QueueChanges, QueueKind, QueueSettings,
+    RetryBackoff, limits,
 };
 
 use super::normal::invalid;
@@ -70,6 +70,35 @@ pub(super) fn filled_in(settings: QueueSettings) -> QueueSettings {
         paused: settings.paused,
         ..QueueSettings::default()
     }
+}
+
+/// Overwrites each setting for which the update has a value.
+pub(super) fn overwrite(old: &mut QueueSettings, new: QueueChanges) {
+    fn put<T>(setting: &mut T, given: Option<T>) {
+        if let Some(value) = given {
+            *setting = value;
+        }
+    }
+    put(&mut old.max_age_ms, new.max_age_ms);
+    put(&mut old.lease_ms, new.lease_ms);
+    put(&mut old.max_deliveries, new.max_deliveries);
+    put(&mut old.retry_backoff, new.retry_backoff);
+    put(&mut old.dead_letter, new.dead_letter);
+    put(&mut old.on_reject, new.on_reject);
+    put(&mut old.message_ttl_ms, new.message_ttl_ms);
+    put(&mut old.max_messages, new.max_messages);
+    put(&mut old.max_bytes, new.max_bytes);
+    put(&mut old.overflow, new.overflow);
+    put(&mut old.rate, new.rate);
+    put(&mut old.single_active_consumer, new.single_active_consumer);
+    put(&mut old.idle_expiry_ms, new.idle_expiry_ms);
+    put(&mut old.paused, new.paused);
+    put(&mut old.on_key_failure, new.on_key_failure);
+    put(&mut old.deduplication, new.deduplication);
+    put(
+        &mut old.deduplication_window_ms,
+        new.deduplication_window_ms,
+    );
 }
 
 /// The settings of a work queue or a stream.
