@@ -5,50 +5,14 @@
 
 use prost::Message;
 use prost::encoding::{DecodeContext, decode_key, skip_field};
-use prost_types::{Duration, FileDescriptorSet};
+use prost_types::FileDescriptorSet;
+use ticketrail_core::command::{CreateQueue, UpdateQueue};
+use ticketrail_core::settings::{self as core, Role};
+use ticketrail_core::{Command, version};
 
 use crate::public::PUBLIC_DESCRIPTORS;
+pub use crate::settings::example_settings;
 use crate::v1::{self, ExchangeType, QueueSettings};
-
-/// Fields of `QueueSettings` that are not set alone: `kind` comes with [`OF_STREAMS`].
-const NOT_ALONE: [&str; 1] = ["kind"];
-/// Settings that only a stream has.
-const OF_STREAMS: [&str; 2] = ["max_age", "keep_forever"];
-
-/// Each setting with a value that is not its default, and that is valid without the others in a queue of its kind.
-#[must_use]
-pub fn example_settings() -> QueueSettings {
-    let seconds = |seconds| Some(Duration { seconds, nanos: 0 });
-    QueueSettings {
-        kind: v1::QueueKind::Unspecified.into(),
-        lease_duration: seconds(60),
-        max_deliveries: Some(3),
-        retry_backoff: Some(v1::RetryBackoff {
-            base: seconds(2),
-            factor: Some(1.5),
-            max: seconds(90),
-            jitter_percent: Some(10),
-            first_at_once: false,
-        }),
-        dead_letter: Some(v1::DeadLetterTarget {
-            exchange: String::new(),
-            routing_key: Some("dead".to_owned()),
-        }),
-        on_reject: v1::RejectPolicy::Park.into(),
-        message_ttl: seconds(3_600),
-        max_messages: Some(10_000),
-        max_bytes: Some(1 << 30),
-        overflow: v1::OverflowPolicy::DropHead.into(),
-        messages_per_second: Some(12.5),
-        single_active_consumer: true,
-        idle_expiry: seconds(86_400),
-        max_age: seconds(604_800),
-        keep_forever: true,
-        deduplication_window: seconds(600),
-        deduplication: v1::DeduplicationMode::UntilDone.into(),
-        on_key_failure: v1::KeyFailurePolicy::Hold.into(),
-    }
-}
 
 /// One setting of a queue.
 #[derive(Debug)]
@@ -67,22 +31,54 @@ pub fn settings() -> Vec<Setting> {
     let message = messages.find(|message| message.name() == "QueueSettings");
     let described = message.expect("it is public").field.iter();
     let example = example_settings().encode_to_vec();
-    let settable = described.filter(|field| !NOT_ALONE.contains(&field.name()));
+    let settable = described.filter(|field| field.name() != "kind");
     let settings = settable.map(|field| {
         let name = field.name().to_owned();
         let own = fields(&example).filter(|(number, _)| *number == field.number());
         let own: Vec<u8> = own.flat_map(|(_, bytes)| bytes.to_vec()).collect();
         assert!(
             !own.is_empty(),
-            "give `{name}` a value other than its default in crates/proto/src/checklist.rs"
+            "give `{name}` a value other than its default in crates/proto/src/settings.rs"
         );
         let mut alone = QueueSettings::decode(&*own).expect("it was just encoded");
-        if OF_STREAMS.contains(&field.name()) {
+        // `keep_forever` is the one public setting that the core does not have.
+        let in_core = core::Setting::from_public_name(&name);
+        if in_core.is_none_or(|setting| !setting.applies_to(Role::WorkQueue)) {
             alone.set_kind(v1::QueueKind::Stream);
         }
         Setting { name, alone }
     });
     settings.collect()
+}
+
+/// For each scalar that was added after release 0.3.0, a named command that declares it and one that changes it.
+/// The older settings have hand-written samples.
+#[must_use]
+pub fn commands_with_newer_scalars() -> Vec<(String, Command)> {
+    let commands = |(setting, _): (core::Setting, _)| {
+        let mut settings = core::QueueSettings::default();
+        settings.set_number(setting, Some(1));
+        let mut changes = core::QueueChanges::default();
+        changes.insert(setting, &settings);
+        let create = Command::CreateQueue(CreateQueue {
+            namespace: "shop".to_owned(),
+            queue: "orders".to_owned(),
+            settings,
+        });
+        let update = Command::UpdateQueue(UpdateQueue {
+            namespace: "shop".to_owned(),
+            queue: "orders".to_owned(),
+            changes,
+            revision: None,
+        });
+        let name = setting.descriptor().name;
+        [
+            (format!("create_queue_with_{name}"), create),
+            (format!("update_queue_{name}"), update),
+        ]
+    };
+    let newer = core::Setting::scalars_after(version::RELEASE_0_3_0);
+    newer.flat_map(commands).collect()
 }
 
 /// The fields of a well-formed encoded message: the number of each, and its bytes with their key.

@@ -13,6 +13,7 @@
 //! | `peer` | the generated messages between nodes |
 //! | `failure` | the reasons of failed deliveries, and their patterns |
 //! | `receipt` | the signed name of a lease |
+//! | `settings` | the table that joins the public, the stored and the core's form of each setting of a queue |
 //! | `public` | values of the core in the form that clients get |
 //! | `error` | refusals, in a client's words |
 //! | `stored` | commands, entries and rows as bytes, and back |
@@ -29,6 +30,7 @@ pub mod failure;
 pub mod peer;
 pub mod public;
 pub mod receipt;
+pub mod settings;
 pub mod store;
 pub mod stored;
 

@@ -258,6 +258,7 @@ impl Generator {
             let command = self.with_reasons(command);
             for command in self.with_streams(model, command) {
                 let command = self.with_keys(model, command);
+                let command = self.with_newer_scalars(model, command);
                 commands.extend(self.with_labels(model, command));
             }
             let operator = self.operator(model);

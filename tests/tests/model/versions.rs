@@ -9,6 +9,8 @@ use std::fs;
 use prost::encoding::{DecodeContext, decode_key, decode_varint, skip_field};
 use ticketrail_broker::needed_version;
 use ticketrail_core::STATE_VERSION;
+use ticketrail_proto::checklist::commands_with_newer_scalars;
+use ticketrail_proto::stored::encode_command;
 use ticketrail_tests::model::compare::Life;
 use ticketrail_tests::model::dice::Dice;
 use ticketrail_tests::model::generate::wild;
@@ -143,7 +145,13 @@ fn a_command_needs_a_newer_version_than_each_release_that_lacks_a_part_of_it() {
         let encoded: Vec<_> = crate::decisions::encoded(&entry).collect();
         entry.commands.into_iter().zip(encoded)
     });
-    for (command, bytes) in commands {
+    let scalars = commands_with_newer_scalars()
+        .into_iter()
+        .map(|(_, command)| {
+            let bytes = encode_command(&command, None, &[]);
+            (command, Some(bytes))
+        });
+    for (command, bytes) in commands.chain(scalars) {
         let mut used = BTreeSet::new();
         today.used("Command", &bytes.unwrap_or_default(), &mut used);
         seen.extend(used.iter().copied());

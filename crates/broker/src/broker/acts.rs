@@ -5,6 +5,7 @@
 use ticketrail_core::command::{
     Holder, RemoveMessages, SetQuota, StartJob, UpdateLabels, UpdateQueue,
 };
+use ticketrail_core::settings::Setting;
 use ticketrail_core::{
     Act, Binding, Command, DeadLetter, Destination, JobTask, Labelled, QueueChanges,
     StreamPosition, join_group, split_group,
@@ -145,49 +146,12 @@ fn update(update: &UpdateQueue) -> Told {
 
 /// The settings that change, by their public names.
 fn settings(changes: &QueueChanges) -> Vec<String> {
-    // Without `..`, so that a new setting does not compile until it is listed.
-    let QueueChanges {
-        max_age_ms,
-        lease_ms,
-        max_deliveries,
-        retry_backoff,
-        dead_letter,
-        on_reject,
-        message_ttl_ms,
-        max_messages,
-        max_bytes,
-        overflow,
-        rate,
-        single_active_consumer,
-        idle_expiry_ms,
-        paused,
-        on_key_failure,
-        deduplication,
-        deduplication_window_ms,
-    } = changes;
-    let all = [
-        ("max_age", max_age_ms.is_some()),
-        ("lease_duration", lease_ms.is_some()),
-        ("max_deliveries", max_deliveries.is_some()),
-        ("retry_backoff", retry_backoff.is_some()),
-        ("dead_letter", matches!(dead_letter, Some(None))),
-        ("on_reject", on_reject.is_some()),
-        ("message_ttl", message_ttl_ms.is_some()),
-        ("max_messages", max_messages.is_some()),
-        ("max_bytes", max_bytes.is_some()),
-        ("overflow", overflow.is_some()),
-        ("messages_per_second", rate.is_some()),
-        ("single_active_consumer", single_active_consumer.is_some()),
-        ("idle_expiry", idle_expiry_ms.is_some()),
-        ("paused", paused.is_some()),
-        ("on_key_failure", on_key_failure.is_some()),
-        ("deduplication", deduplication.is_some()),
-        ("deduplication_window", deduplication_window_ms.is_some()),
-    ];
-    let changed = all.into_iter().filter(|(_, is_changed)| *is_changed);
-    let target = dead_letter.iter().flatten().map(dead_letters_to);
-    let names = changed.map(|(name, _)| name.to_owned());
-    names.chain(target).collect()
+    let target = changes.dead_letter.as_ref().and_then(Option::as_ref);
+    let changed = Setting::ALL.iter().filter(|one| changes.contains(**one));
+    // A new dead-letter target is described at the end instead.
+    let named = changed.filter(|one| **one != Setting::DeadLetter || target.is_none());
+    let names = named.map(|one| one.descriptor().public_name.to_owned());
+    names.chain(target.map(dead_letters_to)).collect()
 }
 
 fn quota(set: &SetQuota) -> impl Iterator<Item = String> {

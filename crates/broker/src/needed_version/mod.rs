@@ -4,7 +4,7 @@
 //! what came with a version of the state machine is proposed only once the log has raised the state to that version, and
 //! refused by its name before. This folder only says which version a command needs; `log/version.rs` waits for it.
 //!
-//! `commands`, `settings` and `kinds` name every field and every kind, without `..` and without an arm for all others. So the compiler
+//! `commands` and `kinds` name every field and every kind, without `..` or a wildcard, and `settings` reads the core's table. So the compiler
 //! asks for the version of whatever is added. The test `versions` of `tests/tests/model.rs` holds the answer against the schema of each release.
 #![deny(
     clippy::wildcard_enum_match_arm,

@@ -1,98 +1,60 @@
 //! From which version on each setting of a queue is known.
 
-use ticketrail_core::version::{
-    CAREFUL_DELIVERY, DEDUPLICATION, ENDING_QUEUES, PRIORITIES, STREAMS, TIMES_AND_LIMITS,
-};
-use ticketrail_core::{QueueChanges, QueueKind, QueueSettings, RetryBackoff};
+use ticketrail_core::settings::Setting;
+use ticketrail_core::version::CAREFUL_DELIVERY;
+use ticketrail_core::{QueueChanges, QueueSettings, RetryBackoff};
 
 use super::kinds;
 use super::needs::{Needs, each, since};
 
-const WINDOW: Needs = since(DEDUPLICATION, "`settings.deduplication_window`");
+/// Of several settings of one version, a refusal names the first in this list, or else the first in the core's table.
+const NAMED_FIRST: &[Setting] = &[
+    Setting::IdleExpiry,
+    Setting::SingleActiveConsumer,
+    Setting::MessageTtl,
+    Setting::MaxMessages,
+    Setting::MaxBytes,
+    Setting::Overflow,
+    Setting::Rate,
+    Setting::DeadLetter,
+    Setting::OnReject,
+];
 
 pub(super) fn of_settings(settings: &QueueSettings) -> Needs {
-    let QueueSettings {
-        lease_ms: _,
-        max_deliveries,
-        retry_backoff,
-        dead_letter,
-        on_reject,
-        message_ttl_ms,
-        max_messages,
-        max_bytes,
-        overflow,
-        rate,
-        single_active_consumer,
-        idle_expiry_ms,
-        paused: _,
-        kind,
-        max_age_ms,
-        on_key_failure,
-        deduplication,
-        deduplication_window_ms,
-    } = settings;
-    let limit = |what, is_set| since(TIMES_AND_LIMITS, what).when(is_set);
-    let is_open = max_deliveries.is_none() || retry_backoff.is_none();
-    kinds::queue_kind(*kind)
-        .and(since(STREAMS, "`settings.max_age`").when(max_age_ms.is_some()))
-        .and(since(ENDING_QUEUES, "`settings.idle_expiry`").when(idle_expiry_ms.is_some()))
-        .and(since(PRIORITIES, "`settings.single_active_consumer`").when(*single_active_consumer))
-        .and(limit("`settings.message_ttl`", message_ttl_ms.is_some()))
-        .and(limit("`settings.max_messages`", max_messages.is_some()))
-        .and(limit("`settings.max_bytes`", max_bytes.is_some()))
-        .and(kinds::overflow(*overflow))
-        .and(limit("`settings.messages_per_second`", rate.is_some()))
-        .and(each(dead_letter, kinds::dead_letter_target))
-        .and(kinds::on_reject(*on_reject))
-        .and(kinds::on_key_failure(*on_key_failure))
-        .and(kinds::deduplication(*deduplication))
-        .and(WINDOW.when(deduplication_window_ms.is_some()))
-        .and(each(retry_backoff, of_backoff))
+    let all = NAMED_FIRST.iter().chain(Setting::ALL);
+    let is_open = settings.max_deliveries.is_none() || settings.retry_backoff.is_none();
+    kinds::queue_kind(settings.kind)
+        .and(each(all, |setting| of_setting(settings, *setting)))
         // Before, the defaults of release 0.1.0 are filled in for good.
         .and(Needs::prefers(CAREFUL_DELIVERY).when(is_open))
 }
 
-/// A change needs what its new values need. What it leaves alone stands here as a value that every release knows.
+/// A change needs what its new values need.
 pub(super) fn of_changes(changes: &QueueChanges) -> Needs {
-    let QueueChanges {
-        lease_ms,
-        max_deliveries,
-        retry_backoff,
-        dead_letter,
-        on_reject,
-        message_ttl_ms,
-        max_messages,
-        max_bytes,
-        overflow,
-        rate,
-        single_active_consumer,
-        idle_expiry_ms,
-        paused,
-        max_age_ms,
-        on_key_failure,
-        deduplication,
-        deduplication_window_ms,
-    } = changes.clone();
-    of_settings(&QueueSettings {
-        lease_ms: lease_ms.unwrap_or_default(),
-        max_deliveries: max_deliveries.unwrap_or(Some(0)),
-        retry_backoff: retry_backoff.unwrap_or(Some(RetryBackoff::NO_WAIT)),
-        dead_letter: dead_letter.flatten(),
-        on_reject: on_reject.unwrap_or_default(),
-        message_ttl_ms: message_ttl_ms.flatten(),
-        max_messages: max_messages.flatten(),
-        max_bytes: max_bytes.flatten(),
-        overflow: overflow.unwrap_or_default(),
-        rate: rate.flatten(),
-        single_active_consumer: single_active_consumer.unwrap_or_default(),
-        idle_expiry_ms: idle_expiry_ms.flatten(),
-        paused: paused.unwrap_or_default(),
-        kind: QueueKind::Work,
-        max_age_ms: max_age_ms.flatten(),
-        on_key_failure: on_key_failure.unwrap_or_default(),
-        deduplication: deduplication.unwrap_or_default(),
-        deduplication_window_ms: deduplication_window_ms.flatten(),
-    })
+    let known_to_all = QueueSettings {
+        max_deliveries: Some(0),
+        retry_backoff: Some(RetryBackoff::NO_WAIT),
+        ..QueueSettings::default()
+    };
+    of_settings(&known_to_all.changed(changes))
+}
+
+#[allow(
+    clippy::wildcard_enum_match_arm,
+    reason = "the core's table has a version for each setting"
+)]
+fn of_setting(settings: &QueueSettings, setting: Setting) -> Needs {
+    let row = setting.descriptor();
+    match setting {
+        // A part or a variant of these may be newer than the setting.
+        Setting::RetryBackoff => each(&settings.retry_backoff, of_backoff),
+        Setting::DeadLetter => each(&settings.dead_letter, kinds::dead_letter_target),
+        Setting::OnReject => kinds::on_reject(settings.on_reject),
+        Setting::Overflow => kinds::overflow(settings.overflow),
+        Setting::OnKeyFailure => kinds::on_key_failure(settings.on_key_failure),
+        Setting::Deduplication => kinds::deduplication(settings.deduplication),
+        _ => since(row.since, row.quoted_path).when(settings.is_set(setting)),
+    }
 }
 
 fn of_backoff(backoff: &RetryBackoff) -> Needs {

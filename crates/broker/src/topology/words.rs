@@ -1,10 +1,10 @@
 //! Settings in words that a person reads.
 
+use ticketrail_core::settings::{Form, Setting};
 use ticketrail_core::{
     DeadLetter, Deduplication, ExchangeType, OnKeyFailure, OnReject, Overflow, QueueChanges,
     QueueKind, QueueSettings, Rate, RetryBackoff,
 };
-use ticketrail_proto::error::public_field;
 use ticketrail_proto::public;
 
 use super::changes::SettingChange;
@@ -36,34 +36,19 @@ pub(super) fn queue_changes(
         dead_letter: wanted.dead_letter.clone(),
         ..there.clone()
     };
-    let mut differs = with_target.differences(wanted);
+    let mut differs: Vec<_> = with_target.differing(wanted).collect();
     if there.dead_letter != wanted.dead_letter {
-        differs.push("dead_letter");
+        differs.push(Setting::DeadLetter);
     }
-    let has = |name: &str| differs.contains(&name);
-    let changes = QueueChanges {
-        lease_ms: has("lease_ms").then_some(wanted.lease_ms),
-        max_deliveries: has("max_deliveries").then_some(wanted.max_deliveries),
-        retry_backoff: has("retry_backoff").then_some(wanted.retry_backoff),
-        dead_letter: has("dead_letter").then(|| wanted.dead_letter.clone()),
-        on_reject: has("on_reject").then_some(wanted.on_reject),
-        message_ttl_ms: has("message_ttl_ms").then_some(wanted.message_ttl_ms),
-        max_messages: has("max_messages").then_some(wanted.max_messages),
-        max_bytes: has("max_bytes").then_some(wanted.max_bytes),
-        overflow: has("overflow").then_some(wanted.overflow),
-        rate: has("rate").then_some(wanted.rate),
-        single_active_consumer: has("single_active_consumer")
-            .then_some(wanted.single_active_consumer),
-        idle_expiry_ms: has("idle_expiry_ms").then_some(wanted.idle_expiry_ms),
-        max_age_ms: has("max_age_ms").then_some(wanted.max_age_ms),
-        on_key_failure: has("on_key_failure").then_some(wanted.on_key_failure),
-        deduplication: has("deduplication").then_some(wanted.deduplication),
-        // A window that only repeats the default must go, too, where the mode has none.
-        deduplication_window_ms: (has("deduplication_window_ms") || has("deduplication"))
-            .then_some(wanted.deduplication_window_ms),
-        paused: None,
-    };
-    (changes, in_words(&differs, there, wanted))
+    let mut changes = QueueChanges::default();
+    for &setting in differs.iter().filter(|one| **one != Setting::Paused) {
+        changes.insert(setting, wanted);
+    }
+    // A window that only repeats the default must go, too, where the mode has none.
+    if changes.contains(Setting::Deduplication) {
+        changes.insert(Setting::DeduplicationWindow, wanted);
+    }
+    (changes, in_words(differs, there, wanted))
 }
 
 /// The settings of a queue that are not as declared, from the declared values to those in force.
@@ -71,83 +56,60 @@ pub(super) fn tuned_settings(
     declared: &QueueSettings,
     there: &QueueSettings,
 ) -> Vec<SettingChange> {
-    in_words(&there.differences(declared), declared, there)
+    in_words(there.differing(declared), declared, there)
 }
 
 fn in_words(
-    names: &[&'static str],
+    settings: impl IntoIterator<Item = Setting>,
     before: &QueueSettings,
     after: &QueueSettings,
 ) -> Vec<SettingChange> {
-    let changes = names.iter().filter_map(|name| {
+    let changes = settings.into_iter().filter_map(|setting| {
         Some(SettingChange {
-            name: public_field(name).to_owned(),
-            before: queue_setting(name, before)?,
-            after: queue_setting(name, after)?,
+            name: setting.descriptor().public_name.to_owned(),
+            before: queue_setting(setting, before)?,
+            after: queue_setting(setting, after)?,
         })
     });
     changes.collect()
 }
 
-/// None for whether a queue is paused, which is not declared, and for its kind, which never changes.
-fn queue_setting(name: &str, settings: &QueueSettings) -> Option<String> {
-    // Without `..`: a new setting needs an arm below.
-    let QueueSettings {
-        lease_ms,
-        max_deliveries: deliveries,
-        retry_backoff: backoff,
-        dead_letter: ref target,
-        on_reject,
-        message_ttl_ms,
-        max_messages,
-        max_bytes,
-        overflow,
-        rate,
-        single_active_consumer,
-        idle_expiry_ms,
-        kind: _,
-        max_age_ms,
-        on_key_failure,
-        deduplication,
-        deduplication_window_ms,
-        paused: _,
-    } = *settings;
-    Some(match name {
-        "lease_ms" => duration(lease_ms),
-        "max_deliveries" => max_deliveries(deliveries),
-        "retry_backoff" => retry_backoff(backoff),
-        "dead_letter" => or_none(target.as_ref(), dead_letter),
-        "on_reject" => match on_reject {
+/// The value of a setting. None for whether a queue is paused, which is not declared.
+fn queue_setting(setting: Setting, settings: &QueueSettings) -> Option<String> {
+    let number = settings.number(setting);
+    Some(match setting {
+        Setting::Paused => return None,
+        Setting::MaxDeliveries => max_deliveries(settings.max_deliveries),
+        Setting::RetryBackoff => retry_backoff(settings.retry_backoff),
+        Setting::DeadLetter => or_none(settings.dead_letter.as_ref(), dead_letter),
+        Setting::Rate => or_none(settings.rate, |Rate(rate)| {
+            (rate as f64 / 1_000.0).to_string()
+        }),
+        Setting::OnReject => match settings.on_reject {
             OnReject::Drop => "drop".to_owned(),
             OnReject::Park => "park".to_owned(),
         },
-        "message_ttl_ms" => or_none(message_ttl_ms, duration),
-        "max_age_ms" => or_none(max_age_ms, duration),
-        "idle_expiry_ms" => or_none(idle_expiry_ms, duration),
-        "max_messages" => or_none(max_messages, |max| max.to_string()),
-        "max_bytes" => or_none(max_bytes, bytes),
-        "overflow" => match overflow {
+        Setting::Overflow => match settings.overflow {
             Overflow::RejectPublish => "reject_publish".to_owned(),
             Overflow::DropHead => "drop_head".to_owned(),
             Overflow::DeadLetterHead => "dead_letter_head".to_owned(),
         },
-        "rate" => or_none(rate, |Rate(rate)| (rate as f64 / 1_000.0).to_string()),
-        "single_active_consumer" => match single_active_consumer {
-            true => "on".to_owned(),
-            false => "off".to_owned(),
-        },
-        "on_key_failure" => match on_key_failure {
+        Setting::OnKeyFailure => match settings.on_key_failure {
             OnKeyFailure::GoOn => "go_on".to_owned(),
             OnKeyFailure::Hold => "hold".to_owned(),
         },
-        "deduplication" => match deduplication {
+        Setting::Deduplication => match settings.deduplication {
             Deduplication::Window => "window".to_owned(),
             Deduplication::UntilDone => "until_done".to_owned(),
         },
-        "deduplication_window_ms" => {
-            deduplication_window_ms.map_or_else(|| DEFAULT.to_owned(), duration)
-        }
-        _ => return None,
+        Setting::DeduplicationWindow if number.is_none() => DEFAULT.to_owned(),
+        _ => match setting.descriptor().form {
+            Form::Duration(_) => or_none(number, duration),
+            Form::Count(_) => or_none(number, |count| count.to_string()),
+            Form::Bytes(_) => or_none(number, bytes),
+            Form::Flag => number.map_or("off", |_| "on").to_owned(),
+            Form::Custom => return None,
+        },
     })
 }
 
@@ -273,12 +235,10 @@ mod tests {
             rate: Some(Rate(2_500)),
             single_active_consumer: true,
             idle_expiry_ms: Some(86_400_000),
-            kind: QueueKind::Work,
-            max_age_ms: None,
             on_key_failure: OnKeyFailure::Hold,
             deduplication: Deduplication::Window,
             deduplication_window_ms: Some(600_000),
-            paused: false,
+            ..QueueSettings::default()
         };
         let (changes, told) = queue_changes(&there, &wanted);
         assert_eq!(changes.paused, None);
@@ -359,5 +319,21 @@ mod tests {
         };
         let told = retry_backoff(Some(backoff));
         assert_eq!(told, "1s, times 1.5 each time, at most 1m, less up to 0 %");
+    }
+}
+
+#[cfg(test)]
+mod forgotten {
+    use ticketrail_proto::checklist::each_setting;
+
+    use super::*;
+
+    #[test]
+    fn a_plan_prints_each_setting() {
+        let advice = "Give it an arm in `queue_setting` in crates/broker/src/topology/words.rs.";
+        let is_printed = |setting| queue_setting(setting, &QueueSettings::default()).is_some();
+        each_setting(advice, |one| {
+            Setting::from_public_name(&one.name).is_none_or(is_printed)
+        });
     }
 }

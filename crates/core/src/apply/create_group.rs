@@ -2,7 +2,6 @@
 
 use alloc::boxed::Box;
 
-use super::settings::check_group_settings;
 use super::{Answer, check_name};
 use crate::command::CreateGroup;
 use crate::data::group_name::join_group;
@@ -16,7 +15,7 @@ impl State {
     pub(super) fn create_group(&mut self, command: &CreateGroup) -> Answer {
         check_name("stream", &command.stream)?;
         check_name("group", &command.group)?;
-        check_group_settings(&command.stream, &command.settings)?;
+        self.check_group_settings(&command.stream, &command.settings)?;
         let (stream, source) = self.find_stream(&command.namespace, &command.stream)?;
         let name = join_group(&command.stream, &command.group);
         if let Ok(id) = self.find_queue(&command.namespace, &name) {

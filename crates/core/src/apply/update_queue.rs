@@ -1,11 +1,10 @@
 //! `UpdateQueue`.
 
 use super::Answer;
-use super::settings::check_group_settings;
 use crate::command::UpdateQueue;
 use crate::data::group_name::split_group;
 use crate::data::outcome::{Outcome, Rejection};
-use crate::data::settings::{QueueChanges, QueueSettings};
+use crate::data::settings::QueueSettings;
 use crate::data::version::{CAREFUL_DELIVERY, EARLIER_DECLARATIONS};
 use crate::state::State;
 
@@ -19,7 +18,7 @@ impl State {
         if command.revision.is_some_and(|wanted| wanted != current) {
             return Err(Rejection::RevisionMismatch { current });
         }
-        let mut settings = changed(&queue.settings, &command.changes);
+        let mut settings = queue.settings.changed(&command.changes);
         if !self.has(CAREFUL_DELIVERY) {
             settings.fill_in_version_1();
         }
@@ -30,7 +29,7 @@ impl State {
             });
         }
         match split_group(&command.queue) {
-            (stream, Some(_)) => check_group_settings(stream, &settings)?,
+            (stream, Some(_)) => self.check_group_settings(stream, &settings)?,
             (_, None) => self.check_queue_settings(&settings)?,
         }
         if settings == *queue.settings {
@@ -83,34 +82,6 @@ impl State {
             revision,
             created: false,
         })
-    }
-}
-
-fn changed(there: &QueueSettings, changes: &QueueChanges) -> QueueSettings {
-    let dead_letter = changes.dead_letter.as_ref();
-    QueueSettings {
-        kind: there.kind,
-        max_age_ms: changes.max_age_ms.unwrap_or(there.max_age_ms),
-        lease_ms: changes.lease_ms.unwrap_or(there.lease_ms),
-        max_deliveries: changes.max_deliveries.unwrap_or(there.max_deliveries),
-        retry_backoff: changes.retry_backoff.unwrap_or(there.retry_backoff),
-        dead_letter: dead_letter.unwrap_or(&there.dead_letter).clone(),
-        on_reject: changes.on_reject.unwrap_or(there.on_reject),
-        message_ttl_ms: changes.message_ttl_ms.unwrap_or(there.message_ttl_ms),
-        max_messages: changes.max_messages.unwrap_or(there.max_messages),
-        max_bytes: changes.max_bytes.unwrap_or(there.max_bytes),
-        overflow: changes.overflow.unwrap_or(there.overflow),
-        rate: changes.rate.unwrap_or(there.rate),
-        single_active_consumer: changes
-            .single_active_consumer
-            .unwrap_or(there.single_active_consumer),
-        idle_expiry_ms: changes.idle_expiry_ms.unwrap_or(there.idle_expiry_ms),
-        paused: changes.paused.unwrap_or(there.paused),
-        on_key_failure: changes.on_key_failure.unwrap_or(there.on_key_failure),
-        deduplication: changes.deduplication.unwrap_or(there.deduplication),
-        deduplication_window_ms: changes
-            .deduplication_window_ms
-            .unwrap_or(there.deduplication_window_ms),
     }
 }
 

@@ -57,7 +57,8 @@ impl Held {
 
 impl QueueSettings {
     /// Whether the queue can be full. A stream cannot: its limits are its retention.
-    pub(crate) fn has_limit(&self) -> bool {
+    #[must_use]
+    pub fn has_limit(&self) -> bool {
         (self.max_messages.is_some() || self.max_bytes.is_some()) && self.kind == QueueKind::Work
     }
 

@@ -10,6 +10,7 @@ mod users;
 
 use ticketrail_core::command::*;
 use ticketrail_core::limits;
+use ticketrail_core::settings::Setting;
 use ticketrail_core::*;
 
 /// xorshift64*, so that a printed seed reproduces the run.
@@ -259,8 +260,6 @@ impl Generator {
         let until_done = self.random.one_in(3);
         let has_window = self.random.one_in(if until_done { 20 } else { 2 });
         let mut settings = QueueSettings {
-            kind: QueueKind::Work,
-            max_age_ms: None,
             lease_ms: self.from(1, 8_000),
             max_deliveries: (!self.random.one_in(4)).then(|| self.number32(4)),
             retry_backoff: no_wait.or_else(|| self.random.one_in(3).then_some(backoff)),
@@ -284,7 +283,13 @@ impl Generator {
                 false => Deduplication::Window,
             },
             deduplication_window_ms: has_window.then(|| self.from(20_000, 40_000)),
+            ..QueueSettings::default()
         };
+        for (setting, bounds) in Setting::scalars_after(version::RELEASE_0_3_0) {
+            let usual = self.random.pick(&[5, 5_000]);
+            let number = self.random.one_in(8).then(|| self.from(bounds.min, usual));
+            settings.set_number(setting, number);
+        }
         // By chance alone, few queues would ever make a dead letter for their limit.
         if settings.overflow == Overflow::DeadLetterHead && self.random.one_in(2) {
             settings.dead_letter = Some(DeadLetter::queue("dead"));
@@ -296,12 +301,11 @@ impl Generator {
     fn update_queue(&mut self) -> Command {
         let settings = self.settings();
         let deduplicates = self.random.one_in(4);
-        let changes = QueueChanges {
-            max_age_ms: None,
+        let mut changes = QueueChanges {
             lease_ms: self.random.one_in(3).then_some(settings.lease_ms),
             max_deliveries: self.random.one_in(3).then_some(settings.max_deliveries),
             retry_backoff: self.random.one_in(3).then_some(settings.retry_backoff),
-            dead_letter: self.random.one_in(2).then_some(settings.dead_letter),
+            dead_letter: self.random.one_in(2).then(|| settings.dead_letter.clone()),
             on_reject: self.random.one_in(4).then_some(settings.on_reject),
             message_ttl_ms: self.random.one_in(3).then_some(settings.message_ttl_ms),
             max_messages: self.random.one_in(3).then_some(settings.max_messages),
@@ -317,7 +321,13 @@ impl Generator {
             on_key_failure: self.random.one_in(3).then_some(settings.on_key_failure),
             deduplication: deduplicates.then_some(settings.deduplication),
             deduplication_window_ms: deduplicates.then_some(settings.deduplication_window_ms),
+            ..QueueChanges::default()
         };
+        for (setting, _) in Setting::scalars_after(version::RELEASE_0_3_0) {
+            if self.random.one_in(3) {
+                changes.insert(setting, &settings);
+            }
+        }
         Command::UpdateQueue(UpdateQueue {
             namespace: self.namespace(),
             queue: self.queue(),

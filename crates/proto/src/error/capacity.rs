@@ -266,21 +266,21 @@ mod tests {
 
 #[cfg(test)]
 mod forgotten {
+    use ticketrail_core::settings::{QueueSettings, Setting};
+
     use super::queue_full;
     use crate::checklist::each_setting;
 
-    /// Settings that are named like limits, but never make a queue full.
-    const NO_CAPACITY: [&str; 2] = ["max_deliveries", "max_age"];
-
     #[test]
     fn a_full_queue_names_each_limit_that_can_be_raised() {
-        let advice = "Name it in `queue_full` in crates/proto/src/error/capacity.rs, or add it to `NO_CAPACITY` there.";
+        let advice = "Name it in `queue_full` in crates/proto/src/error/capacity.rs.";
         let refusal = queue_full("q", false);
         each_setting(advice, |setting| {
-            let name: &str = &setting.name;
-            !name.starts_with("max_")
-                || NO_CAPACITY.contains(&name)
-                || refusal.message().contains(name)
+            let mut alone = QueueSettings::default();
+            if let Some(setting) = Setting::from_public_name(&setting.name) {
+                alone.set_number(setting, Some(1));
+            }
+            !alone.has_limit() || refusal.message().contains(&setting.name)
         });
     }
 }

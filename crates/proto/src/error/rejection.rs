@@ -1,6 +1,7 @@
 use std::time::Duration;
 
 use ticketrail_core::Rejection;
+use ticketrail_core::settings::Setting;
 
 use super::{Problem, Reason, capacity, routing, streams, users};
 
@@ -172,18 +173,6 @@ impl From<&Rejection> for Problem {
 #[must_use]
 pub fn public_field(field: &'static str) -> &'static str {
     match field {
-        "lease_ms" => "lease_duration",
-        "settings.lease_ms" => "settings.lease_duration",
-        "message_ttl_ms" => "message_ttl",
-        "settings.message_ttl_ms" => "settings.message_ttl",
-        "idle_expiry_ms" => "idle_expiry",
-        "settings.idle_expiry_ms" => "settings.idle_expiry",
-        "max_age_ms" => "max_age",
-        "settings.max_age_ms" => "settings.max_age",
-        "deduplication_window_ms" => "deduplication_window",
-        "settings.deduplication_window_ms" => "settings.deduplication_window",
-        "rate" => "messages_per_second",
-        "settings.rate" => "settings.messages_per_second",
         "settings.retry_backoff.base_ms" => "settings.retry_backoff.base",
         "settings.retry_backoff.max_ms" => "settings.retry_backoff.max",
         "settings.retry_backoff.factor_percent" => "settings.retry_backoff.factor",
@@ -201,8 +190,15 @@ pub fn public_field(field: &'static str) -> &'static str {
         "secret.valid_for_ms" => "secret.valid_for",
         "end_others_after_ms" => "end_others_after",
         "after_ms" => "after",
-        same => same,
+        other => public_setting(other).unwrap_or(other),
     }
+}
+
+/// The public name or path of a queue's setting, for its name or path in the core.
+fn public_setting(field: &str) -> Option<&'static str> {
+    let rows = Setting::ALL.iter().map(|setting| setting.descriptor());
+    rows.flat_map(|row| [(row.name, row.public_name), (row.path, row.public_path)])
+        .find_map(|(core, public)| (core == field).then_some(public))
 }
 
 pub(super) fn public_fields(fields: &[&'static str]) -> Vec<&'static str> {

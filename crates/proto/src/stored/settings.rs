@@ -7,6 +7,9 @@ use ticketrail_core::{
 };
 
 use super::DecodeError;
+use crate::settings::{
+    scalar_changes_from_stored, scalar_changes_to_stored, scalars_from_stored, scalars_to_stored,
+};
 use crate::store;
 
 /// The value that release 0.1.0 uses for an unset `max_deliveries`.
@@ -15,7 +18,6 @@ const MAX_DELIVERIES_OPEN: u32 = 10;
 impl From<&QueueSettings> for store::QueueSettings {
     fn from(settings: &QueueSettings) -> Self {
         Self {
-            lease_ms: settings.lease_ms,
             max_deliveries: settings.max_deliveries.unwrap_or(MAX_DELIVERIES_OPEN),
             retry_backoff: settings.retry_backoff.and_then(backoff),
             dead_letter: settings.dead_letter.as_ref().map(Into::into),
@@ -23,18 +25,12 @@ impl From<&QueueSettings> for store::QueueSettings {
             max_deliveries_open: settings.max_deliveries.is_none(),
             retry_backoff_open: settings.retry_backoff.is_none(),
             park_rejected: settings.on_reject == OnReject::Park,
-            single_active_consumer: settings.single_active_consumer,
-            message_ttl_ms: settings.message_ttl_ms,
-            max_messages: settings.max_messages,
-            max_bytes: settings.max_bytes,
             overflow: overflow(settings.overflow) as i32,
             rate: settings.rate.map(|rate| rate.0),
-            idle_expiry_ms: settings.idle_expiry_ms,
             kind: kind(settings.kind) as i32,
-            max_age_ms: settings.max_age_ms,
             hold_keys: settings.on_key_failure == OnKeyFailure::Hold,
             deduplicate_until_done: settings.deduplication == Deduplication::UntilDone,
-            deduplication_window_ms: settings.deduplication_window_ms,
+            ..scalars_to_stored(settings)
         }
     }
 }
@@ -43,25 +39,19 @@ impl TryFrom<store::QueueSettings> for QueueSettings {
     type Error = DecodeError;
 
     fn try_from(settings: store::QueueSettings) -> Result<Self, DecodeError> {
+        let scalars = scalars_from_stored(&settings);
         Ok(Self {
-            lease_ms: settings.lease_ms,
             max_deliveries: (!settings.max_deliveries_open).then_some(settings.max_deliveries),
             retry_backoff: backoff_from(settings.retry_backoff, settings.retry_backoff_open),
             dead_letter: settings.dead_letter.map(Into::into),
             on_reject: on_reject_from(settings.park_rejected),
-            message_ttl_ms: settings.message_ttl_ms,
-            max_messages: settings.max_messages,
-            max_bytes: settings.max_bytes,
             overflow: overflow_from(settings.overflow)?,
             rate: settings.rate.map(Rate),
-            single_active_consumer: settings.single_active_consumer,
-            idle_expiry_ms: settings.idle_expiry_ms,
             paused: settings.paused,
             kind: kind_from(settings.kind)?,
-            max_age_ms: settings.max_age_ms,
             on_key_failure: on_key_failure_from(settings.hold_keys),
             deduplication: deduplication_from(settings.deduplicate_until_done),
-            deduplication_window_ms: settings.deduplication_window_ms,
+            ..scalars
         })
     }
 }
@@ -190,7 +180,6 @@ impl From<&QueueChanges> for store::QueueChanges {
                 value: value.as_ref().map(Into::into),
             });
         Self {
-            lease_ms: changes.lease_ms,
             max_deliveries: changes
                 .max_deliveries
                 .map(|max| max.unwrap_or(MAX_DELIVERIES_OPEN)),
@@ -199,27 +188,17 @@ impl From<&QueueChanges> for store::QueueChanges {
             paused: changes.paused,
             max_deliveries_open: changes.max_deliveries == Some(None),
             park_rejected: changes.on_reject.map(|fate| fate == OnReject::Park),
-            single_active_consumer: changes.single_active_consumer,
-            message_ttl_ms: changes.message_ttl_ms.map(number),
-            max_messages: changes.max_messages.map(number),
-            max_bytes: changes.max_bytes.map(number),
             overflow: changes.overflow.map(|change| overflow(change) as i32),
-            rate: changes.rate.map(|change| number(change.map(|rate| rate.0))),
-            idle_expiry_ms: changes.idle_expiry_ms.map(number),
-            max_age_ms: changes.max_age_ms.map(number),
+            rate: changes.rate.map(|change| change.map(|rate| rate.0).into()),
             hold_keys: changes
                 .on_key_failure
                 .map(|policy| policy == OnKeyFailure::Hold),
             deduplicate_until_done: changes
                 .deduplication
                 .map(|mode| mode == Deduplication::UntilDone),
-            deduplication_window_ms: changes.deduplication_window_ms.map(number),
+            ..scalar_changes_to_stored(changes)
         }
     }
-}
-
-fn number(value: Option<u64>) -> store::NumberChange {
-    store::NumberChange { value }
 }
 
 impl TryFrom<store::QueueChanges> for QueueChanges {
@@ -227,8 +206,8 @@ impl TryFrom<store::QueueChanges> for QueueChanges {
 
     fn try_from(changes: store::QueueChanges) -> Result<Self, DecodeError> {
         let is_open = changes.max_deliveries_open;
+        let scalars = scalar_changes_from_stored(&changes);
         Ok(Self {
-            lease_ms: changes.lease_ms,
             max_deliveries: changes.max_deliveries.map(|max| (!is_open).then_some(max)),
             retry_backoff: changes
                 .retry_backoff
@@ -237,18 +216,12 @@ impl TryFrom<store::QueueChanges> for QueueChanges {
                 .dead_letter
                 .map(|change| change.value.map(Into::into)),
             on_reject: changes.park_rejected.map(on_reject_from),
-            message_ttl_ms: changes.message_ttl_ms.map(|change| change.value),
-            max_messages: changes.max_messages.map(|change| change.value),
-            max_bytes: changes.max_bytes.map(|change| change.value),
             overflow: changes.overflow.map(overflow_from).transpose()?,
             rate: changes.rate.map(|change| change.value.map(Rate)),
-            single_active_consumer: changes.single_active_consumer,
-            idle_expiry_ms: changes.idle_expiry_ms.map(|change| change.value),
-            max_age_ms: changes.max_age_ms.map(|change| change.value),
             on_key_failure: changes.hold_keys.map(on_key_failure_from),
             deduplication: changes.deduplicate_until_done.map(deduplication_from),
-            deduplication_window_ms: changes.deduplication_window_ms.map(|change| change.value),
             paused: changes.paused,
+            ..scalars
         })
     }
 }

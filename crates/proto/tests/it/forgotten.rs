@@ -58,7 +58,8 @@ fn the_samples_have_each_setting() {
             unused("QueueChanges", &changed),
         ]
         .concat(),
-        "Add a new `CreateQueue` and a new `UpdateQueue` with it to `commands` in crates/proto/tests/it/samples/times.rs, \
+        "A scalar needs its row in crates/proto/src/settings.rs, and the next release's version in the core's table. For another setting, \
+         add a new `CreateQueue` and a new `UpdateQueue` with it to `commands` in crates/proto/tests/it/samples/times.rs, \
          and leave the samples that exist unchanged.",
     );
 }

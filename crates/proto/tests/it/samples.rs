@@ -19,6 +19,7 @@ use bytes::Bytes;
 use prost_types::{Duration, Timestamp};
 use ticketrail_core::command::*;
 use ticketrail_core::*;
+use ticketrail_proto::checklist::commands_with_newer_scalars;
 use ticketrail_proto::stored::{Origin, encode_command, encode_entry};
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::header_value::Value;
@@ -161,6 +162,9 @@ pub(crate) fn newer_commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
     all.extend(transactions::commands());
     all.extend(tls::commands());
     all.extend(users::commands());
+    for (name, command) in commands_with_newer_scalars() {
+        all.push((name.leak(), command, Vec::new()));
+    }
     all.extend([
         ("purge_rest", Command::PurgeQueue(purge), Vec::new()),
         ("admit_node", Command::AdmitNode(admit), Vec::new()),

@@ -1,6 +1,8 @@
 //! Queues: their settings, and how these change.
 
 use ticketrail_core::command::{Command, CreateQueue, UpdateQueue};
+use ticketrail_core::settings::{Role, Setting};
+use ticketrail_core::version::RELEASE_0_3_0;
 use ticketrail_core::{
     DeadLetter, OnReject, Overflow, QueueChanges, QueueKind, QueueSettings, Rate, RetryBackoff,
     limits,
@@ -115,6 +117,26 @@ impl Generator {
             paused: self.dice.one_in(8),
             ..QueueSettings::default()
         }
+    }
+
+    /// Gives a declaration values for the scalars that were added after release 0.3.0. The values are valid, so the model needs only
+    /// their effect. The core checks all scalars with the same code, which the wrong values of the older ones exercise.
+    pub(super) fn with_newer_scalars(&mut self, model: &Model, mut command: Command) -> Command {
+        let (role, settings) = match &mut command {
+            Command::CreateQueue(c) => (Role::from(c.settings.kind), &mut c.settings),
+            Command::CreateGroup(c) => (Role::Group, &mut c.settings),
+            _ => return command,
+        };
+        for (setting, bounds) in Setting::scalars_after(RELEASE_0_3_0) {
+            if !setting.applies_to(role) || model.version < setting.descriptor().since {
+                settings.set_number(setting, None);
+            } else if self.dice.one_in(5) {
+                let above_min = *self.dice.pick(&[0, 1, 4, 700, 5_000, u64::MAX]);
+                let number = bounds.min.saturating_add(above_min).min(bounds.max);
+                settings.set_number(setting, Some(number));
+            }
+        }
+        command
     }
 
     /// Mostly a queue, which may not be there.

@@ -105,6 +105,7 @@ fn on_reject(dice: &mut Dice) -> OnReject {
     }
 }
 
+#[allow(clippy::needless_update, reason = "a new setting keeps its default")]
 pub(super) fn settings(dice: &mut Dice) -> QueueSettings {
     QueueSettings {
         kind: match dice.one_in(12) {
@@ -128,6 +129,7 @@ pub(super) fn settings(dice: &mut Dice) -> QueueSettings {
         on_key_failure: dice.maybe(4, wild_keys::on_key_failure).unwrap_or_default(),
         deduplication: dice.maybe(6, wild_keys::deduplication).unwrap_or_default(),
         deduplication_window_ms: dice.maybe(10, wild_keys::window),
+        ..QueueSettings::default()
     }
 }
 
@@ -139,6 +141,7 @@ fn idle_expiry(dice: &mut Dice) -> u64 {
     }
 }
 
+#[allow(clippy::needless_update, reason = "a new setting keeps its default")]
 fn changes(dice: &mut Dice) -> QueueChanges {
     QueueChanges {
         max_age_ms: dice.maybe(8, |dice| dice.maybe(2, wild_streams::age)),
@@ -158,6 +161,7 @@ fn changes(dice: &mut Dice) -> QueueChanges {
         on_key_failure: dice.maybe(6, wild_keys::on_key_failure),
         deduplication: dice.maybe(6, wild_keys::deduplication),
         deduplication_window_ms: dice.maybe(8, |dice| dice.maybe(2, wild_keys::window)),
+        ..QueueChanges::default()
     }
 }
 

@@ -1,7 +1,9 @@
 //! Any settings of a queue, and any change of them.
 
+use proptest::collection::vec;
 use proptest::option::of;
 use proptest::prelude::*;
+use ticketrail_core::settings::Setting;
 use ticketrail_core::*;
 
 use super::name;
@@ -54,93 +56,43 @@ pub(super) fn dead_letter() -> impl Strategy<Value = DeadLetter> {
     })
 }
 
+/// Settings in which each scalar of the core's table has any value.
+fn scalars() -> impl Strategy<Value = QueueSettings> {
+    vec(any::<Option<u64>>(), Setting::ALL.len()).prop_map(|numbers| {
+        let mut settings = QueueSettings::default();
+        for (setting, number) in Setting::ALL.iter().zip(numbers) {
+            settings.set_number(*setting, number);
+        }
+        settings
+    })
+}
+
 pub(super) fn settings() -> BoxedStrategy<QueueSettings> {
     (
-        any::<(u64, Option<u32>, bool, bool)>(),
-        (of(backoff()), of(dead_letter()), on_reject()),
-        any::<[Option<u64>; 6]>(),
-        (overflow(), of(rate()), kind()),
-        (on_key_failure(), deduplication()),
+        scalars(),
+        (any::<Option<u32>>(), of(backoff()), of(dead_letter())),
+        (kind(), overflow(), of(rate())),
+        (on_reject(), on_key_failure(), deduplication()),
     )
-        .prop_map(
-            |(numbers, failures, most, limits, (on_key_failure, deduplication))| {
-                let (lease_ms, max_deliveries, paused, alone) = numbers;
-                let (retry_backoff, dead_letter, on_reject) = failures;
-                let [
-                    message_ttl_ms,
-                    max_messages,
-                    max_bytes,
-                    idle_expiry_ms,
-                    max_age_ms,
-                    deduplication_window_ms,
-                ] = most;
-                let (overflow, rate, kind) = limits;
-                QueueSettings {
-                    kind,
-                    lease_ms,
-                    max_deliveries,
-                    retry_backoff,
-                    dead_letter,
-                    on_reject,
-                    message_ttl_ms,
-                    max_messages,
-                    max_bytes,
-                    overflow,
-                    rate,
-                    single_active_consumer: alone,
-                    idle_expiry_ms,
-                    paused,
-                    max_age_ms,
-                    on_key_failure,
-                    deduplication,
-                    deduplication_window_ms,
-                }
-            },
-        )
+        .prop_map(|(mut all, retries, limits, policies)| {
+            (all.max_deliveries, all.retry_backoff, all.dead_letter) = retries;
+            (all.kind, all.overflow, all.rate) = limits;
+            (all.on_reject, all.on_key_failure, all.deduplication) = policies;
+            all
+        })
         .boxed()
 }
 
 pub(super) fn changes() -> BoxedStrategy<QueueChanges> {
-    (
-        any::<(Option<u64>, Option<Option<u32>>, Option<bool>, Option<bool>)>(),
-        (of(of(backoff())), of(of(dead_letter())), of(on_reject())),
-        any::<[Option<Option<u64>>; 6]>(),
-        (of(overflow()), of(of(rate()))),
-        (of(on_key_failure()), of(deduplication())),
-    )
-        .prop_map(
-            |(numbers, failures, most, limits, (on_key_failure, deduplication))| {
-                let (lease_ms, max_deliveries, paused, alone) = numbers;
-                let (retry_backoff, dead_letter, on_reject) = failures;
-                let [
-                    message_ttl_ms,
-                    max_messages,
-                    max_bytes,
-                    idle_expiry_ms,
-                    max_age_ms,
-                    deduplication_window_ms,
-                ] = most;
-                let (overflow, rate) = limits;
-                QueueChanges {
-                    lease_ms,
-                    max_deliveries,
-                    retry_backoff,
-                    dead_letter,
-                    on_reject,
-                    message_ttl_ms,
-                    max_messages,
-                    max_bytes,
-                    overflow,
-                    rate,
-                    single_active_consumer: alone,
-                    idle_expiry_ms,
-                    paused,
-                    max_age_ms,
-                    on_key_failure,
-                    deduplication,
-                    deduplication_window_ms,
+    (settings(), vec(any::<bool>(), Setting::ALL.len()))
+        .prop_map(|(values, are_changed)| {
+            let mut changes = QueueChanges::default();
+            for (setting, is_changed) in Setting::ALL.iter().zip(are_changed) {
+                if is_changed {
+                    changes.insert(*setting, &values);
                 }
-            },
-        )
+            }
+            changes
+        })
         .boxed()
 }

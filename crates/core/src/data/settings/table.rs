@@ -1,0 +1,102 @@
+//! The table of the settings of a queue. [`Descriptor`] explains the columns.
+//!
+//! Add a new setting at the end: the order of the rows decides which error a command gets. Make it an `Option<u64>` with the default `None`,
+//! or a `bool` with the default `false`, since that is how the records of older releases are read.
+
+use super::descriptor::Form::{Bytes, Count, Custom, Duration, Flag};
+use super::descriptor::Role::{Group, Stream, WorkQueue};
+use super::descriptor::{Descriptor, FieldType, queue_settings, within};
+use super::{
+    DeadLetter, Deduplication, OnKeyFailure, OnReject, Overflow, QueueKind, Rate, RetryBackoff,
+};
+use crate::data::{limits, version};
+
+queue_settings! {
+    /// How long a stream keeps each message, [`limits::AGE_MS_MIN`]..=[`limits::AGE_MS_MAX`] ms; `None` = any time.
+    MaxAge(max_age_ms: Option<u64> = None),
+    public_name: "max_age", roles: [Stream], since: version::STREAMS,
+    form: Duration(within(limits::AGE_MS_MIN, limits::AGE_MS_MAX, "be 1 s to 100 years"));
+
+    /// Lease of a delivery unless the consumer sets one, 1..=[`limits::LEASE_MS_MAX`] ms.
+    LeaseDuration(lease_ms: u64 = limits::LEASE_MS_DEFAULT),
+    public_name: "lease_duration", roles: [WorkQueue, Group], since: version::RELEASE_0_1_0,
+    form: Duration(within(1, limits::LEASE_MS_MAX, "be 1 ms to 12 h"));
+
+    /// Deliveries after which a failed message is given up; 0 = never. `None` is
+    /// [`limits::MAX_DELIVERIES_DEFAULT`] with a dead-letter target, else never.
+    MaxDeliveries(max_deliveries: Option<u32> = None),
+    public_name: "max_deliveries", roles: [WorkQueue, Group], since: version::RELEASE_0_1_0,
+    form: Custom;
+
+    /// Delay before a nacked or expired message is ready again; `None` = [`RetryBackoff::DEFAULT`].
+    RetryBackoff(retry_backoff: Option<RetryBackoff> = None),
+    public_name: "retry_backoff", roles: [WorkQueue, Group], since: version::RELEASE_0_1_0,
+    form: Custom;
+
+    /// Where given-up messages go; `None` = what ran out of deliveries is parked, and what expired or was over the limit is dropped.
+    DeadLetter(dead_letter: Option<DeadLetter> = None),
+    public_name: "dead_letter", roles: [WorkQueue, Group], since: version::RELEASE_0_1_0,
+    form: Custom;
+
+    /// What becomes of rejected messages where there is no target.
+    OnReject(on_reject: OnReject = OnReject::Drop),
+    public_name: "on_reject", roles: [WorkQueue, Group], since: version::CAREFUL_DELIVERY,
+    form: Custom;
+
+    /// How long messages wait for a consumer at most, 1..=[`limits::TTL_MS_MAX`] ms from when they are ready for the first time;
+    /// `None` = for ever. A change applies to messages that arrive afterwards.
+    MessageTtl(message_ttl_ms: Option<u64> = None),
+    public_name: "message_ttl", roles: [WorkQueue], since: version::TIMES_AND_LIMITS,
+    form: Duration(within(1, limits::TTL_MS_MAX, "be 1 ms to 1 year"));
+
+    /// Maximum number of messages, at least 1; `None` = no limit.
+    MaxMessages(max_messages: Option<u64> = None),
+    public_name: "max_messages", roles: [WorkQueue, Stream], since: version::TIMES_AND_LIMITS,
+    form: Count(within(1, u64::MAX, "be at least 1"));
+
+    /// Maximum bytes of messages, at least 1; `None` = no limit. The last message may exceed it if it is a dead letter.
+    MaxBytes(max_bytes: Option<u64> = None),
+    public_name: "max_bytes", roles: [WorkQueue, Stream], since: version::TIMES_AND_LIMITS,
+    form: Bytes(within(1, u64::MAX, "be at least 1"));
+
+    /// What happens when a limit would be exceeded.
+    Overflow(overflow: Overflow = Overflow::RejectPublish),
+    public_name: "overflow", roles: [WorkQueue], since: version::TIMES_AND_LIMITS,
+    form: Custom;
+
+    /// The maximum rate at which messages are granted.
+    Rate(rate: Option<Rate> = None),
+    public_name: "messages_per_second", roles: [WorkQueue, Group], since: version::TIMES_AND_LIMITS,
+    form: Custom;
+
+    /// Only one consumer at a time gets messages.
+    SingleActiveConsumer(single_active_consumer: bool = false),
+    public_name: "single_active_consumer", roles: [WorkQueue, Group], since: version::PRIORITIES,
+    form: Flag;
+
+    /// The idle time after which the queue is deleted, [`limits::IDLE_EXPIRY_MS_MIN`]..=[`limits::IDLE_EXPIRY_MS_MAX`] ms; `None` = never.
+    IdleExpiry(idle_expiry_ms: Option<u64> = None),
+    public_name: "idle_expiry", roles: [WorkQueue, Group], since: version::ENDING_QUEUES,
+    form: Duration(within(limits::IDLE_EXPIRY_MS_MIN, limits::IDLE_EXPIRY_MS_MAX, "be 1 s to 1 year"));
+
+    /// Publishing goes on, granting stops.
+    Paused(paused: bool = false),
+    public_name: "paused", roles: [WorkQueue, Group], since: version::RELEASE_0_1_0,
+    form: Flag;
+
+    /// What becomes of a key whose message is rejected or has used up its deliveries.
+    OnKeyFailure(on_key_failure: OnKeyFailure = OnKeyFailure::GoOn),
+    public_name: "on_key_failure", roles: [WorkQueue, Group], since: version::KEYS,
+    form: Custom;
+
+    /// How long a deduplication id is remembered. A change applies to messages that arrive afterwards.
+    Deduplication(deduplication: Deduplication = Deduplication::Window),
+    public_name: "deduplication", roles: [WorkQueue], since: version::DEDUPLICATION,
+    form: Custom;
+
+    /// The window of [`Deduplication::Window`], [`limits::DEDUPLICATION_WINDOW_MS_MIN`]..=[`limits::DEDUPLICATION_WINDOW_MS_MAX`] ms of
+    /// lease time; `None` = [`limits::DEDUPLICATION_WINDOW_MS_DEFAULT`]. It must be `None` with [`Deduplication::UntilDone`].
+    DeduplicationWindow(deduplication_window_ms: Option<u64> = None),
+    public_name: "deduplication_window", roles: [WorkQueue, Stream], since: version::DEDUPLICATION,
+    form: Duration(within(limits::DEDUPLICATION_WINDOW_MS_MIN, limits::DEDUPLICATION_WINDOW_MS_MAX, "be 20 s to 7 days"));
+}

@@ -1,0 +1,157 @@
+//! The table that joins the public, the stored and the core's form of each setting of a queue. It is at the end of this file.
+//!
+//! The table converts the scalars. Other settings have their own code in `stored/settings.rs`, in `public.rs` and in the broker's `input`.
+
+use prost_types::Duration;
+use ticketrail_core::settings::{QueueChanges, QueueSettings, Role, Setting};
+
+use crate::{store, v1};
+
+/// The unchecked value that a client gave for a scalar setting.
+#[derive(Clone, Copy, Debug)]
+pub enum Scalar {
+    /// A duration.
+    Duration(Duration),
+    /// A count, a size, or 1 for a flag that is on.
+    Number(u64),
+}
+
+/// The type of a scalar's field in the public proto.
+trait PublicField {
+    fn scalar(self) -> Option<Scalar>;
+    fn from_number(number: Option<u64>) -> Self;
+}
+
+impl PublicField for Option<Duration> {
+    fn scalar(self) -> Option<Scalar> {
+        self.map(Scalar::Duration)
+    }
+
+    fn from_number(ms: Option<u64>) -> Self {
+        ms.map(duration)
+    }
+}
+
+impl PublicField for Option<u64> {
+    fn scalar(self) -> Option<Scalar> {
+        self.map(Scalar::Number)
+    }
+
+    fn from_number(number: Option<u64>) -> Self {
+        number
+    }
+}
+
+impl PublicField for bool {
+    fn scalar(self) -> Option<Scalar> {
+        self.then_some(Scalar::Number(1))
+    }
+
+    fn from_number(number: Option<u64>) -> Self {
+        number.is_some()
+    }
+}
+
+impl From<Option<u64>> for store::NumberChange {
+    fn from(value: Option<u64>) -> Self {
+        Self { value }
+    }
+}
+
+impl From<store::NumberChange> for Option<u64> {
+    fn from(change: store::NumberChange) -> Self {
+        change.value
+    }
+}
+
+pub(crate) fn duration(ms: u64) -> Duration {
+    Duration {
+        seconds: (ms / 1_000).cast_signed(),
+        nanos: (ms % 1_000) as i32 * 1_000_000,
+    }
+}
+
+/// A field with a duration of whole seconds.
+#[must_use]
+pub fn seconds(seconds: i64) -> Option<Duration> {
+    Some(Duration { seconds, nanos: 0 })
+}
+
+/// Declares the functions that name every field. The conversions leave all but the scalars at their defaults.
+macro_rules! conversions {
+    ($($public:ident = $example:expr $(=> $setting:ident($field:ident))?;)*) => {
+        /// Each setting with a value that is not its default, and that is valid without the others in a queue of its kind.
+        #[must_use]
+        pub fn example_settings() -> v1::QueueSettings {
+            // Without `..`, so that a new public field does not compile until it has a row.
+            v1::QueueSettings { kind: v1::QueueKind::Unspecified.into(), $($public: $example,)* }
+        }
+
+        /// The public names of the settings for which a client gave a value, in the order of the table.
+        pub fn given(wire: &v1::QueueSettings) -> impl Iterator<Item = &'static str> {
+            let empty = v1::QueueSettings::default();
+            [$((wire.$public != empty.$public).then_some(stringify!($public))),*].into_iter().flatten()
+        }
+
+        /// The value that a client gave for a scalar.
+        #[must_use]
+        pub fn scalar(wire: &v1::QueueSettings, setting: Setting) -> Option<Scalar> {
+            match setting {
+                $($(Setting::$setting => wire.$public.scalar(),)?)*
+                _ => None,
+            }
+        }
+
+        pub(crate) fn scalars_to_public(settings: &QueueSettings, role: Role) -> v1::QueueSettings {
+            let number = |setting: Setting| settings.number(setting).filter(|_| setting.applies_to(role));
+            v1::QueueSettings { $($($public: PublicField::from_number(number(Setting::$setting)),)?)* ..Default::default() }
+        }
+
+        pub(crate) fn scalars_to_stored(settings: &QueueSettings) -> store::QueueSettings {
+            store::QueueSettings { $($($field: settings.$field,)?)* ..Default::default() }
+        }
+
+        pub(crate) fn scalars_from_stored(stored: &store::QueueSettings) -> QueueSettings {
+            QueueSettings { $($($field: stored.$field,)?)* ..Default::default() }
+        }
+
+        pub(crate) fn scalar_changes_to_stored(changes: &QueueChanges) -> store::QueueChanges {
+            store::QueueChanges { $($($field: changes.$field.map(Into::into),)?)* ..Default::default() }
+        }
+
+        pub(crate) fn scalar_changes_from_stored(stored: &store::QueueChanges) -> QueueChanges {
+            QueueChanges { $($($field: stored.$field.map(Into::into),)?)* ..Default::default() }
+        }
+    };
+}
+
+// A row is `public field = example for tests`. A scalar goes on with `=> Setting(field)`, whose name is the same in the core and in the
+// stored proto. Add a new row at the end: of several misplaced settings, an error names the first.
+conversions! {
+    lease_duration = seconds(60) => LeaseDuration(lease_ms);
+    max_deliveries = Some(3);
+    retry_backoff = Some(v1::RetryBackoff {
+        base: seconds(2),
+        factor: Some(1.5),
+        max: seconds(90),
+        jitter_percent: Some(10),
+        first_at_once: false,
+    });
+    dead_letter = Some(v1::DeadLetterTarget {
+        exchange: String::new(),
+        routing_key: Some("dead".to_owned()),
+    });
+    on_reject = v1::RejectPolicy::Park.into();
+    message_ttl = seconds(3_600) => MessageTtl(message_ttl_ms);
+    idle_expiry = seconds(86_400) => IdleExpiry(idle_expiry_ms);
+    max_messages = Some(10_000) => MaxMessages(max_messages);
+    max_bytes = Some(1 << 30) => MaxBytes(max_bytes);
+    overflow = v1::OverflowPolicy::DropHead.into();
+    messages_per_second = Some(12.5);
+    single_active_consumer = true => SingleActiveConsumer(single_active_consumer);
+    max_age = seconds(604_800) => MaxAge(max_age_ms);
+    keep_forever = true;
+    on_key_failure = v1::KeyFailurePolicy::Hold.into();
+    deduplication = v1::DeduplicationMode::UntilDone.into();
+    deduplication_window = seconds(600) => DeduplicationWindow(deduplication_window_ms);
+}
