@@ -91,7 +91,7 @@ pub use input::message::{NewMessage, check_headers, read_message};
 pub use input::namespace::namespace_or_default;
 pub use input::search_text::{SearchText, TextMatch};
 pub use input::trace::{Trace, is_traceparent, traceparent_of};
-pub use input::{check, limits};
+pub use input::{check, limits, queue_settings};
 pub use log::peers::PeerProcess;
 pub use log::proposer::ACKS_HELD_MAX;
 pub use log::route::{Forward, Link, LinkError, Urgency};

@@ -1,7 +1,9 @@
 //! Values of the core in the form that clients get.
 
 use ticketrail_core as core;
+use ticketrail_core::settings::Role;
 
+use crate::settings::{duration, scalars_to_public};
 use crate::v1;
 
 const _: () = assert!(ticketrail_api::REASON_BYTES_MAX == core::limits::REASON_BYTES_MAX);
@@ -22,18 +24,97 @@ pub fn exchange_type(kind: core::ExchangeType) -> v1::ExchangeType {
     }
 }
 
-/// What happens to a key whose message is given up.
+/// The settings of a work queue or a stream, with the defaults filled in. A client may declare them again as they are. So a
+/// `deduplication_window` that was left open stays absent: a cluster with older nodes refuses any window.
 #[must_use]
-pub fn key_failure_policy(policy: core::OnKeyFailure) -> v1::KeyFailurePolicy {
+pub fn queue_settings(settings: &core::QueueSettings) -> v1::QueueSettings {
+    match settings.kind {
+        core::QueueKind::Work => v1::QueueSettings {
+            kind: v1::QueueKind::Work.into(),
+            overflow: overflow_policy(settings.overflow).into(),
+            deduplication: deduplication_mode(settings.deduplication).into(),
+            ..delivery_settings(settings, Role::WorkQueue)
+        },
+        core::QueueKind::Stream => v1::QueueSettings {
+            kind: v1::QueueKind::Stream.into(),
+            keep_forever: !settings.has_retention_limit(),
+            ..scalars_to_public(settings, Role::Stream)
+        },
+    }
+}
+
+/// The settings of a consumer group, with the defaults filled in.
+#[must_use]
+pub fn group_settings(settings: &core::QueueSettings) -> v1::QueueSettings {
+    delivery_settings(settings, Role::Group)
+}
+
+/// The scalars of a role, and the other settings that work queues and groups share.
+fn delivery_settings(settings: &core::QueueSettings, role: Role) -> v1::QueueSettings {
+    let on_reject = match settings.on_reject {
+        core::OnReject::Drop => v1::RejectPolicy::Drop,
+        core::OnReject::Park => v1::RejectPolicy::Park,
+    };
+    v1::QueueSettings {
+        max_deliveries: Some(settings.deliveries_max()),
+        retry_backoff: Some(backoff(settings.backoff())),
+        dead_letter: settings.dead_letter.as_ref().map(target),
+        on_reject: on_reject.into(),
+        messages_per_second: settings.rate.map(rate),
+        on_key_failure: key_failure_policy(settings.on_key_failure).into(),
+        ..scalars_to_public(settings, role)
+    }
+}
+
+/// The delays between deliveries.
+#[must_use]
+pub fn backoff(backoff: core::RetryBackoff) -> v1::RetryBackoff {
+    if backoff == core::RetryBackoff::NO_WAIT {
+        return v1::RetryBackoff {
+            base: Some(duration(0)),
+            ..v1::RetryBackoff::default()
+        };
+    }
+    v1::RetryBackoff {
+        base: Some(duration(backoff.base_ms)),
+        factor: Some(f64::from(backoff.factor_percent) / 100.0),
+        max: Some(duration(backoff.max_ms)),
+        jitter_percent: Some(backoff.jitter_percent),
+        first_at_once: backoff.first_at_once,
+    }
+}
+
+/// The target of dead letters, or of a redrive.
+#[must_use]
+pub fn target(target: &core::DeadLetter) -> v1::DeadLetterTarget {
+    v1::DeadLetterTarget {
+        exchange: target.exchange.clone(),
+        routing_key: target.routing_key.clone(),
+    }
+}
+
+/// A rate, in messages per second.
+#[must_use]
+pub fn rate(rate: core::Rate) -> f64 {
+    rate.0 as f64 / 1e3
+}
+
+fn overflow_policy(overflow: core::Overflow) -> v1::OverflowPolicy {
+    match overflow {
+        core::Overflow::RejectPublish => v1::OverflowPolicy::RejectPublish,
+        core::Overflow::DropHead => v1::OverflowPolicy::DropHead,
+        core::Overflow::DeadLetterHead => v1::OverflowPolicy::DeadLetterHead,
+    }
+}
+
+fn key_failure_policy(policy: core::OnKeyFailure) -> v1::KeyFailurePolicy {
     match policy {
         core::OnKeyFailure::GoOn => v1::KeyFailurePolicy::GoOn,
         core::OnKeyFailure::Hold => v1::KeyFailurePolicy::Hold,
     }
 }
 
-/// For how long a queue remembers deduplication ids.
-#[must_use]
-pub fn deduplication_mode(mode: core::Deduplication) -> v1::DeduplicationMode {
+fn deduplication_mode(mode: core::Deduplication) -> v1::DeduplicationMode {
     match mode {
         core::Deduplication::Window => v1::DeduplicationMode::Window,
         core::Deduplication::UntilDone => v1::DeduplicationMode::UntilDone,

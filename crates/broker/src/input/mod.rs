@@ -1,6 +1,7 @@
 //! The checks and limits of what a client sends. They are plain functions: nothing here waits or reads the state.
 //!
-//! Start at `message`, which checks a message and encodes it as it is stored. `check` is for names and other fields, `search_text` for the text of a search, and `limits` has the numbers.
+//! Start at `message`, which checks a message and encodes it as it is stored. `check` is for names and other fields, `queue_settings` for the settings
+//! of queues and groups, `search_text` for the text of a search, and `limits` has the numbers.
 
 pub(crate) mod batch;
 pub mod check;
@@ -8,6 +9,7 @@ pub(crate) mod hashes;
 pub mod limits;
 pub(crate) mod message;
 pub(crate) mod namespace;
+pub mod queue_settings;
 pub(crate) mod search_text;
 pub(crate) mod timing;
 pub(crate) mod trace;

@@ -3,7 +3,7 @@
 use ticketrail_core::settings::{Form, Setting};
 use ticketrail_core::{
     DeadLetter, Deduplication, ExchangeType, OnKeyFailure, OnReject, Overflow, QueueChanges,
-    QueueKind, QueueSettings, Rate, RetryBackoff,
+    QueueKind, QueueSettings, RetryBackoff,
 };
 use ticketrail_proto::public;
 
@@ -82,9 +82,7 @@ fn queue_setting(setting: Setting, settings: &QueueSettings) -> Option<String> {
         Setting::MaxDeliveries => max_deliveries(settings.max_deliveries),
         Setting::RetryBackoff => retry_backoff(settings.retry_backoff),
         Setting::DeadLetter => or_none(settings.dead_letter.as_ref(), dead_letter),
-        Setting::Rate => or_none(settings.rate, |Rate(rate)| {
-            (rate as f64 / 1_000.0).to_string()
-        }),
+        Setting::Rate => or_none(settings.rate, |rate| public::rate(rate).to_string()),
         Setting::OnReject => match settings.on_reject {
             OnReject::Drop => "drop".to_owned(),
             OnReject::Park => "park".to_owned(),
@@ -214,6 +212,8 @@ fn retry_backoff(backoff: Option<RetryBackoff>) -> String {
 
 #[cfg(test)]
 mod tests {
+    use ticketrail_core::Rate;
+
     use super::*;
 
     #[test]

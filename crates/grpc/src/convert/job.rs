@@ -1,8 +1,8 @@
 use ticketrail_broker::MessageFilter;
 use ticketrail_core::{JobId, JobRow, JobState, JobTask};
-use ticketrail_proto::v1;
+use ticketrail_proto::{public, v1};
 
-use super::{queue_and_group, rate_to_proto, target_to_proto, timestamp};
+use super::{queue_and_group, timestamp};
 
 /// A job as a client sees it.
 pub(crate) fn job(id: JobId, row: JobRow, progress: f64) -> v1::Job {
@@ -24,9 +24,9 @@ pub(crate) fn job(id: JobId, row: JobRow, progress: f64) -> v1::Job {
         kind: kind as i32,
         state: state as i32,
         filter: filter.and_then(MessageFilter::into_proto),
-        to: to.map(target_to_proto),
+        to: to.map(public::target),
         undone_job_id,
-        messages_per_second: row.rate.map(rate_to_proto),
+        messages_per_second: row.rate.map(public::rate),
         moved: row.moved,
         left: row.left,
         progress,

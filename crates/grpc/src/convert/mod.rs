@@ -5,22 +5,21 @@
 //! Fields that belong to a later release are refused by name, never ignored.
 
 mod delivery;
+mod etag;
 mod exchange;
 mod job;
 mod labels;
 mod names;
 mod position;
 mod publish;
-mod queue;
-mod rate;
 mod settle;
-mod target;
 mod time;
 mod topology;
 
 pub(crate) use delivery::{
     commit_position, corrected_from, death_reason, deaths, deliveries, key_prefetch, timestamp,
 };
+pub(crate) use etag::{etag, revision};
 pub(crate) use exchange::{
     binding, binding_to_proto, changed_alternate, exchange_settings, exchange_to_proto, headers,
     route_step,
@@ -35,14 +34,9 @@ pub(crate) use position::position;
 pub(crate) use publish::{
     confirm, expectation, item_results, known_by, messages, named_producer, refuse, results, trace,
 };
-pub(crate) use queue::{
-    changes, etag, group_settings, group_settings_to_proto, revision, settings, settings_to_proto,
-};
-pub(crate) use rate::{rate, rate_to_proto};
 pub(crate) use settle::{
     extension, failure_reason, items, kind, last_of, outcome, ranges, settled,
 };
-pub(crate) use target::{target, target_to_proto};
 pub(crate) use time::{duration, duration_to_proto, millis};
 pub(crate) use topology::{setting_changes, topology, topology_change, topology_to_proto};
 

@@ -2,15 +2,16 @@ use prost::Message as _;
 use ticketrail_broker::check::new_name;
 use ticketrail_broker::{
     ChangeKind, DeclaredGroup, DeclaredTopology, SettingChange, Subject, TopologyChange,
+    queue_settings,
 };
 use ticketrail_core::{Labels, QueueKind, QueueSettings};
 use ticketrail_proto::error::{Problem, Problems};
-use ticketrail_proto::v1;
+use ticketrail_proto::{public, v1};
 
 use super::exchange::exchange_settings_to_proto;
 use super::{
-    Checked, binding, binding_to_proto, exchange_settings, group_settings, group_settings_to_proto,
-    labels, labels_to_proto, position, queue_and_group, settings, settings_to_proto,
+    Checked, binding, binding_to_proto, exchange_settings, labels, labels_to_proto, position,
+    queue_and_group,
 };
 use crate::limits;
 
@@ -34,7 +35,7 @@ pub(crate) fn topology(wire: Option<v1::Topology>) -> Checked<DeclaredTopology> 
     labelled(Subject::Namespace, own.unwrap_or_default());
     for (place, queue) in wire.queues.into_iter().enumerate() {
         let checked = new_name(&queue.name, "name");
-        let checked = checked.and_then(|()| settings(queue.settings.as_ref()));
+        let checked = checked.and_then(|()| queue_settings::of_queue(queue.settings.as_ref()));
         let checked = checked.and_then(|it| Ok((it, labels(&queue.labels, "labels")?)));
         let checked = checked.map_err(|problem| problem.inside(&at("queues", place)));
         if let Some((settings, labels)) = problems.checked(checked) {
@@ -98,7 +99,7 @@ fn group(wire: &v1::DeclaredGroup) -> Checked<DeclaredGroup> {
     Ok(DeclaredGroup {
         name: wire.name.clone(),
         start: position(wire.start, "start")?,
-        settings: group_settings(wire.settings.as_ref())?,
+        settings: queue_settings::of_group(wire.settings.as_ref())?,
     })
 }
 
@@ -108,7 +109,7 @@ fn group_to_proto(group: &DeclaredGroup) -> v1::DeclaredGroup {
     v1::DeclaredGroup {
         name: group.name.clone(),
         start: Some(v1::StreamPosition { kind }),
-        settings: chosen(&group.settings, group_settings_to_proto(&group.settings)),
+        settings: chosen(&group.settings, public::group_settings(&group.settings)),
     }
 }
 
@@ -130,7 +131,7 @@ pub(crate) fn topology_to_proto(declared: &DeclaredTopology) -> Checked<v1::Topo
     let queues = declared.queues.iter();
     let queues = queues.map(|(name, settings)| v1::DeclaredQueue {
         name: name.clone(),
-        settings: chosen(settings, settings_to_proto(settings)),
+        settings: chosen(settings, public::queue_settings(settings)),
         groups: declared
             .groups_of(name)
             .iter()

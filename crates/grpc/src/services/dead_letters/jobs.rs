@@ -2,7 +2,7 @@
 
 use prost::Message as _;
 use ticketrail_broker::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES};
-use ticketrail_broker::{MessageFilter, OnBehalf, check};
+use ticketrail_broker::{MessageFilter, OnBehalf, check, queue_settings};
 use ticketrail_core::command::JobChange;
 use ticketrail_core::{JobId, JobRow, JobTask, Rate};
 use ticketrail_gateway::Gateway;
@@ -34,14 +34,14 @@ pub(super) async fn redrive(
 ) -> Checked<v1::Job> {
     let (request, deadline, broker) = admitted(gateway, request)?;
     let to = request.to.as_ref();
-    let to = to.map(|to| convert::target(to, "to")).transpose()?;
+    let to = to.map(|to| queue_settings::target(to, "to")).transpose()?;
     let start = Start {
         namespace: request.namespace,
         queue: request.queue,
         group: request.group,
         task: JobTask::Redrive { to },
         filter: request.filter,
-        rate: convert::rate(request.messages_per_second, "messages_per_second")?,
+        rate: queue_settings::rate(request.messages_per_second, "messages_per_second")?,
     };
     begin(&broker, start, deadline).await
 }

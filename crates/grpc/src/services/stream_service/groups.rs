@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use prost::Message as _;
 use ticketrail_broker::limits::ANSWER_BYTES_MAX;
-use ticketrail_broker::{Broker, OnBehalf, Sight, check, namespace_or_default};
+use ticketrail_broker::{Broker, OnBehalf, Sight, check, namespace_or_default, queue_settings};
 use ticketrail_core::{QueueSettings, QueueView, Right, State, WallTime, join_group};
 use ticketrail_gateway::Gateway;
 use ticketrail_gateway::clients::Removal;
 use ticketrail_proto::error::Problem;
-use ticketrail_proto::v1;
+use ticketrail_proto::{public, v1};
 use tonic::Request;
 
 use crate::call::{admitted, client_of};
@@ -36,7 +36,7 @@ pub(super) async fn create(
     let joined = check::group(&namespace, &stream, &name)?;
     check::new_name(&name, "name")?;
     let start = convert::position(start, "start")?;
-    let settings = convert::group_settings(settings.as_ref())?;
+    let settings = queue_settings::of_group(settings.as_ref())?;
     let written = broker
         .create_group(
             &namespace,
@@ -106,7 +106,8 @@ pub(super) async fn update(
     let (request, deadline, broker) = admitted(gateway, request)?;
     let namespace = &request.namespace;
     let joined = check::group(namespace, &request.stream, &request.name)?;
-    let change = convert::changes(request.settings.as_ref(), request.update_mask.as_ref())?;
+    let mask = request.update_mask.unwrap_or_default();
+    let change = queue_settings::update(request.settings.as_ref(), &mask.paths)?;
     let revision = convert::revision(&request.etag)?;
     let by = |now: &QueueSettings| change.of_group(now);
     let written = broker
@@ -201,7 +202,7 @@ fn group_to_proto(state: &State, sight: &Sight, view: QueueView<'_>, broker: &Br
         namespace: view.namespace.to_owned(),
         stream,
         name,
-        settings: Some(convert::group_settings_to_proto(view.settings)),
+        settings: Some(public::group_settings(view.settings)),
         incarnation: view.id.0,
         etag: convert::etag(view.revision),
         created_at: view.created_at.map(convert::timestamp),

@@ -8,7 +8,7 @@ mod namespaces;
 
 use std::sync::Arc;
 
-use ticketrail_broker::{Sight, check, namespace_or_default};
+use ticketrail_broker::{Sight, check, namespace_or_default, queue_settings};
 use ticketrail_core::command::{CreateQueue, Creation};
 use ticketrail_core::row::LabelsOf;
 use ticketrail_core::view::QueueView;
@@ -81,7 +81,7 @@ impl TopologyService for Topology {
         } = request;
         check::namespace(&namespace)?;
         check::new_name(&name, "name")?;
-        let settings = convert::settings(settings.as_ref())?;
+        let settings = queue_settings::of_queue(settings.as_ref())?;
         let labels = convert::labels(&labels, "labels")?;
         let creation = Creation::Queue(CreateQueue {
             namespace: namespace.clone(),
@@ -160,7 +160,8 @@ impl TopologyService for Topology {
             etag,
         } = request;
         check::queue(&namespace, &name, "name")?;
-        let change = convert::changes(settings.as_ref(), update_mask.as_ref())?;
+        let mask = update_mask.unwrap_or_default();
+        let change = queue_settings::update(settings.as_ref(), &mask.paths)?;
         let revision = convert::revision(&etag)?;
         let by = |now: &QueueSettings| change.of(now);
         let written = broker
@@ -311,7 +312,7 @@ fn queue(state: &State, view: QueueView<'_>) -> Found<v1::Queue> {
     let queue = v1::Queue {
         namespace: view.namespace.to_owned(),
         name: view.name.to_owned(),
-        settings: Some(convert::settings_to_proto(view.settings)),
+        settings: Some(public::queue_settings(view.settings)),
         incarnation: view.id.0,
         etag: convert::etag(view.revision),
         created_at: view.created_at.map(convert::timestamp),

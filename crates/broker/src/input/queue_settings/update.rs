@@ -1,20 +1,23 @@
+//! An update of settings, which names them in a mask.
+
 use std::collections::BTreeSet;
 
-use ticketrail_core::{Deduplication, QueueChanges, QueueKind, QueueSettings, RetryBackoff};
-use ticketrail_proto::error::Problem;
-use ticketrail_proto::v1;
-
-use super::backoff::{backoff, backoff_to_proto};
-use super::keys::{check_window, deduplication, on_key_failure, window};
-use super::kinds::{Kind, check_no_kind, check_retention, given, kind};
-use super::{
-    Checked, dead_letter, idle_expiry, lease, limit, max_age, message_ttl, on_reject, overflow,
-    rate, target, target_to_proto,
+use ticketrail_core::settings::{
+    Deduplication, QueueChanges, QueueKind, QueueSettings, RetryBackoff, Role, Setting,
 };
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::settings::given;
+use ticketrail_proto::{public, v1};
+
+use super::Checked;
+use super::backoff::backoff;
+use super::roles::{RETENTION, check_no_kind, check_retention, check_role, kind};
+use super::target::target;
+use super::values::{check_window, read};
 
 /// What an update changes.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Change {
+pub struct Update {
     /// Settings that are named as a whole.
     whole: QueueChanges,
     /// Parts of `retry_backoff` that are named alone, and their new values.
@@ -31,15 +34,18 @@ pub(crate) struct Change {
     keep_forever: bool,
 }
 
-impl Change {
+impl Update {
     /// The changes of a queue that has these settings now.
-    pub(crate) fn of(&self, now: &QueueSettings) -> Checked<QueueChanges> {
+    ///
+    /// # Errors
+    /// A named setting does not apply, or does not fit the others.
+    pub fn of(&self, now: &QueueSettings) -> Checked<QueueChanges> {
         if self.kind.is_some_and(|kind| kind != now.kind) {
             let must =
                 "the kind that the queue has, or absent: for another kind create another queue";
             return Err(Problem::invalid_field("settings.kind", must));
         }
-        Kind::from(now.kind).check(self.named.iter().map(String::as_str))?;
+        check_role(now.kind.into(), self.named.iter().map(String::as_str))?;
         let mut changes = match now.kind {
             QueueKind::Work => self.of_deliveries(now)?,
             QueueKind::Stream => self.of_retention(now)?,
@@ -55,9 +61,12 @@ impl Change {
     }
 
     /// The changes of a consumer group that has these settings now.
-    pub(crate) fn of_group(&self, now: &QueueSettings) -> Checked<QueueChanges> {
+    ///
+    /// # Errors
+    /// A named setting does not apply, or does not fit the others.
+    pub fn of_group(&self, now: &QueueSettings) -> Checked<QueueChanges> {
         check_no_kind(self.kind)?;
-        Kind::Group.check(self.named.iter().map(String::as_str))?;
+        check_role(Role::Group, self.named.iter().map(String::as_str))?;
         self.of_deliveries(now)
     }
 
@@ -75,7 +84,8 @@ impl Change {
             }
             has_limit |= change.unwrap_or(now).is_some();
         }
-        if self.named.iter().any(|name| name != "deduplication_window") {
+        let is_named = |name: &str| self.named.contains(name);
+        if RETENTION.into_iter().any(is_named) || is_named("deduplication") {
             check_retention(has_limit, self.keep_forever)?;
         }
         Ok(changes)
@@ -87,7 +97,7 @@ impl Change {
             let mut wire = match now.backoff() {
                 // A backoff that never waits has no other parts to keep.
                 RetryBackoff::NO_WAIT => v1::RetryBackoff::default(),
-                waits => backoff_to_proto(waits),
+                waits => public::backoff(waits),
             };
             for part in &self.parts {
                 part.copy(&self.backoff, &mut wire);
@@ -96,7 +106,7 @@ impl Change {
         }
         let names_target = self.exchange.is_some() || self.routing_key.is_some();
         if changes.dead_letter.is_none() && names_target {
-            let there = now.dead_letter.as_ref().map(target_to_proto);
+            let there = now.dead_letter.as_ref().map(public::target);
             let there = there.unwrap_or_default();
             let wire = v1::DeadLetterTarget {
                 exchange: self.exchange.clone().unwrap_or(there.exchange),
@@ -154,13 +164,12 @@ impl BackoffPart {
 }
 
 /// The changes that a mask names.
-pub(crate) fn changes(
-    wire: Option<&v1::QueueSettings>,
-    mask: Option<&prost_types::FieldMask>,
-) -> Checked<Change> {
+///
+/// # Errors
+/// The mask is empty or names an unknown field, or a value is invalid or not named.
+pub fn update(wire: Option<&v1::QueueSettings>, paths: &[String]) -> Checked<Update> {
     let empty = v1::QueueSettings::default();
     let wire = wire.unwrap_or(&empty);
-    let paths = mask.map(|mask| mask.paths.as_slice()).unwrap_or_default();
     if paths.is_empty() {
         return Err(Problem::invalid_field(
             "update_mask",
@@ -168,50 +177,27 @@ pub(crate) fn changes(
         ));
     }
     let kind = kind(wire)?;
-    let mut change = Change {
+    let mut change = Update {
         kind,
         backoff: wire.retry_backoff.unwrap_or_default(),
-        ..Change::default()
+        ..Update::default()
     };
     let new_target = wire.dead_letter.clone().unwrap_or_default();
     for (place, path) in paths.iter().enumerate() {
-        let whole = &mut change.whole;
-        match path.as_str() {
-            "lease_duration" => whole.lease_ms = Some(lease(wire)?),
-            "max_deliveries" => whole.max_deliveries = Some(wire.max_deliveries),
-            "retry_backoff" => {
-                let new = wire.retry_backoff.as_ref();
-                whole.retry_backoff = Some(new.map(backoff).transpose()?);
+        // Pausing has calls of its own.
+        let whole = Setting::from_public_name(path).filter(|one| *one != Setting::Paused);
+        match (whole, path.as_str()) {
+            (Some(setting), _) => {
+                let mut values = QueueSettings::default();
+                read(wire, setting, &mut values)?;
+                change.whole.insert(setting, &values);
             }
-            "dead_letter" => whole.dead_letter = Some(dead_letter(wire)?),
-            "dead_letter.exchange" => change.exchange = Some(new_target.exchange.clone()),
-            "dead_letter.routing_key" => {
+            (None, "keep_forever") => change.keep_forever = wire.keep_forever,
+            (None, "dead_letter.exchange") => change.exchange = Some(new_target.exchange.clone()),
+            (None, "dead_letter.routing_key") => {
                 change.routing_key = Some(new_target.routing_key.clone());
             }
-            "on_reject" => whole.on_reject = Some(on_reject(wire)?),
-            "message_ttl" => whole.message_ttl_ms = Some(message_ttl(wire)?),
-            "idle_expiry" => whole.idle_expiry_ms = Some(idle_expiry(wire)?),
-            "max_messages" => {
-                let max = limit(wire.max_messages, "settings.max_messages")?;
-                whole.max_messages = Some(max);
-            }
-            "max_bytes" => {
-                whole.max_bytes = Some(limit(wire.max_bytes, "settings.max_bytes")?);
-            }
-            "max_age" => whole.max_age_ms = Some(max_age(wire)?),
-            "keep_forever" => change.keep_forever = wire.keep_forever,
-            "overflow" => whole.overflow = Some(overflow(wire)?),
-            "messages_per_second" => {
-                let speed = wire.messages_per_second;
-                whole.rate = Some(rate(speed, "settings.messages_per_second")?);
-            }
-            "single_active_consumer" => {
-                whole.single_active_consumer = Some(wire.single_active_consumer);
-            }
-            "on_key_failure" => whole.on_key_failure = Some(on_key_failure(wire)?),
-            "deduplication" => whole.deduplication = Some(deduplication(wire)?),
-            "deduplication_window" => whole.deduplication_window_ms = Some(window(wire)?),
-            part => {
+            (None, part) => {
                 let part = BackoffPart::named(part).ok_or_else(|| {
                     let must =
                         "a field of QueueSettings that can be changed, such as `lease_duration`";
@@ -257,24 +243,19 @@ fn unnamed(wire: &v1::QueueSettings, paths: &[String]) -> Checked<()> {
 #[cfg(test)]
 mod tests {
     use ticketrail_core::{DeadLetter, Overflow, Rate};
+    use ticketrail_proto::settings::seconds;
 
-    use super::super::tests::{full, seconds};
+    use super::super::tests::full;
     use super::*;
 
     #[test]
     fn a_mask_says_what_changes_and_nothing_is_ignored() {
-        let mask = |paths: &[&str]| prost_types::FieldMask {
-            paths: paths.iter().map(|&path| path.to_owned()).collect(),
-        };
+        let mask = |paths: &[&str]| Vec::from_iter(paths.iter().map(|&path| path.to_owned()));
         let wire = v1::QueueSettings {
             max_deliveries: Some(3),
             ..v1::QueueSettings::default()
         };
-        let found = changes(
-            Some(&wire),
-            Some(&mask(&["max_deliveries", "retry_backoff"])),
-        )
-        .unwrap();
+        let found = update(Some(&wire), &mask(&["max_deliveries", "retry_backoff"])).unwrap();
         let expected = QueueChanges {
             max_deliveries: Some(Some(3)),
             retry_backoff: Some(None),
@@ -287,13 +268,13 @@ mod tests {
             (&["max_deliveries", "paused"], "update_mask.paths[1]"),
             (&["lease_duration"], "settings.max_deliveries"),
         ] {
-            let problem = changes(Some(&wire), Some(&mask(paths))).unwrap_err();
+            let problem = update(Some(&wire), &mask(paths)).unwrap_err();
             assert!(
                 problem.message().starts_with(&format!("`{field}`")),
                 "{problem}"
             );
         }
-        assert!(changes(Some(&wire), None).is_err());
+        assert!(update(Some(&wire), &[]).is_err());
     }
 
     #[test]
@@ -303,8 +284,8 @@ mod tests {
                 single_active_consumer,
                 ..v1::QueueSettings::default()
             };
-            let paths = vec![path.to_owned()];
-            let change = changes(Some(&wire), Some(&prost_types::FieldMask { paths }))?;
+            let paths = [path.to_owned()];
+            let change = update(Some(&wire), &paths)?;
             let changes = change.of(&QueueSettings::default())?;
             Ok::<_, Problem>(changes.single_active_consumer)
         };
@@ -322,8 +303,8 @@ mod tests {
                 retry_backoff: Some(backoff),
                 ..v1::QueueSettings::default()
             };
-            let paths = vec![path.to_owned()];
-            changes(Some(&wire), Some(&prost_types::FieldMask { paths }))
+            let paths = [path.to_owned()];
+            update(Some(&wire), &paths)
         };
         let max = v1::RetryBackoff {
             max: seconds(10),
@@ -361,8 +342,8 @@ mod tests {
                 }),
                 ..v1::QueueSettings::default()
             };
-            let paths = vec![path.to_owned()];
-            let change = changes(Some(&wire), Some(&prost_types::FieldMask { paths }))?;
+            let paths = [path.to_owned()];
+            let change = update(Some(&wire), &paths)?;
             let now = QueueSettings {
                 dead_letter: now,
                 ..QueueSettings::default()
@@ -415,11 +396,9 @@ mod tests {
             "overflow",
             "messages_per_second",
         ];
-        let mask = prost_types::FieldMask {
-            paths: paths.map(str::to_owned).to_vec(),
-        };
+        let mask = paths.map(str::to_owned);
         let of = |wire: &v1::QueueSettings| {
-            let change = changes(Some(wire), Some(&mask)).unwrap();
+            let change = update(Some(wire), &mask).unwrap();
             change.of(&QueueSettings::default()).unwrap()
         };
         let set = v1::QueueSettings {

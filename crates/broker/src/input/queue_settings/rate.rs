@@ -1,3 +1,5 @@
+//! Checks a rate that a client gives.
+
 use ticketrail_core::Rate;
 use ticketrail_core::limits::RATE_MAX;
 use ticketrail_proto::error::Problem;
@@ -8,7 +10,10 @@ use super::Checked;
 const PARTS: f64 = 1e3;
 
 /// A rate in messages per second; `None` is unlimited.
-pub(crate) fn rate(asked: Option<f64>, field: &str) -> Checked<Option<Rate>> {
+///
+/// # Errors
+/// The rate is out of bounds, or finer than a thousandth.
+pub fn rate(asked: Option<f64>, field: &str) -> Checked<Option<Rate>> {
     let Some(asked) = asked else { return Ok(None) };
     let parts = (asked * PARTS).round();
     let is_whole = (asked * PARTS - parts).abs() < 1e-6;
@@ -23,13 +28,10 @@ pub(crate) fn rate(asked: Option<f64>, field: &str) -> Checked<Option<Rate>> {
     Ok(Some(Rate(parts as u64)))
 }
 
-/// A speed as a client sees it.
-pub(crate) fn rate_to_proto(rate: Rate) -> f64 {
-    rate.0 as f64 / PARTS
-}
-
 #[cfg(test)]
 mod tests {
+    use ticketrail_proto::public;
+
     use super::*;
 
     #[test]
@@ -44,7 +46,7 @@ mod tests {
             (1_000_000.0, RATE_MAX),
         ] {
             assert_eq!(rate(Some(wire), "x"), Ok(Some(Rate(parts))));
-            assert_eq!(rate_to_proto(Rate(parts)), wire);
+            assert_eq!(public::rate(Rate(parts)), wire);
         }
     }
 

@@ -1,13 +1,18 @@
-use ticketrail_broker::check::{at_most, name};
+//! Checks the target of dead letters, or of a redrive.
+
 use ticketrail_core::DeadLetter;
 use ticketrail_core::limits::ROUTING_KEY_BYTES_MAX;
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 
 use super::Checked;
+use crate::input::check::{at_most, name};
 
 /// Where messages are sent. `field` is the path of the target.
-pub(crate) fn target(wire: &v1::DeadLetterTarget, field: &str) -> Checked<DeadLetter> {
+///
+/// # Errors
+/// The exchange or the routing key is invalid.
+pub fn target(wire: &v1::DeadLetterTarget, field: &str) -> Checked<DeadLetter> {
     let key_field = format!("{field}.routing_key");
     if wire.exchange.is_empty() {
         let queue = wire.routing_key.as_deref().ok_or_else(|| {
@@ -26,16 +31,10 @@ pub(crate) fn target(wire: &v1::DeadLetterTarget, field: &str) -> Checked<DeadLe
     })
 }
 
-/// A target as a client sees it.
-pub(crate) fn target_to_proto(target: &DeadLetter) -> v1::DeadLetterTarget {
-    v1::DeadLetterTarget {
-        exchange: target.exchange.clone(),
-        routing_key: target.routing_key.clone(),
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use ticketrail_proto::public;
+
     use super::*;
 
     fn wire(exchange: &str, routing_key: Option<&str>) -> v1::DeadLetterTarget {
@@ -55,7 +54,7 @@ mod tests {
         ] {
             let there = target(&good, "to").unwrap();
             assert_eq!(there.to_queue().is_some(), good.exchange.is_empty());
-            assert_eq!(target_to_proto(&there), good);
+            assert_eq!(public::target(&there), good);
         }
     }
 

@@ -1,42 +1,42 @@
 //! Each setting of a queue reaches the core, and is answered to the client.
 
-use prost_types::FieldMask;
 use ticketrail_core::{QueueChanges, QueueSettings};
 use ticketrail_proto::checklist::each_setting;
 use ticketrail_proto::error::public_field;
+use ticketrail_proto::public;
 
-use super::{changes, settings, settings_to_proto};
+use super::{of_queue, update};
 
-fn mask(path: &str) -> FieldMask {
-    FieldMask {
-        paths: vec![path.to_owned()],
-    }
+fn mask(path: &str) -> [String; 1] {
+    [path.to_owned()]
 }
 
 #[test]
 fn a_declaration_has_each_setting() {
-    let advice = "Read it in `settings` in crates/grpc/src/convert/queue/mod.rs.";
+    let advice = "End the row of a scalar with `=> Setting(field)` in crates/proto/src/settings.rs. \
+                  Give another setting an arm in `read` in crates/broker/src/input/queue_settings/values.rs.";
     each_setting(advice, |setting| {
-        settings(Some(&setting.alone)).unwrap() != QueueSettings::default()
+        of_queue(Some(&setting.alone)).unwrap() != QueueSettings::default()
     });
 }
 
 #[test]
 fn an_answer_has_each_setting() {
-    let advice = "Write it in `settings_to_proto` in crates/grpc/src/convert/queue/mod.rs.";
-    let default = settings_to_proto(&QueueSettings::default());
+    let advice =
+        "Unless it is a scalar, write it in `queue_settings` in crates/proto/src/public.rs.";
+    let default = public::queue_settings(&QueueSettings::default());
     each_setting(advice, |setting| {
-        settings_to_proto(&settings(Some(&setting.alone)).unwrap()) != default
+        public::queue_settings(&of_queue(Some(&setting.alone)).unwrap()) != default
     });
 }
 
 #[test]
 fn a_mask_may_name_each_setting() {
-    let advice = "Give it an arm in `changes` in crates/grpc/src/convert/queue/change.rs.";
+    let advice = "Give it a row with this `public_name` in crates/core/src/data/settings/table.rs.";
     each_setting(advice, |setting| {
-        let change = changes(Some(&setting.alone), Some(&mask(&setting.name)));
+        let change = update(Some(&setting.alone), &mask(&setting.name));
         let now = QueueSettings {
-            kind: settings(Some(&setting.alone)).unwrap().kind,
+            kind: of_queue(Some(&setting.alone)).unwrap().kind,
             ..QueueSettings::default()
         };
         let changes = change.and_then(|change| change.of(&now));
@@ -46,22 +46,21 @@ fn a_mask_may_name_each_setting() {
 
 #[test]
 fn a_setting_that_the_mask_does_not_name_is_refused() {
-    let advice = "Give it a row in `given` in crates/grpc/src/convert/queue/kinds.rs.";
+    let advice = "Give it a row in crates/proto/src/settings.rs.";
     each_setting(advice, |setting| {
         let other = match setting.name.as_str() {
             "overflow" => "on_reject",
             _ => "overflow",
         };
-        changes(Some(&setting.alone), Some(&mask(other))).is_err()
+        update(Some(&setting.alone), &mask(other)).is_err()
     });
 }
 
 #[test]
 fn a_refusal_has_the_public_name_of_each_setting() {
-    let advice = "Give it a row in `differences` in crates/core/src/data/settings.rs. If the core has another name for it than the proto file, \
-                  translate `NAME` and `settings.NAME` in `public_field` in crates/proto/src/error/rejection.rs.";
+    let advice = "Give it a row with this `public_name` in crates/core/src/data/settings/table.rs.";
     each_setting(advice, |setting| {
-        let wanted = settings(Some(&setting.alone)).unwrap();
+        let wanted = of_queue(Some(&setting.alone)).unwrap();
         let differences = QueueSettings::default().differences(&wanted);
         // For the core, a stream without a limit keeps for ever.
         setting.name == "keep_forever"

@@ -1,8 +1,11 @@
+//! Checks a backoff that a client gives, and fills in its defaults.
+
 use ticketrail_core::{RetryBackoff, limits as core};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 
-use super::{Checked, millis, span};
+use super::Checked;
+use crate::input::check::millis;
 
 const FACTOR_PERCENT_DEFAULT: u32 = 200;
 const JITTER_PERCENT_DEFAULT: u32 = 25;
@@ -10,18 +13,16 @@ const BACKOFF_MS_MAX_DEFAULT: u64 = 12 * 3_600_000;
 
 pub(super) fn backoff(wire: &v1::RetryBackoff) -> Checked<RetryBackoff> {
     let longest = core::DELAY_MS_MAX;
-    let base = millis(
-        wire.base.as_ref(),
-        0..=longest,
-        "settings.retry_backoff.base",
-    )?;
-    let base_ms =
-        base.ok_or_else(|| Problem::invalid_field("settings.retry_backoff.base", "given"))?;
-    let max = millis(
-        wire.max.as_ref(),
-        base_ms..=longest,
-        "settings.retry_backoff.max",
-    )?;
+    let field = "settings.retry_backoff.base";
+    let Some(base) = wire.base else {
+        return Err(Problem::invalid_field(field, "given"));
+    };
+    let base_ms = millis((base.seconds, base.nanos), 0..=longest, field)?;
+    let field = "settings.retry_backoff.max";
+    let max_ms = match wire.max {
+        Some(max) => millis((max.seconds, max.nanos), base_ms..=longest, field)?,
+        None => BACKOFF_MS_MAX_DEFAULT.max(base_ms),
+    };
     let jitter_percent = wire.jitter_percent.unwrap_or(JITTER_PERCENT_DEFAULT);
     if jitter_percent > 100 {
         let must = format!("0..100, it is {jitter_percent}");
@@ -37,7 +38,7 @@ pub(super) fn backoff(wire: &v1::RetryBackoff) -> Checked<RetryBackoff> {
     Ok(RetryBackoff {
         base_ms,
         factor_percent,
-        max_ms: max.unwrap_or(BACKOFF_MS_MAX_DEFAULT.max(base_ms)),
+        max_ms,
         jitter_percent,
         first_at_once: wire.first_at_once,
     })
@@ -57,20 +58,4 @@ fn factor(factor: Option<f64>) -> Checked<u32> {
         ));
     }
     Ok(percent as u32)
-}
-
-pub(super) fn backoff_to_proto(backoff: RetryBackoff) -> v1::RetryBackoff {
-    if backoff == RetryBackoff::NO_WAIT {
-        return v1::RetryBackoff {
-            base: span(0),
-            ..v1::RetryBackoff::default()
-        };
-    }
-    v1::RetryBackoff {
-        base: span(backoff.base_ms),
-        factor: Some(f64::from(backoff.factor_percent) / 100.0),
-        max: span(backoff.max_ms),
-        jitter_percent: Some(backoff.jitter_percent),
-        first_at_once: backoff.first_at_once,
-    }
 }

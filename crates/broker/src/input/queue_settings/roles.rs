@@ -1,0 +1,96 @@
+//! Which settings a work queue, a stream and a consumer group have. One that would do nothing is refused by its name.
+
+use ticketrail_core::settings::{QueueKind, Role, Setting};
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
+
+use super::Checked;
+
+/// The public settings that say what a stream keeps.
+pub(super) const RETENTION: [&str; 4] = ["max_age", "max_bytes", "max_messages", "keep_forever"];
+
+/// Refuses the first of these settings that the role does not have.
+pub(super) fn check_role<'a>(role: Role, names: impl IntoIterator<Item = &'a str>) -> Checked<()> {
+    let Some(name) = names.into_iter().find(|name| !has(role, name)) else {
+        return Ok(());
+    };
+    let must = advice(role, name);
+    Err(Problem::invalid_field(format!("settings.{name}"), must))
+}
+
+fn has(role: Role, name: &str) -> bool {
+    match (role, name) {
+        // The core has no `keep_forever`. A stream may name the one mode of deduplication that it has.
+        (Role::Stream, "keep_forever" | "deduplication") => true,
+        _ => Setting::from_public_name(name).is_some_and(|setting| setting.applies_to(role)),
+    }
+}
+
+/// Why a role does not have a setting, and what to use instead.
+fn advice(role: Role, name: &str) -> &'static str {
+    match (role, name) {
+        (Role::WorkQueue, "max_age") => {
+            "absent for a work queue: use `message_ttl`, or create a queue of the kind STREAM"
+        }
+        (Role::WorkQueue, "keep_forever") => {
+            "absent for a work queue, which forgets what is acknowledged: create a queue of the kind STREAM"
+        }
+        (Role::WorkQueue, _) => "absent for a work queue",
+        (Role::Stream, "message_ttl") => {
+            "absent for a stream: `max_age` says how long it keeps messages"
+        }
+        (Role::Stream, "overflow") => "absent for a stream, which always cuts its oldest messages",
+        (Role::Stream, "idle_expiry") => {
+            "absent for a stream, which stays until it is deleted; its groups may have it"
+        }
+        (Role::Stream, _) if !has(Role::Group, name) => "absent for a stream",
+        (Role::Stream, _) => "absent for a stream: set it on each of its groups",
+        (
+            Role::Group,
+            "max_age" | "max_bytes" | "max_messages" | "keep_forever" | "message_ttl" | "overflow",
+        ) => "absent for a group: the retention of its stream says what is kept",
+        (Role::Group, "deduplication" | "deduplication_window") => {
+            "absent for a group: its stream leaves duplicates out when they are published"
+        }
+        (Role::Group, _) => "absent for a group",
+    }
+}
+
+/// The field `kind`; none if it is left open.
+pub(super) fn kind(wire: &v1::QueueSettings) -> Checked<Option<QueueKind>> {
+    match v1::QueueKind::try_from(wire.kind) {
+        Ok(v1::QueueKind::Unspecified) => Ok(None),
+        Ok(v1::QueueKind::Work) => Ok(Some(QueueKind::Work)),
+        Ok(v1::QueueKind::Stream) => Ok(Some(QueueKind::Stream)),
+        Err(_) => {
+            let must = format!("WORK or STREAM, it is {}", wire.kind);
+            Err(Problem::invalid_field("settings.kind", must))
+        }
+    }
+}
+
+/// A group is neither kind of queue.
+pub(super) fn check_no_kind(kind: Option<QueueKind>) -> Checked<()> {
+    match kind {
+        None => Ok(()),
+        Some(_) => Err(Problem::invalid_field(
+            "settings.kind",
+            "absent for a group",
+        )),
+    }
+}
+
+/// A stream without a limit fills the disk in the end, so its owner must ask for that by name.
+pub(super) fn check_retention(has_limit: bool, keep_forever: bool) -> Checked<()> {
+    match (has_limit, keep_forever) {
+        (true, true) => {
+            let must = "false together with `max_age`, `max_bytes` or `max_messages`";
+            Err(Problem::invalid_field("settings.keep_forever", must))
+        }
+        (false, false) => {
+            let must = "true for a stream without a limit: say what it keeps with `max_age`, `max_bytes` or `max_messages`, or that it keeps everything";
+            Err(Problem::invalid_field("settings.keep_forever", must))
+        }
+        _ => Ok(()),
+    }
+}
