@@ -14,60 +14,6 @@ import (
 	pb "ticketrail.example/ticketrail/v1"
 )
 
-// Unlimited as MaxDeliveries makes a queue with a dead-letter queue try for ever.
-const Unlimited = -1
-
-// NoBackoff as Backoff makes a queue retry without a wait.
-const NoBackoff time.Duration = -1
-
-// QueueSettings are explained in docs/queues.md. A zero field has its default.
-type QueueSettings struct {
-	// Lease is the time to settle or extend a delivery; by default 30 s.
-	Lease time.Duration
-	// MaxDeliveries is the number of failures after which the queue gives up on a message. The default is 10 with a dead-letter target, and
-	// [Unlimited] without one.
-	MaxDeliveries int
-	// A failed message is retried at once, then after Backoff (1 s), then BackoffFactor (2) times later each time, up to BackoffMax (1 min).
-	// With [NoBackoff] it is always retried at once.
-	Backoff       time.Duration
-	BackoffFactor float64
-	BackoffMax    time.Duration
-	// DeadLetter is the queue for messages that this one gives up on. With DeadLetterExchange it is their routing key.
-	DeadLetter         string
-	DeadLetterExchange string
-	// ParkRejected keeps rejected messages in a queue without a dead-letter target. By default they are dropped.
-	ParkRejected bool
-	// MessageTTL is how long a message may wait.
-	MessageTTL time.Duration
-	// MaxMessages and MaxBytes limit the queue. Overflow says what happens then.
-	MaxMessages uint64
-	MaxBytes    uint64
-	Overflow    Overflow
-	// IdleExpiry deletes the queue when it has been unused for so long.
-	IdleExpiry time.Duration
-	// SingleActiveConsumer delivers to one consumer at a time.
-	SingleActiveConsumer bool
-	// MessagesPerSecond limits the deliveries to all consumers together.
-	MessagesPerSecond float64
-	// HoldFailedKeys parks a message with a GroupKey in its place when it is given up or rejected. Its key then waits until somebody
-	// redrives, replaces or deletes the message. By default the key goes on.
-	HoldFailedKeys bool
-	// DeduplicationWindow is how long a DeduplicationID is remembered: 20 s to 7 days; by default 5 min.
-	DeduplicationWindow time.Duration
-	// DeduplicateUntilDone remembers it instead while its message waits or is worked on.
-	DeduplicateUntilDone bool
-}
-
-// Overflow is what a full queue does.
-type Overflow string
-
-// A full queue refuses new messages, which is the default. Or it drops its oldest ones, or makes dead letters of them.
-const (
-	RejectPublish  Overflow = "reject_publish"
-	DropHead       Overflow = "drop_head"
-	DeadLetterHead Overflow = "dead_letter_head"
-)
-
 // ExchangeType decides which bindings of an exchange match a message.
 type ExchangeType string
 
@@ -142,54 +88,6 @@ func (c *Cluster) Bind(ctx context.Context, binding Binding) error {
 		_, err = c.topology.CreateBinding(ctx, &pb.CreateBindingRequest{Binding: wanted})
 	}
 	return c.withNearestQueue(ctx, binding.Queue, err)
-}
-
-func (s QueueSettings) proto() (*pb.QueueSettings, error) {
-	overflow, err := enumValue("Overflow", firstSet(string(s.Overflow), string(RejectPublish)), "OVERFLOW_POLICY_", pb.OverflowPolicy_value)
-	if err != nil {
-		return nil, err
-	}
-	settings := &pb.QueueSettings{
-		LeaseDuration: duration(s.Lease), MessageTtl: duration(s.MessageTTL), IdleExpiry: duration(s.IdleExpiry),
-		MaxMessages: optional(s.MaxMessages), MaxBytes: optional(s.MaxBytes), Overflow: pb.OverflowPolicy(overflow),
-		SingleActiveConsumer: s.SingleActiveConsumer, MessagesPerSecond: optional(s.MessagesPerSecond), RetryBackoff: s.backoff(),
-		DeduplicationWindow: duration(s.DeduplicationWindow),
-	}
-	if settings.MaxDeliveries, err = count("MaxDeliveries", s.MaxDeliveries); err != nil {
-		return nil, err
-	}
-	if s.DeadLetter != "" || s.DeadLetterExchange != "" {
-		settings.DeadLetter = &pb.DeadLetterTarget{Exchange: s.DeadLetterExchange, RoutingKey: optional(s.DeadLetter)}
-	}
-	if s.HoldFailedKeys {
-		settings.OnKeyFailure = pb.KeyFailurePolicy_KEY_FAILURE_POLICY_HOLD
-	}
-	if s.DeduplicateUntilDone {
-		settings.Deduplication = pb.DeduplicationMode_DEDUPLICATION_MODE_UNTIL_DONE
-	}
-	if s.ParkRejected {
-		settings.OnReject = pb.RejectPolicy_REJECT_POLICY_PARK
-	}
-	return settings, nil
-}
-
-// backoff has the defaults of the command line, so that a queue is the same whoever declares it. Those of the protos differ.
-func (s QueueSettings) backoff() *pb.RetryBackoff {
-	backoff := &pb.RetryBackoff{Factor: optional(s.BackoffFactor), Max: duration(s.BackoffMax)}
-	switch {
-	case s.Backoff == NoBackoff:
-		backoff.Base = durationpb.New(0)
-		return backoff
-	case s.Backoff == 0 && s.BackoffFactor == 0 && s.BackoffMax == 0:
-		return nil
-	case s.Backoff == 0:
-		s.Backoff = time.Second
-	}
-	backoff.Base, backoff.FirstAtOnce = durationpb.New(s.Backoff), true
-	if backoff.Max == nil {
-		backoff.Max = durationpb.New(clamp(s.Backoff, time.Minute, delayMax))
-	}
-	return backoff
 }
 
 func (b Binding) proto() (*pb.Binding, error) {

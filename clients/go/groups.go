@@ -3,26 +3,9 @@ package ticketrail
 import (
 	"context"
 	"errors"
-	"time"
 
 	pb "ticketrail.example/ticketrail/v1"
 )
-
-// GroupSettings are those [QueueSettings] that a consumer group has. A zero field has its default.
-type GroupSettings struct {
-	Lease                time.Duration
-	MaxDeliveries        int
-	Backoff              time.Duration
-	BackoffFactor        float64
-	BackoffMax           time.Duration
-	DeadLetter           string
-	DeadLetterExchange   string
-	ParkRejected         bool
-	IdleExpiry           time.Duration
-	SingleActiveConsumer bool
-	MessagesPerSecond    float64
-	HoldFailedKeys       bool
-}
 
 // CreateGroup creates a consumer group that begins at start. Each group gets every message of the stream, and gives it to one of its
 // consumers. A group that exists with these settings stays where it is, so a program may call this at each start.
@@ -117,16 +100,4 @@ func (c *Cluster) checkStart(ctx context.Context, stream, name string, start Pos
 // errNoGroup is for calls that would take an empty name for a whole work queue.
 func errNoGroup(stream string) error {
 	return invalid("the name of the group is empty: give one of those that Groups lists for `%s`", stream)
-}
-
-func (s GroupSettings) proto() (*pb.QueueSettings, error) {
-	settings, err := QueueSettings{
-		Lease: s.Lease, MaxDeliveries: s.MaxDeliveries, Backoff: s.Backoff, BackoffFactor: s.BackoffFactor, BackoffMax: s.BackoffMax,
-		DeadLetter: s.DeadLetter, DeadLetterExchange: s.DeadLetterExchange, ParkRejected: s.ParkRejected, IdleExpiry: s.IdleExpiry,
-		SingleActiveConsumer: s.SingleActiveConsumer, MessagesPerSecond: s.MessagesPerSecond, HoldFailedKeys: s.HoldFailedKeys,
-	}.proto()
-	if err == nil {
-		settings.Overflow = pb.OverflowPolicy_OVERFLOW_POLICY_UNSPECIFIED // a group has none
-	}
-	return settings, err
 }

@@ -3,34 +3,17 @@ package ticketrail
 import (
 	"context"
 	"math"
-	"time"
 
 	pb "ticketrail.example/ticketrail/v1"
 )
 
-// Retention is what a stream keeps: set a limit, or Forever. The stream cuts its oldest messages as soon as one limit is passed, whether
-// its groups have read them or not.
-type Retention struct {
-	MaxAge      time.Duration
-	MaxBytes    uint64
-	MaxMessages uint64
-	// Forever takes the place of all limits.
-	Forever bool
-	// DeduplicationWindow is as in [QueueSettings].
-	DeduplicationWindow time.Duration
-}
-
 // CreateStream creates a queue that keeps its messages: see docs/streams.md. Publish, Bind, Stats and DeleteQueue take its name.
 // It succeeds if the stream exists with this retention, so a program may call it at each start. It fails with [ErrAlreadyExists] otherwise.
 func (c *Cluster) CreateStream(ctx context.Context, name string, keep Retention) error {
-	if keep == (Retention{DeduplicationWindow: keep.DeduplicationWindow}) {
+	if keep.isEmpty() {
 		return invalid("the Retention of `%s` is empty: set MaxAge, MaxBytes, MaxMessages or Forever", name)
 	}
-	_, err := c.topology.CreateQueue(ctx, &pb.CreateQueueRequest{Name: name, Settings: &pb.QueueSettings{
-		Kind:   pb.QueueKind_QUEUE_KIND_STREAM,
-		MaxAge: duration(keep.MaxAge), MaxBytes: optional(keep.MaxBytes), MaxMessages: optional(keep.MaxMessages), KeepForever: keep.Forever,
-		DeduplicationWindow: duration(keep.DeduplicationWindow),
-	}})
+	_, err := c.topology.CreateQueue(ctx, &pb.CreateQueueRequest{Name: name, Settings: keep.proto()})
 	return err
 }
 

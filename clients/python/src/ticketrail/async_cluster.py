@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import grpc
 
-from ticketrail import dead_letters, groups, publishing, queues, receiving, streams, topology, transactions
+from ticketrail import dead_letters, groups, publishing, queues, receiving, settings, topology, transactions
 from ticketrail.arguments import Seconds
 from ticketrail.async_worker import AsyncWorker, stop_workers_of
 from ticketrail.channel import Ca
@@ -116,8 +116,8 @@ class AsyncCluster(Client):
     set_aside = awaited(receiving.set_aside)
     keeps_rejected = awaited(receiving.keeps_rejected)
 
-    create_queue = awaited(queues.create_queue)
-    update_queue = awaited(queues.update_queue)
+    create_queue = awaited(settings.create_queue)
+    update_queue = awaited(settings.update_queue)
     get_queue = awaited(queues.get_queue)
     delete_queue = awaited(queues.delete_queue)
     stats = awaited(queues.stats)
@@ -126,8 +126,8 @@ class AsyncCluster(Client):
     pause = awaited(queues.pause)
     resume = awaited(queues.resume)
 
-    create_stream = awaited(streams.create_stream)
-    update_stream = awaited(streams.update_stream)
+    create_stream = awaited(settings.create_stream)
+    update_stream = awaited(settings.update_stream)
     create_group = awaited(groups.create_group)
     update_group = awaited(groups.update_group)
     get_group = awaited(groups.get_group)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import grpc
 
-from ticketrail import arguments, dead_letters, groups, publishing, queues, receiving, streams, topology, transactions
+from ticketrail import arguments, dead_letters, groups, publishing, queues, receiving, settings, topology, transactions
 from ticketrail.arguments import Seconds
 from ticketrail.channel import OPTIONS, SERVICE_CONFIG, Ca, connect
 from ticketrail.client import Client, Line, Plan
@@ -227,8 +227,8 @@ class Cluster(Client):
     set_aside = blocking(receiving.set_aside)
     keeps_rejected = blocking(receiving.keeps_rejected)
 
-    create_queue = blocking(queues.create_queue)
-    update_queue = blocking(queues.update_queue)
+    create_queue = blocking(settings.create_queue)
+    update_queue = blocking(settings.update_queue)
     get_queue = blocking(queues.get_queue)
     delete_queue = blocking(queues.delete_queue)
     stats = blocking(queues.stats)
@@ -237,8 +237,8 @@ class Cluster(Client):
     pause = blocking(queues.pause)
     resume = blocking(queues.resume)
 
-    create_stream = blocking(streams.create_stream)
-    update_stream = blocking(streams.update_stream)
+    create_stream = blocking(settings.create_stream)
+    update_stream = blocking(settings.update_stream)
     create_group = blocking(groups.create_group)
     update_group = blocking(groups.update_group)
     get_group = blocking(groups.get_group)

@@ -1,95 +1,30 @@
-"""The plans that create streams and change their retention, and the reading of a stream without a group."""
+"""Positions in a stream, and the reading of a stream without a group."""
 
 from __future__ import annotations
 
 import math
 import re
-from collections.abc import Mapping
 from datetime import datetime
-from typing import TYPE_CHECKING, Literal, TypeAlias
+from typing import Literal, TypeAlias
 
 import grpc
-from google.protobuf.field_mask_pb2 import FieldMask
 
 from ticketrail import arguments
 from ticketrail.arguments import Seconds
-from ticketrail.client import Client, Line, Plan
+from ticketrail.client import Line, Plan
 from ticketrail.dead_letters import PAGE_MESSAGES_MAX, as_delivery
 from ticketrail.errors import Error
 from ticketrail.hints import did_you_mean
 from ticketrail.receiving import WAIT_MAX_S
-from ticketrail.settings import RETENTION_LIMITS, Retention, changed, declared
 from ticketrail.stored import StoredMessage
-from ticketrail.v1 import topology_service_pb2 as topology
 from ticketrail.v1.consumer_service_pb2 import Delivery
 from ticketrail.v1.stream_service_pb2 import ReadStreamRequest, ReadStreamResponse
-from ticketrail.v1.topology_service_pb2 import Queue, StreamPosition
-
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
+from ticketrail.v1.topology_service_pb2 import StreamPosition
 
 Position: TypeAlias = Literal["earliest", "latest"] | int | datetime
 """A place in a stream: its oldest message, its end, an offset, or the first message at or after a time."""
 
 CHECKED_POSITION = re.compile(r"\s*([0-9]{1,20})@([0-9a-f]{16})\s*")
-
-
-def create_stream(
-    self: Client,
-    name: str,
-    *,
-    labels: Mapping[str, str] | None = None,
-    timeout: Seconds | None = None,
-    **retention: Unpack[Retention],
-) -> Plan[Queue]:
-    """Creates a stream, unless it exists with this retention. So a program can call this each time that it starts.
-
-    Example:
-        cluster.create_stream("events", max_age=timedelta(days=7), max_bytes=10 << 30)
-
-    A stream is a queue that keeps its messages: `publish`, `bind`, `get_queue` and `delete_queue` take its name. It
-    cuts its oldest messages as soon as one limit is passed, whether its groups have read them or not.
-
-    Args:
-        max_age: How long it keeps each message: seconds, or a `timedelta`.
-        max_bytes: The most bytes that it keeps.
-        max_messages: The most messages that it keeps.
-        keep_forever: True in place of all limits.
-        deduplication_window: How long it remembers a `deduplication_id`; by default 5 minutes.
-        labels: Texts to keep with the stream.
-
-    Raises:
-        AlreadyExists: It exists with another retention, which `update_stream` changes. Or it is a work queue.
-    """
-    settings = declared(retention)
-    if not (settings.keep_forever or has_limit(settings)):
-        raise TypeError("say what the stream keeps: give `max_age`, `max_bytes`, `max_messages` or `keep_forever=True`")
-    settings.kind = topology.QUEUE_KIND_STREAM
-    request = topology.CreateQueueRequest(name=arguments.name("name", name), settings=settings, labels=labels)
-    return (yield from self._line.call(request, topology.CreateQueueResponse, self._line.end(timeout))).queue
-
-
-def update_stream(
-    self: Client, name: str, *, timeout: Seconds | None = None, **retention: Unpack[Retention]
-) -> Plan[Queue]:
-    """Changes the limits of `create_stream` that are named, and keeps the others. A lower limit cuts messages at once.
-
-    None removes a limit, and `keep_forever=True` removes all.
-    """
-    if not retention:
-        raise TypeError("update_stream() names no limit: give one, such as `max_age=86_400`")
-    values, paths = changed(retention)
-    if values.keep_forever:
-        paths += RETENTION_LIMITS
-    elif has_limit(values):
-        paths.append("keep_forever")
-    mask = FieldMask(paths=sorted(set(paths)))
-    request = topology.UpdateQueueRequest(name=arguments.name("name", name), settings=values, update_mask=mask)
-    return (yield from self._line.call(request, topology.UpdateQueueResponse, self._line.end(timeout))).queue
-
-
-def has_limit(settings: topology.QueueSettings) -> bool:
-    return any(field.name in RETENTION_LIMITS for field, _ in settings.ListFields())
 
 
 class StreamMessage(StoredMessage):
