@@ -7,52 +7,18 @@ import { knowsQueues, live, queueOf } from "./live.js";
 import { lossWords } from "./losses.js";
 import { lacks } from "./rights.js";
 import { post } from "./server.js";
+// The server generates this module from its table of settings: see src/pages.rs. WORDS has the labels of the values of choices.
+import { SETTINGS, WORDS } from "./setting-table.js";
 
 export { queueActions } from "./queue-actions.js";
 
-/** @typedef {{name: string, label: string, kind: "seconds" | "real" | "whole" | "target" | "backoff" | "flag" | string[], empty?: string, hint?: string}} Setting */
+/** @typedef {{name: string, label: string, kind: "seconds" | "real" | "whole" | "target" | "backoff" | "flag" | string[], owners: Owner[], empty: string | null, hint: string | null}} Setting */
 /** @typedef {"queue" | "stream" | "group"} Owner what has settings */
 /** @typedef {{fields: Element[], read: () => any, write: (value: any) => void}} Control */
 /** @typedef {Record<string, any>} Settings as the console's server names them; null is the default */
 
 /** The default of `max_deliveries` for a queue with a dead-letter target. Without one it is 0, which is no limit. */
 const DELIVERIES_WITH_TARGET = 10;
-
-/** What the words of the API mean. @type {Record<string, string>} */
-const WORDS = {
-  drop: "is dropped", park: "stays here, parked",
-  reject_publish: "it refuses new messages", drop_head: "it drops the oldest", dead_letter_head: "the oldest are dead letters",
-  go_on: "goes on with its next message", hold: "is held until somebody acts",
-  window: "for the window", until_done: "until its message is done",
-};
-
-/** @type {Setting[]} */
-const SETTINGS = [
-  { name: "dead_letter", label: "Dead letters go to", kind: "target" },
-  { name: "max_deliveries", label: "Deliveries until it is given up", kind: "whole", hint: "0 is never" },
-  { name: "on_reject", label: "A rejected message", kind: ["drop", "park"] },
-  { name: "lease_seconds", label: "Lease", kind: "seconds", empty: "30", hint: "how long a consumer may stay silent about a message" },
-  { name: "message_ttl_seconds", label: "Messages expire after", kind: "seconds", empty: "never" },
-  { name: "max_age_seconds", label: "Keeps messages for", kind: "seconds", empty: "any time", hint: "a day has 86,400, a week 604,800" },
-  { name: "max_messages", label: "Most messages", kind: "whole", empty: "any number" },
-  { name: "max_bytes", label: "Most bytes", kind: "whole", empty: "any number" },
-  { name: "keep_forever", label: "Keeps all messages for ever", kind: "flag" },
-  { name: "overflow", label: "When it is full", kind: ["reject_publish", "drop_head", "dead_letter_head"] },
-  { name: "messages_per_second", label: "Deliveries a second", kind: "real", empty: "any number" },
-  { name: "idle_expiry_seconds", label: "Deleted when unused for", kind: "seconds", empty: "never", hint: "with all its messages" },
-  { name: "single_active_consumer", label: "One consumer at a time", kind: "flag" },
-  { name: "on_key_failure", label: "The key of a message that is given up", kind: ["go_on", "hold"] },
-  { name: "deduplication", label: "A deduplication id is remembered", kind: ["window", "until_done"] },
-  { name: "deduplication_window_seconds", label: "Deduplication window", kind: "seconds", empty: "300", hint: "from 20 seconds to a week" },
-  { name: "retry_backoff", label: "Wait before a retry", kind: "backoff" },
-];
-
-/** Which settings each owner has. @type {Record<Owner, (name: string) => boolean>} */
-const HAS = {
-  queue: (name) => !["max_age_seconds", "keep_forever"].includes(name),
-  stream: (name) => ["max_age_seconds", "max_messages", "max_bytes", "keep_forever", "deduplication_window_seconds"].includes(name),
-  group: (name) => !HAS.stream(name) && !["message_ttl_seconds", "overflow", "deduplication"].includes(name),
-};
 
 /** The default waits before retries. */
 const BACKOFF = { base_seconds: 1, factor: 2, max_seconds: 60, jitter_percent: 25, first_at_once: true };
@@ -183,7 +149,7 @@ export function newSettings(namespace, owner) {
 
 /** The controls of all settings, and the sentence on their effect. @param {string} namespace @param {Owner} owner */
 function settingsFields(namespace, owner) {
-  const own = SETTINGS.filter((setting) => HAS[owner](setting.name));
+  const own = SETTINGS.filter((setting) => setting.owners.includes(owner));
   const controls = new Map(own.map((setting) => [setting.name, control(namespace, setting)]));
   const element = h("div", { class: "form" }, Array.from(controls.values(), (one) => one.fields));
   /** @returns {Settings} */

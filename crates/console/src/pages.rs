@@ -8,6 +8,10 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Router, extract};
+use serde_json::{Value, json};
+use ticketrail_views::json::settings::key;
+use ticketrail_views::json::text;
+use ticketrail_views::settings::{Field, SETTINGS};
 
 use crate::http::credentials::is_from_here;
 
@@ -18,6 +22,7 @@ macro_rules! files {
 }
 
 const HTML: &str = "text/html; charset=utf-8";
+const SCRIPT: &str = "text/javascript; charset=utf-8";
 const INDEX: &str = include_str!("../pages/index.html");
 const FILES: &[(&str, &str)] = files![
     "app.js",
@@ -131,6 +136,9 @@ fn newest(name: &str, embedded: &'static str) -> Cow<'static, str> {
 }
 
 async fn file(extract::Path(name): extract::Path<String>) -> Response {
+    if name == "setting-table.js" {
+        return ([(CONTENT_TYPE, SCRIPT)], setting_table()).into_response();
+    }
     let found = FILES.iter().find(|(file, _)| *file == name);
     let Some((name, text)) = found else {
         return StatusCode::NOT_FOUND.into_response();
@@ -138,7 +146,37 @@ async fn file(extract::Path(name): extract::Path<String>) -> Response {
     let kind = match name.rsplit('.').next() {
         Some("css") => "text/css; charset=utf-8",
         Some("svg") => "image/svg+xml",
-        _ => "text/javascript; charset=utf-8",
+        _ => SCRIPT,
     };
     ([(CONTENT_TYPE, kind)], newest(name, text)).into_response()
+}
+
+/// The JavaScript module from which `settings.js` builds its form.
+fn setting_table() -> String {
+    let rows = SETTINGS.iter().filter_map(|row| Some((row, row.form?)));
+    let mut rows: Vec<_> = rows.collect();
+    rows.sort_by_key(|(_, form)| form.order);
+    let mut labels = json!({});
+    let fields = rows.into_iter().map(|(setting, form)| {
+        let kind: Value = match setting.field {
+            Field::Duration(_) | Field::DurationOrNone(_) => "seconds".into(),
+            Field::Count(_) | Field::CountOrNever(_) | Field::Size(_) => "whole".into(),
+            Field::Rate(_) => "real".into(),
+            Field::Switch(_) => "flag".into(),
+            Field::Target => "target".into(),
+            Field::Backoff => "backoff".into(),
+            Field::Choice(_, _, words) => {
+                for word in words {
+                    labels[word.name] = word.label.into();
+                }
+                words.iter().map(|word| word.name).collect()
+            }
+        };
+        json!({
+            "name": key(setting), "kind": kind, "owners": setting.owners,
+            "label": form.label, "empty": text(form.placeholder), "hint": text(form.hint),
+        })
+    });
+    let fields: Value = fields.collect();
+    format!("export const SETTINGS = {fields};\nexport const WORDS = {labels};\n")
 }

@@ -9,10 +9,10 @@
 //! | --- | --- |
 //! | `text` | durations, sizes, times, positions in a stream, line ends |
 //! | `overview` | the nodes, queues and rates of a cluster |
+//! | `settings` | the settings of queues, exchanges and bindings |
 //! | `json` | the objects of `--output json` and of the console's pages |
 //! | `correction` | a message with an operator's changes |
 //! | `advice` | why a message reaches no queue, what a lower retention cuts, when a quota is near |
-//! | `settings` | the settings of queues, exchanges and bindings |
 //! | `topology` | reading, writing and applying topology files |
 //!
 //! Start reading at [`json`], or at [`topology`].

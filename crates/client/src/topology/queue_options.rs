@@ -249,10 +249,22 @@ impl Backoff {
 
 #[cfg(test)]
 mod forgotten {
+    use prost::Message;
+    use ticketrail_proto::checklist::{each_setting, example_settings, fields};
+
     use super::*;
 
     #[test]
     fn each_setting_of_a_queue_has_its_option() {
+        let advice = "Give it a method in crates/client/src/topology/queue_options.rs.";
+        each_setting(advice, |setting| {
+            let method = setting.name.replace("lease_duration", "lease");
+            include_str!("queue_options.rs").contains(&format!("pub fn {method}("))
+        });
+    }
+
+    #[test]
+    fn options_set_their_own_fields() {
         let seconds = Duration::from_secs;
         let options = QueueOptions::new()
             .lease(seconds(60))
@@ -276,10 +288,9 @@ mod forgotten {
             .messages_per_second(12.5)
             .single_active_consumer(true)
             .idle_expiry(seconds(86_400));
-        assert_eq!(
-            v1::QueueSettings::from(options),
-            ticketrail_proto::checklist::example_settings(),
-            "give the setting a method in crates/client/src/topology/queue_options.rs, and call it here"
-        );
+        let given = v1::QueueSettings::from(options).encode_to_vec();
+        // Fields are encoded by number, so newer settings come last in the example.
+        assert!(example_settings().encode_to_vec().starts_with(&given));
+        assert_eq!(fields(&given).count(), 17);
     }
 }

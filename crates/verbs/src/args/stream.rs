@@ -1,26 +1,11 @@
 //! `group ...` and `stream ...`
 
 use clap::builder::NonEmptyStringValueParser;
-use clap::{Arg, Args, Subcommand};
-use ticketrail_views::settings::{QueueChanges, QueueOptions};
+use clap::{Args, Subcommand};
+use ticketrail_views::settings::{QueueChanges, QueueOptions, of_a_group};
 use ticketrail_views::text::position::{Position, parse_position};
 
 use super::Consent;
-
-/// Options of a queue that a group does not have. The cluster refuses them by name.
-const NOT_OF_A_GROUP: [&str; 11] = [
-    "deduplication",
-    "deduplication_window",
-    "message_ttl",
-    "max_messages",
-    "max_bytes",
-    "overflow",
-    "kind",
-    "keep_age",
-    "keep_bytes",
-    "keep_messages",
-    "keep",
-];
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Group {
@@ -149,16 +134,4 @@ pub(crate) struct Read {
     /// Print only the bodies. With -n 1, no line feed is added
     #[arg(long, conflicts_with_all = ["output", "no_bodies"])]
     pub(crate) raw: bool,
-}
-
-/// An option of a queue, as the help of a group shows it.
-fn of_a_group(arg: Arg) -> Arg {
-    let help = arg.get_help().map(ToString::to_string).unwrap_or_default();
-    match arg.get_id().as_str() {
-        id if NOT_OF_A_GROUP.contains(&id) => arg.hide(true),
-        "idle_expiry" => arg.help(
-            "Delete the group when it has been unused for this long, such as 30d, or none [default for a new group: none]",
-        ),
-        _ => arg.help(help.replace("a new queue", "a new group").replace("this queue", "this group")),
-    }
 }

@@ -1,9 +1,10 @@
 //! Consumer groups: their positions, lag, settings and counts.
 
 use ticketrail_client::proto::{Group, Queue};
-use ticketrail_views::text::units::{plural, show_count, show_duration};
+use ticketrail_views::settings::Owner;
+use ticketrail_views::text::units::{plural, show_count};
 
-use super::{about, duration, key, name, queue, quoted, time};
+use super::{about, key, name, queue, quoted, time};
 
 pub(crate) use ticketrail_views::json::group::{json, seek_json};
 
@@ -73,10 +74,7 @@ pub(crate) fn pairs(
     pairs.extend(time(group.created_at.as_ref()).map(|created| ("created", created)));
     pairs.push(gap());
     pairs.extend(queue::settings_pairs(&settings, until));
-    let rate = settings.messages_per_second;
-    pairs.extend(rate.map(|rate| ("delivers", format!("at most {rate} messages a second"))));
-    let idle = duration(settings.idle_expiry.as_ref()).map(show_duration);
-    pairs.extend(idle.map(|idle| ("idle expiry", format!("deleted after {idle} without use"))));
+    pairs.extend(Owner::Group.shown(&settings));
     pairs.extend(key::settings_pairs(&settings));
     pairs.extend(queue::single_active_pairs(&as_queue));
     pairs.extend([

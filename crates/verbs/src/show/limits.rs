@@ -1,6 +1,7 @@
 //! A queue's limits: capacity, time to live, delivery rate, expiry and overflow policy.
 
 use ticketrail_client::{OverflowPolicy, QueueSettings};
+use ticketrail_views::settings::Owner;
 use ticketrail_views::text::units::{show_count, show_duration, show_size};
 
 use super::{duration, key, name};
@@ -27,13 +28,7 @@ pub(super) fn pairs(settings: &QueueSettings) -> Vec<(&'static str, String)> {
         };
         pairs.push(("holds at most", format!("{}; then {then}", most.join(", "))));
     }
-    if let Some(rate) = settings.messages_per_second {
-        pairs.push(("delivers", format!("at most {rate} messages a second")));
-    }
-    if let Some(idle) = duration(settings.idle_expiry.as_ref()) {
-        let idle = show_duration(idle);
-        pairs.push(("idle expiry", format!("deleted after {idle} without use")));
-    }
+    pairs.extend(Owner::Queue.shown(settings));
     pairs
 }
 
@@ -58,10 +53,7 @@ pub(super) fn in_short(settings: &QueueSettings) -> String {
         };
         parts.push(format!("{} → {then}", most.join(", ")));
     }
-    parts.extend(settings.messages_per_second.map(|rate| format!("{rate}/s")));
-    if let Some(idle) = duration(settings.idle_expiry.as_ref()) {
-        parts.push(format!("idle {} → deleted", show_duration(idle)));
-    }
+    parts.extend(Owner::Queue.listed(settings));
     parts.extend(key::in_short(settings));
     parts.join("; ")
 }
@@ -82,7 +74,6 @@ pub(super) fn most(settings: &QueueSettings, unit: &str) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use ticketrail_views::json::queue::overflow_word;
     use ticketrail_views::settings::refuses;
 
     use super::*;
@@ -130,7 +121,10 @@ mod tests {
         let text = "ttl 1h → late; 10,000, 1GiB → late; 0.5/s; idle 1d → deleted";
         assert_eq!(in_short(&settings), text);
         assert!(!refuses(&settings));
-        assert_eq!(overflow_word(&settings), "dead_letter_head");
+        assert_eq!(
+            ticketrail_views::json::settings::json(&settings)["overflow"],
+            "dead_letter_head"
+        );
     }
 
     #[test]

@@ -1,6 +1,8 @@
 //! Maps API fields to the command-line options that set them.
 
-/// Fields, and their options. A part of a field, such as `headers[3].key`, has the same one.
+use ticketrail_views::settings::SETTINGS;
+
+/// Fields that are no row of [`SETTINGS`], and their options. A part of a field, such as `headers[3].key`, has the same one.
 const OPTIONS: &[(&str, &str)] = &[
     ("properties.ttl", "--ttl"),
     ("properties.delay", "--delay"),
@@ -15,27 +17,7 @@ const OPTIONS: &[(&str, &str)] = &[
     ("labels", "--label"),
     ("binding.labels", "--label"),
     ("remove", "--remove"),
-    ("settings.lease_duration", "--lease"),
-    ("settings.max_deliveries", "--max-deliveries"),
     ("settings.dead_letter.exchange", "--dead-letter-exchange"),
-    ("settings.dead_letter", "--dead-letter"),
-    ("settings.on_reject", "--on-reject"),
-    ("settings.on_key_failure", "--on-key-failure"),
-    ("settings.deduplication", "--deduplication"),
-    ("settings.deduplication_window", "--deduplication-window"),
-    ("settings.message_ttl", "--message-ttl"),
-    ("settings.max_messages", "--max-messages"),
-    ("settings.max_bytes", "--max-bytes"),
-    ("settings.kind", "--kind"),
-    ("settings.max_age", "--keep-age"),
-    ("settings.keep_forever", "--keep forever"),
-    ("settings.overflow", "--overflow"),
-    ("settings.messages_per_second", "--rate"),
-    ("settings.idle_expiry", "--idle-expiry"),
-    (
-        "settings.single_active_consumer",
-        "--single-active-consumer",
-    ),
     ("settings.retry_backoff.factor", "--retry-backoff-factor"),
     ("settings.retry_backoff.max", "--retry-backoff-max"),
     (
@@ -46,7 +28,6 @@ const OPTIONS: &[(&str, &str)] = &[
         "settings.retry_backoff.first_at_once",
         "--retry-backoff-first-at-once",
     ),
-    ("settings.retry_backoff", "--retry-backoff"),
     ("settings.type", "--type"),
     ("settings.alternate_exchange", "--alternate"),
     ("filter.message_ids", "--id"),
@@ -105,7 +86,10 @@ pub(crate) fn option(field: &str) -> Option<&'static str> {
     };
     let mut options = OPTIONS.iter();
     let found = options.find(|(name, _)| is_in(name));
-    found.map(|(_, option)| *option)
+    found.map(|(_, option)| *option).or_else(|| {
+        let name = field.strip_prefix("settings.")?.split(['.', '[']).next()?;
+        Some(SETTINGS.iter().find(|setting| setting.name == name)?.flag)
+    })
 }
 
 /// What the cluster says of a field, with the option in its place.

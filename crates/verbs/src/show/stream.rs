@@ -2,6 +2,7 @@
 
 use ticketrail_client::proto::StreamState;
 use ticketrail_client::{QueueSettings, QueueStats};
+use ticketrail_views::settings::Owner;
 use ticketrail_views::text::times::show_with_zone;
 use ticketrail_views::text::units::{plural, show_bytes, show_count, show_duration};
 
@@ -13,6 +14,7 @@ pub(super) fn in_short(settings: &QueueSettings) -> String {
         limits if limits.is_empty() => "keeps all".to_owned(),
         limits => format!("keeps {limits}"),
     }];
+    parts.extend(Owner::Stream.listed(settings));
     parts.extend(key::in_short(settings));
     parts.join("; ")
 }
@@ -49,6 +51,7 @@ pub(super) fn pairs(
         ),
     ];
     let mut pairs = vec![("keeps", keeps)];
+    pairs.extend(Owner::Stream.shown(settings));
     pairs.extend(key::settings_pairs(settings));
     pairs.extend([
         ("", String::new()),

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 use ticketrail_client::proto::{Group, SeekGroupResponse};
 
-use super::queue::{active_consumer_json, failing_json, settings_json, stats_json};
-use super::{seconds, time};
+use super::queue::{active_consumer_json, failing_json, stats_json};
+use super::{seconds, settings, time};
 
 /// A group with its position, its lag, its settings and its counts.
 pub fn json(group: &Group) -> Value {
@@ -22,7 +22,7 @@ pub fn json(group: &Group) -> Value {
         "lag_seconds": seconds(Some(&group.lag_time.unwrap_or_default())),
         "active_consumer": group.active_consumer.as_ref().map(active_consumer_json),
         "first_failing": group.first_failing.as_ref().map(failing_json),
-        "settings": group.settings.as_ref().map(settings_json),
+        "settings": group.settings.as_ref().map(settings::json),
         "stats": group.stats.as_ref().map(stats_json),
     })
 }

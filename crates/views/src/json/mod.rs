@@ -14,6 +14,7 @@ pub mod message;
 pub mod node;
 pub mod queue;
 pub mod route;
+pub mod settings;
 
 use serde_json::Value;
 

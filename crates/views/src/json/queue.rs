@@ -1,13 +1,11 @@
 //! Queues: their settings and counts.
 
 use serde_json::{Value, json};
-use ticketrail_client::proto::{
-    ActiveConsumer, DeduplicationMode, FailingMessage, KeyFailurePolicy, Queue, StreamState,
-};
-use ticketrail_client::{OverflowPolicy, QueueKind, QueueSettings, QueueStats, RejectPolicy};
+use ticketrail_client::QueueStats;
+use ticketrail_client::proto::{ActiveConsumer, FailingMessage, Queue, StreamState};
 
 use super::message::failures_json;
-use super::{hex, seconds, time};
+use super::{hex, seconds, settings, time};
 use crate::overview::is_full;
 
 /// A queue with its settings, and its counts where they are known.
@@ -25,7 +23,7 @@ pub fn json(queue: &Queue, stats: Option<&QueueStats>) -> Value {
         "active_consumer": queue.active_consumer.as_ref().map(active_consumer_json),
         "first_failing": queue.first_failing.as_ref().map(failing_json),
         "labels": queue.labels,
-        "settings": queue.settings.as_ref().map(settings_json),
+        "settings": queue.settings.as_ref().map(settings::json),
         "stats": stats.map(stats_json),
         "stream": queue.stream.as_ref().map(stream_json),
     })
@@ -59,51 +57,6 @@ pub(super) fn failing_json(first: &FailingMessage) -> Value {
 pub fn refuses_messages(queue: &Queue, stats: &QueueStats) -> bool {
     let settings = queue.settings.as_ref();
     settings.is_some_and(|settings| is_full(settings, stats))
-}
-
-/// The settings of a queue, in seconds and words.
-pub fn settings_json(settings: &QueueSettings) -> Value {
-    let kind = match settings.kind() {
-        QueueKind::Unspecified | QueueKind::Work => "work",
-        QueueKind::Stream => "stream",
-    };
-    let backoff = settings.retry_backoff.as_ref().map(|backoff| {
-        json!({
-            "base_seconds": seconds(backoff.base.as_ref()),
-            "factor": backoff.factor,
-            "max_seconds": seconds(backoff.max.as_ref()),
-            "jitter_percent": backoff.jitter_percent,
-            "first_at_once": backoff.first_at_once,
-        })
-    });
-    let on_reject = match settings.on_reject() {
-        RejectPolicy::Unspecified | RejectPolicy::Drop => "drop",
-        RejectPolicy::Park => "park",
-    };
-    let dead_letter = settings
-        .dead_letter
-        .as_ref()
-        .map(|target| json!({ "exchange": target.exchange, "routing_key": target.routing_key }));
-    json!({
-        "kind": kind,
-        "lease_seconds": seconds(settings.lease_duration.as_ref()),
-        "max_deliveries": settings.max_deliveries,
-        "dead_letter": dead_letter,
-        "on_reject": on_reject,
-        "message_ttl_seconds": seconds(settings.message_ttl.as_ref()),
-        "max_messages": settings.max_messages,
-        "max_bytes": settings.max_bytes,
-        "max_age_seconds": seconds(settings.max_age.as_ref()),
-        "keep_forever": settings.keep_forever,
-        "overflow": overflow_word(settings),
-        "messages_per_second": settings.messages_per_second,
-        "idle_expiry_seconds": seconds(settings.idle_expiry.as_ref()),
-        "retry_backoff": backoff,
-        "single_active_consumer": settings.single_active_consumer,
-        "on_key_failure": key_failure_word(settings),
-        "deduplication": deduplication_word(settings),
-        "deduplication_window_seconds": seconds(settings.deduplication_window.as_ref()),
-    })
 }
 
 /// The counts of a queue.
@@ -141,29 +94,4 @@ pub fn stats_json(stats: &QueueStats) -> Value {
         "deduplication_ids": stats.deduplication_ids,
         "deduplicated": stats.deduplicated,
     })
-}
-
-/// What happens to a key whose message is given up, in a word.
-pub fn key_failure_word(settings: &QueueSettings) -> &'static str {
-    match settings.on_key_failure() {
-        KeyFailurePolicy::Unspecified | KeyFailurePolicy::GoOn => "go_on",
-        KeyFailurePolicy::Hold => "hold",
-    }
-}
-
-/// For how long a queue remembers a deduplication id, in a word.
-pub fn deduplication_word(settings: &QueueSettings) -> &'static str {
-    match settings.deduplication() {
-        DeduplicationMode::Unspecified | DeduplicationMode::Window => "window",
-        DeduplicationMode::UntilDone => "until_done",
-    }
-}
-
-/// What happens when a queue is full, in a word.
-pub fn overflow_word(settings: &QueueSettings) -> &'static str {
-    match settings.overflow() {
-        OverflowPolicy::Unspecified | OverflowPolicy::RejectPublish => "reject_publish",
-        OverflowPolicy::DropHead => "drop_head",
-        OverflowPolicy::DeadLetterHead => "dead_letter_head",
-    }
 }

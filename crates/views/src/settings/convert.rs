@@ -2,15 +2,11 @@
 
 use std::time::Duration;
 
-use ticketrail_client::{
-    DeadLetterTarget, DeduplicationMode, KeyFailurePolicy, OverflowPolicy, QueueKind,
-    QueueSettings, RejectPolicy, RetryBackoff, Target,
-};
+use ticketrail_client::{KeyFailurePolicy, OverflowPolicy, QueueSettings, RetryBackoff};
 
-use super::{
-    BackoffOptions, Deduplication, Kind, OnKeyFailure, OnReject, Overflow, QueueChanges,
-    QueueOptions, RetryOptions, TargetOptions, Wait,
-};
+use super::field::wire_duration;
+use super::parts::{BackoffOptions, RetryOptions};
+use super::{QueueChanges, QueueOptions, SETTINGS, Wait};
 
 /// The cluster's default retry backoff. Parts that the user does not set keep these values.
 const BASE: Duration = Duration::from_secs(1);
@@ -56,40 +52,11 @@ impl Update {
             BackoffChoice::Parts => parts(&options.retry),
             BackoffChoice::All(backoff) => (Some(backoff), vec![BACKOFF]),
         };
-        let (limits, keep) = (&options.limits, &options.retention);
-        let has_target = target(&options.target).is_some();
-        let has_window = options.keys.deduplication_window.is_some();
-        let fields = [
-            ("lease_duration", options.lease.is_some()),
-            ("max_deliveries", options.max_deliveries.is_some()),
-            ("dead_letter", has_target || changes.no_dead_letter),
-            ("on_reject", options.on_reject.is_some()),
-            ("on_key_failure", options.keys.on_key_failure.is_some()),
-            ("deduplication", options.keys.deduplication.is_some()),
-            ("deduplication_window", has_window),
-            ("message_ttl", limits.message_ttl.is_some()),
-            (
-                "max_messages",
-                limits.max_messages.or(keep.keep_messages).is_some(),
-            ),
-            ("max_bytes", limits.max_bytes.or(keep.keep_bytes).is_some()),
-            ("max_age", keep.keep_age.is_some()),
-            ("keep_forever", keep.keep.is_some()),
-            ("overflow", limits.overflow.is_some()),
-            ("messages_per_second", limits.rate.is_some()),
-            ("idle_expiry", limits.idle_expiry.is_some()),
-            (
-                "single_active_consumer",
-                options.single_active_consumer || changes.no_single_active_consumer,
-            ),
-        ];
-        let named = fields.into_iter().filter(|(_, is_named)| *is_named);
+        let names = SETTINGS.iter().map(|setting| setting.name);
+        let named = names.filter(|name| options.names(name));
         Ok(Self {
             settings: with_backoff(options, retry_backoff),
-            fields: named
-                .map(|(field, _)| field)
-                .chain(backoff_fields)
-                .collect(),
+            fields: named.chain(backoff_fields).collect(),
         })
     }
 
@@ -122,7 +89,7 @@ pub fn never_waits(settings: &QueueSettings) -> bool {
 }
 
 /// The options that express this backoff. Parts at their defaults are omitted, but at least one is always kept.
-pub fn retry_options(backoff: &RetryBackoff) -> RetryOptions {
+pub(crate) fn retry_options(backoff: &RetryBackoff) -> RetryOptions {
     let duration = |span: Option<prost_types::Duration>| {
         span.map(|span| Duration::try_from(span).unwrap_or_default())
     };
@@ -251,85 +218,9 @@ fn of_release_0_1(base: Duration, options: &BackoffOptions) -> RetryBackoff {
 }
 
 fn with_backoff(options: &QueueOptions, retry_backoff: Option<RetryBackoff>) -> QueueSettings {
-    let on_reject = match options.on_reject {
-        None => RejectPolicy::Unspecified,
-        Some(OnReject::Drop) => RejectPolicy::Drop,
-        Some(OnReject::Park) => RejectPolicy::Park,
-    };
-    let on_key_failure = match options.keys.on_key_failure {
-        None => KeyFailurePolicy::Unspecified,
-        Some(OnKeyFailure::GoOn) => KeyFailurePolicy::GoOn,
-        Some(OnKeyFailure::Hold) => KeyFailurePolicy::Hold,
-    };
-    let deduplication = match options.keys.deduplication {
-        None => DeduplicationMode::Unspecified,
-        Some(Deduplication::Window) => DeduplicationMode::Window,
-        Some(Deduplication::UntilDone) => DeduplicationMode::UntilDone,
-    };
-    let limits = &options.limits;
-    let overflow = match limits.overflow {
-        None => OverflowPolicy::Unspecified,
-        Some(Overflow::RejectPublish) => OverflowPolicy::RejectPublish,
-        Some(Overflow::DropHead) => OverflowPolicy::DropHead,
-        Some(Overflow::DeadLetterHead) => OverflowPolicy::DeadLetterHead,
-    };
-    let message_ttl = limits.message_ttl.and_then(|ttl| ttl.0);
-    let idle_expiry = limits.idle_expiry.and_then(|idle| idle.0);
-    let keep = &options.retention;
-    let kind = match keep.kind {
-        None => QueueKind::Unspecified,
-        Some(Kind::Work) => QueueKind::Work,
-        Some(Kind::Stream) => QueueKind::Stream,
-    };
     QueueSettings {
-        kind: kind.into(),
-        max_age: keep.keep_age.and_then(|age| age.0).map(wire_duration),
-        keep_forever: keep.keep.is_some(),
-        lease_duration: options.lease.map(wire_duration),
-        max_deliveries: options.max_deliveries.and_then(|max| max.0),
-        dead_letter: target(&options.target),
-        on_reject: on_reject.into(),
-        message_ttl: message_ttl.map(wire_duration),
-        max_messages: limits
-            .max_messages
-            .or(keep.keep_messages)
-            .and_then(|max| max.0),
-        max_bytes: limits.max_bytes.or(keep.keep_bytes).and_then(|max| max.0),
-        overflow: overflow.into(),
-        messages_per_second: limits.rate.and_then(|rate| rate.0),
-        idle_expiry: idle_expiry.map(wire_duration),
         retry_backoff,
-        single_active_consumer: options.single_active_consumer,
-        on_key_failure: on_key_failure.into(),
-        deduplication: deduplication.into(),
-        deduplication_window: options.keys.deduplication_window.map(wire_duration),
-    }
-}
-
-/// Where dead letters go.
-fn target(options: &TargetOptions) -> Option<DeadLetterTarget> {
-    let target = match (&options.dead_letter, &options.dead_letter_exchange) {
-        (Some(queue), _) => Target::queue(queue),
-        (None, Some(exchange)) => match &options.dead_letter_key {
-            Some(key) => Target::exchange(exchange).key(key),
-            None => Target::exchange(exchange),
-        },
-        (None, None) => return None,
-    };
-    Some(target.into())
-}
-
-fn wire_duration(duration: Duration) -> prost_types::Duration {
-    // The command line cannot express a duration that does not fit.
-    prost_types::Duration::try_from(duration).unwrap_or_default()
-}
-
-/// A setting of the API as files and options name it.
-pub fn written_name(name: &str) -> &str {
-    match name {
-        "lease_duration" => "lease",
-        "alternate_exchange" => "alternate",
-        same => same,
+        ..options.values.clone()
     }
 }
 
@@ -348,8 +239,10 @@ pub fn holds(settings: &QueueSettings) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use clap::{Args, Command, FromArgMatches};
+    use ticketrail_client::{DeadLetterTarget, Target};
+
+    use super::*;
 
     fn options(line: &str) -> QueueChanges {
         let command = QueueChanges::augment_args(Command::new("update").no_binary_name(true));

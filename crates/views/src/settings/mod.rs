@@ -1,23 +1,20 @@
-//! The settings of queues, exchanges and bindings, as options and topology files write them.
+//! The settings of queues, exchanges and bindings, as people and scripts write them.
+//!
+//! [`SETTINGS`] has a row for each setting of a queue. Flags, update masks, topology files, JSON and the console's form follow from it.
 
 mod convert;
-mod keys;
-mod limits;
+mod field;
 mod options;
-mod retention;
+mod parts;
 mod routing;
+mod setting;
+mod table;
 
-pub use convert::{
-    BackoffConflict, Update, declared, holds, never_waits, refuses, retry_options, written_name,
-};
-pub use keys::{Deduplication, KeyOptions, OnKeyFailure};
-pub use limits::{
-    LimitOptions, OrNone, Overflow, parse_duration_or_none, parse_max_bytes, parse_max_messages,
-    parse_rate, parse_speed,
-};
-pub use options::{
-    BackoffOptions, MaxDeliveries, OnReject, QueueChanges, QueueOptions, RetryOptions,
-    TargetOptions, Wait, parse_max_deliveries, parse_wait,
-};
-pub use retention::{Keep, Kind, RetentionOptions};
+pub(crate) use convert::retry_options;
+pub use convert::{BackoffConflict, Update, declared, holds, never_waits, refuses};
+pub use field::{Access, Field, Word, parse_speed};
+pub use options::{QueueChanges, QueueOptions, of_a_group};
+pub(crate) use parts::{RETRY_OPTIONS, Wait, parse_wait};
 pub use routing::{ExchangeType, HeadersMatch, X_MATCH};
+pub use setting::{Form, Owner, Setting, written_name};
+pub use table::SETTINGS;

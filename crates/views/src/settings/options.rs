@@ -1,193 +1,228 @@
-//! The settings of a queue, as `queue create` and `queue update` take them.
-#![allow(missing_docs, reason = "clap would print doc comments as help")]
+//! The flags of `create` and `update` for queues and groups.
 
-use std::time::Duration;
+use clap::builder::{PossibleValue, PossibleValuesParser};
+use clap::parser::ValueSource;
+use clap::{Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches};
+use ticketrail_client::QueueSettings;
 
-use clap::builder::NonEmptyStringValueParser;
-use clap::{Args, ValueEnum};
-use serde::Deserialize;
+use super::parts::{BackoffOptions, RetentionOptions, RetryOptions, TargetOptions};
+use super::{Field, Owner, RETRY_OPTIONS, SETTINGS, Setting, Word};
 
-use super::{KeyOptions, LimitOptions, RetentionOptions};
-use crate::text::units::parse_duration;
-
-/// The settings of a queue.
-#[derive(Debug, Clone, Default, Args)]
-pub struct QueueOptions {
-    /// The time that a consumer has to settle or extend a delivery [default for a new queue: 30s]
-    #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
-    pub lease: Option<Duration>,
-    /// Give up on a message after N failed deliveries: a number, never or default. With 1, a consumer's crash gives up on all its
-    /// unsettled messages, so use a prefetch of 1 [default for a new queue: 10 with a dead-letter queue, else never]
-    #[arg(long, value_parser = parse_max_deliveries, value_name = "N")]
-    pub max_deliveries: Option<MaxDeliveries>,
-    #[command(flatten)]
-    pub target: TargetOptions,
-    /// The policy for rejected messages if there is no dead-letter queue [default for a new queue: drop]
-    #[arg(long, value_enum, value_name = "WHAT")]
-    pub on_reject: Option<OnReject>,
-    /// Deliver messages to one consumer at a time, in order. Other consumers stand by
-    #[arg(long)]
-    pub single_active_consumer: bool,
-    #[command(flatten)]
-    pub keys: KeyOptions,
-    #[command(flatten)]
-    pub limits: LimitOptions,
-    #[command(flatten)]
-    pub retry: RetryOptions,
-    #[command(flatten)]
-    pub backoff: BackoffOptions,
-    #[command(flatten)]
-    pub retention: RetentionOptions,
-}
-
-/// Where messages go that a queue gives up on.
-#[derive(Debug, Clone, Default, Args)]
-pub struct TargetOptions {
-    /// The dead-letter queue, which gets the messages that this queue gives up on. Without one, messages are parked after too
-    /// many failures, and dropped when expired or rejected (see --on-reject)
-    #[arg(long, value_name = "QUEUE")]
-    pub dead_letter: Option<String>,
-    /// Send dead letters to this exchange instead. Its bindings decide which queues get them
-    #[arg(long, value_name = "NAME", conflicts_with = "dead_letter", value_parser = NonEmptyStringValueParser::new())]
-    pub dead_letter_exchange: Option<String>,
-    /// The routing key for --dead-letter-exchange [default: the key of each message]
-    #[arg(
-        long,
-        visible_alias = "dead-letter-routing-key",
-        value_name = "KEY",
-        requires = "dead_letter_exchange",
-        conflicts_with = "dead_letter"
-    )]
-    pub dead_letter_key: Option<String>,
-}
-
-/// How long failed messages wait before they are ready again. Each part is a setting of its own.
-#[derive(Debug, Clone, Default, Args)]
-pub struct RetryOptions {
-    /// The wait before a failed message is ready again: a duration, none or default. The wait grows with each failure [default
-    /// for a new queue: 1s]
-    #[arg(long, value_parser = parse_wait, value_name = "DURATION")]
-    pub retry_backoff: Option<Wait>,
-    /// The factor by which each further wait grows [default for a new queue: 2]
-    #[arg(long, value_name = "FACTOR")]
-    pub retry_backoff_factor: Option<f64>,
-    /// The longest wait [default for a new queue: 1m]
-    #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
-    pub retry_backoff_max: Option<Duration>,
-    /// The largest share by which a wait is shortened, so that failed messages are not all retried at once [default for a new
-    /// queue: 25]
-    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u32).range(0..=100))]
-    pub retry_backoff_jitter: Option<u32>,
-    /// Whether the first retry happens without a wait [default for a new queue: true]
-    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
-    pub retry_backoff_first_at_once: Option<bool>,
-}
-
-/// The same for scripts that were written for release 0.1.0, where all of it was one setting: a part that is not named
-/// gets the default of that release.
-#[derive(Debug, Clone, Default, Args)]
-pub struct BackoffOptions {
-    #[arg(long, hide = true, value_parser = parse_duration, value_name = "DURATION",
-          conflicts_with_all = RETRY_OPTIONS)]
-    pub backoff: Option<Duration>,
-    #[arg(long, hide = true, requires = "backoff", value_name = "FACTOR")]
-    pub backoff_factor: Option<f64>,
-    #[arg(long, hide = true, requires = "backoff", value_parser = parse_duration, value_name = "DURATION")]
-    pub backoff_max: Option<Duration>,
-    #[arg(long, hide = true, requires = "backoff", value_name = "PERCENT",
-          value_parser = clap::value_parser!(u32).range(0..=100))]
-    pub backoff_jitter: Option<u32>,
-}
-
-/// What `queue update` changes.
-#[derive(Debug, Clone, Default, Args)]
-pub struct QueueChanges {
-    #[command(flatten)]
-    pub settings: QueueOptions,
-    /// Remove the dead-letter queue or exchange from the settings. Parked messages stay parked
-    #[arg(long, conflicts_with_all = ["dead_letter", "dead_letter_exchange", "dead_letter_key"])]
-    pub no_dead_letter: bool,
-    /// Deliver messages to all consumers
-    #[arg(long, conflicts_with = "single_active_consumer")]
-    pub no_single_active_consumer: bool,
-    /// The same as --retry-backoff none, for scripts that were written for release 0.1.0.
-    #[arg(long, hide = true, conflicts_with_all = ["backoff", "backoff_factor", "backoff_max"],
-          conflicts_with_all = RETRY_OPTIONS)]
-    pub no_backoff: bool,
-}
-
-/// The names of [`RetryOptions`].
-const RETRY_OPTIONS: [&str; 5] = [
-    "retry_backoff",
-    "retry_backoff_factor",
-    "retry_backoff_max",
-    "retry_backoff_jitter",
-    "retry_backoff_first_at_once",
+/// The help begins with these settings. The others follow in the order of the table.
+const FIRST_IN_HELP: [&str; 5] = [
+    "lease_duration",
+    "max_deliveries",
+    "dead_letter",
+    "on_reject",
+    "single_active_consumer",
 ];
+/// The row whose flag is one of [`RetentionOptions`].
+const KEEP_FOREVER: &str = "keep_forever";
 
-/// After how many deliveries a message is given up; 0 means never, and `None` the cluster's default.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct MaxDeliveries(pub Option<u32>);
-
-/// How long a message waits after its first failure.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Wait {
-    /// Not at all, and after no other failure either.
-    Never,
-    /// As in a queue of which nothing is said.
-    Default,
-    /// So long, and longer after each further one.
-    For(Duration),
+/// The settings that a command line or a topology file gives.
+#[derive(Debug, Clone, Default)]
+pub struct QueueOptions {
+    /// All values but the backoff.
+    pub(crate) values: QueueSettings,
+    /// The settings that flags name, without the backoff.
+    named: Vec<&'static str>,
+    pub(crate) retry: RetryOptions,
+    pub(super) backoff: BackoffOptions,
+    /// Whether `--max-messages` or `--max-bytes` was given.
+    pub has_capacity: bool,
+    /// The first flag for a stream's retention that was given.
+    pub retention_flag: Option<&'static str>,
 }
 
-/// What becomes of a rejected message that has nowhere to go.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum OnReject {
-    /// The message is deleted and counted as dropped
-    Drop,
-    /// The message stays in the queue and is not delivered: see `ticketrail dead`
-    Park,
+/// What `queue update` and `group update` change.
+#[derive(Debug, Clone)]
+pub struct QueueChanges {
+    /// The settings that get a value, or are removed.
+    pub settings: QueueOptions,
+    /// Whether the dead-letter target is removed.
+    pub no_dead_letter: bool,
+    pub(super) no_backoff: bool,
 }
 
-/// Parses a number, `never` or `default`.
-pub fn parse_max_deliveries(text: &str) -> Result<MaxDeliveries, String> {
-    match text {
-        "default" => Ok(MaxDeliveries(None)),
-        "never" => Ok(MaxDeliveries(Some(0))),
-        _ => match text.parse() {
-            Ok(number) => Ok(MaxDeliveries(Some(number))),
-            Err(_) => Err("write a number, never or default".to_owned()),
-        },
+impl QueueOptions {
+    /// Whether a flag sets or removes the setting with this name.
+    pub fn names(&self, name: &str) -> bool {
+        debug_assert!(SETTINGS.iter().any(|setting| setting.name == name));
+        self.named.contains(&name)
+    }
+
+    /// Reads the flag of one setting, and returns whether it was given.
+    fn read(&mut self, setting: &Setting, matches: &ArgMatches) -> Result<bool, Error> {
+        let (name, values) = (setting.name, &mut self.values);
+        Ok(match setting.field {
+            Field::Backoff => {
+                self.retry = RetryOptions::from_arg_matches(matches)?;
+                self.backoff = BackoffOptions::from_arg_matches(matches)?;
+                false
+            }
+            Field::Target => {
+                values.dead_letter = TargetOptions::from_arg_matches(matches)?.target();
+                values.dead_letter.is_some()
+            }
+            Field::Switch(field) => {
+                let is_on = matches.value_source(name) == Some(ValueSource::CommandLine);
+                (field.set)(values, is_on);
+                is_on
+            }
+            field => {
+                if let Some(text) = matches.get_one::<String>(name) {
+                    field.parse(text, values).expect("clap has checked it");
+                }
+                matches.contains_id(name)
+            }
+        })
+    }
+
+    /// Adds a stream's limits, which have flags of their own but the same fields as a work queue's.
+    fn with_retention(mut self, keep: RetentionOptions) -> Self {
+        self.has_capacity = self.names("max_messages") || self.names("max_bytes");
+        self.retention_flag = (self.names("max_age").then_some("--keep-age"))
+            .or(keep.keep_bytes.map(|_| "--keep-bytes"))
+            .or(keep.keep_messages.map(|_| "--keep-messages"))
+            .or(keep.keep_forever.map(|_| "--keep forever"));
+        if let Some(limit) = keep.keep_bytes {
+            self.values.max_bytes = limit;
+            self.named.push("max_bytes");
+        }
+        if let Some(limit) = keep.keep_messages {
+            self.values.max_messages = limit;
+            self.named.push("max_messages");
+        }
+        self
     }
 }
 
-/// Parses a duration, `none` or `default`.
-pub fn parse_wait(text: &str) -> Result<Wait, String> {
-    match text {
-        "default" => Ok(Wait::Default),
-        "none" => Ok(Wait::Never),
-        _ => match parse_duration(text)? {
-            base if base.is_zero() => Ok(Wait::Never),
-            base => Ok(Wait::For(base)),
-        },
+/// A flag of a queue, as the help of a group shows it. Flags that a group lacks are only hidden, so that the cluster refuses them by name.
+pub fn of_a_group(arg: Arg) -> Arg {
+    let id = arg.get_id().as_str();
+    let has_flag = |row: &&Setting| row.name == id || row.off.is_some_and(|(flag, _)| flag == id);
+    let setting = SETTINGS.iter().find(has_flag);
+    if matches!(id, "keep_bytes" | "keep_messages")
+        || setting.is_some_and(|row| !row.owners.contains(&Owner::Group))
+    {
+        return arg.hide(true);
+    }
+    let help = arg.get_help().map(ToString::to_string).unwrap_or_default();
+    let own = setting.and_then(|row| row.group_help.filter(|_| row.name == id));
+    let help = own.unwrap_or(&help).replace("a new queue", "a new group");
+    arg.help(help.replace("this queue", "this group"))
+}
+
+impl Args for QueueOptions {
+    fn augment_args(command: Command) -> Command {
+        let mut settings = Vec::from_iter(SETTINGS);
+        settings.sort_by_key(|setting| !FIRST_IN_HELP.contains(&setting.name));
+        settings.into_iter().fold(command, with_flags)
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn words_stand_beside_numbers() {
-        let second = Duration::from_secs(1);
-        assert_eq!(parse_max_deliveries("never"), parse_max_deliveries("0"));
-        assert_eq!(parse_max_deliveries("3"), Ok(MaxDeliveries(Some(3))));
-        assert_eq!(parse_max_deliveries("default"), Ok(MaxDeliveries(None)));
-        assert!(parse_max_deliveries("-1").is_err());
-        assert_eq!(parse_wait("none"), parse_wait("0s"));
-        assert_eq!(parse_wait("1s"), Ok(Wait::For(second)));
-        assert_eq!(parse_wait("default"), Ok(Wait::Default));
-        assert!(parse_wait("soon").is_err());
+impl FromArgMatches for QueueOptions {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
+        let mut options = Self::default();
+        for setting in SETTINGS {
+            if options.read(setting, matches)? {
+                options.named.push(setting.name);
+            }
+        }
+        Ok(options.with_retention(RetentionOptions::from_arg_matches(matches)?))
     }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
+        Self::from_arg_matches(matches).map(|read| *self = read)
+    }
+}
+
+impl Args for QueueChanges {
+    fn augment_args(command: Command) -> Command {
+        let switch =
+            |flag: &'static str| Arg::new(flag).long(&flag[2..]).action(ArgAction::SetTrue);
+        let off = SETTINGS.iter().filter_map(|setting| {
+            let (flag, help) = setting.off?;
+            let arg = switch(flag).help(help).conflicts_with(setting.name);
+            Some(match setting.field {
+                Field::Target => {
+                    arg.conflicts_with_all(["dead_letter_exchange", "dead_letter_key"])
+                }
+                _ => arg,
+            })
+        });
+        let no_backoff = switch("--no-backoff")
+            .help(
+                "The same as --retry-backoff none, for scripts that were written for release 0.1.0",
+            )
+            .hide(true)
+            .conflicts_with_all(["backoff", "backoff_factor", "backoff_max"])
+            .conflicts_with_all(RETRY_OPTIONS);
+        QueueOptions::augment_args(command)
+            .args(off)
+            .arg(no_backoff)
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
+    }
+}
+
+impl FromArgMatches for QueueChanges {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
+        let mut settings = QueueOptions::from_arg_matches(matches)?;
+        for setting in SETTINGS {
+            if setting.off.is_some_and(|(flag, _)| matches.get_flag(flag)) {
+                settings.named.push(setting.name);
+            }
+        }
+        Ok(Self {
+            settings,
+            no_dead_letter: matches.get_flag("--no-dead-letter"),
+            no_backoff: matches.get_flag("--no-backoff"),
+        })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
+        Self::from_arg_matches(matches).map(|read| *self = read)
+    }
+}
+
+/// Adds the flags of one setting. The id of its main flag is its name.
+fn with_flags(command: Command, setting: &Setting) -> Command {
+    let Setting {
+        name,
+        field,
+        flag,
+        help,
+        ..
+    } = *setting;
+    let arg = Arg::new(name).long(&flag[2..]).help(help);
+    let check = move |text: &str| {
+        let parsed = field.parse(text, &mut QueueSettings::default());
+        parsed.map(|()| text.to_owned())
+    };
+    let value_name = match field {
+        Field::Target => return TargetOptions::augment_args(command),
+        Field::Backoff => return BackoffOptions::augment_args(RetryOptions::augment_args(command)),
+        Field::Switch(_) if name == KEEP_FOREVER => return RetentionOptions::augment_args(command),
+        Field::Switch(_) => return command.arg(arg.action(ArgAction::SetTrue)),
+        Field::Choice(_, value_name, words) => {
+            let value = |word: &Word| {
+                PossibleValue::new(word.argument)
+                    .alias(word.name)
+                    .help(word.help)
+            };
+            let parser = PossibleValuesParser::new(words.iter().map(value));
+            return command.arg(arg.value_name(value_name).value_parser(parser));
+        }
+        Field::Duration(_) | Field::DurationOrNone(_) => "DURATION",
+        Field::Count(_) | Field::CountOrNever(_) | Field::Rate(_) => "N",
+        Field::Size(_) => "SIZE",
+    };
+    command.arg(arg.value_name(value_name).value_parser(check))
 }

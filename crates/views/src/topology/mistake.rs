@@ -55,6 +55,12 @@ impl<'a> Lines<'a> {
     }
 }
 
+/// Serde's error for an unknown "field" or "variant", for names that are not constants.
+pub(super) fn unknown_name<E: serde::de::Error>(what: &str, wrong: &str, known: &[&str]) -> E {
+    let known = known.join("`, `");
+    E::custom(format!("unknown {what} `{wrong}`, expected `{known}`"))
+}
+
 /// Parses an error about an unknown name: its kind, the name, and the valid names.
 fn unknown(message: &str) -> Option<(&str, &str, Vec<&str>)> {
     let (what, rest) = message.strip_prefix("unknown ")?.split_once(" `")?;

@@ -1,14 +1,13 @@
 //! The topology file: [`Declared`] reads one, [`Document`] writes one, and [`plan`] applies what it declares.
 
 mod error_recovery;
-mod group;
 mod header;
 mod mistake;
 pub mod plan;
+mod queue;
 mod read;
 #[cfg(test)]
 mod tests;
-mod value;
 mod write;
 
 pub use read::Declared;

@@ -1,28 +1,18 @@
 //! From the text of a file to what it declares.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
-use ticketrail_client::{Binding, Error, Labels, QueueSettings, proto};
+use ticketrail_client::{Binding, Error, Labels, proto};
 use toml::{Spanned, Value};
 
 use super::error_recovery::{self, Mistakes};
-use super::group::RawGroup;
 use super::header::HeaderCondition;
 use super::mistake::Lines;
-use super::value::{
-    duration, duration_or_none, max_bytes, max_deliveries, max_messages, messages_per_second, wait,
-};
-use crate::settings::{
-    Deduplication, ExchangeType, HeadersMatch, Keep, KeyOptions, Kind, LimitOptions, MaxDeliveries,
-    OnKeyFailure, OnReject, OrNone, Overflow, QueueOptions, RetentionOptions, RetryOptions,
-    TargetOptions, Wait, X_MATCH, declared, written_name,
-};
+use super::queue::RawQueue;
+use crate::settings::{ExchangeType, HeadersMatch, X_MATCH, written_name};
 
-const TARGET_MUST: &str = "this must be the name of a queue in quotes, or { exchange = \"NAME\", routing_key = \"KEY\" }, where the key may \
-                           be left out";
 const LABELS_MUST: &str = "labels must be texts in quotes, and so must keys with dots: { team = \"billing\", \"app.tier\" = \"1\" }";
 
 /// What a file declares, and where.
@@ -49,47 +39,6 @@ struct RawFile {
     labels: Option<Spanned<RawLabels>>,
 }
 
-/// The settings of a queue: the options of `queue create`, with the same values and mostly by the same names.
-#[derive(Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default, expecting = "settings")]
-pub(super) struct RawQueue {
-    #[serde(deserialize_with = "duration")]
-    pub(super) lease: Option<Duration>,
-    #[serde(deserialize_with = "max_deliveries")]
-    pub(super) max_deliveries: Option<MaxDeliveries>,
-    pub(super) dead_letter: Option<RawTarget>,
-    pub(super) on_reject: Option<OnReject>,
-    pub(super) on_key_failure: Option<OnKeyFailure>,
-    pub(super) deduplication: Option<Deduplication>,
-    #[serde(deserialize_with = "duration")]
-    pub(super) deduplication_window: Option<Duration>,
-    #[serde(deserialize_with = "duration_or_none")]
-    pub(super) message_ttl: Option<OrNone<Duration>>,
-    #[serde(deserialize_with = "max_messages")]
-    pub(super) max_messages: Option<OrNone<u64>>,
-    #[serde(deserialize_with = "max_bytes")]
-    pub(super) max_bytes: Option<OrNone<u64>>,
-    pub(super) overflow: Option<Overflow>,
-    #[serde(deserialize_with = "messages_per_second")]
-    pub(super) messages_per_second: Option<OrNone<f64>>,
-    #[serde(deserialize_with = "duration_or_none")]
-    pub(super) idle_expiry: Option<OrNone<Duration>>,
-    pub(super) single_active_consumer: bool,
-    #[serde(deserialize_with = "wait")]
-    pub(super) retry_backoff: Option<Wait>,
-    pub(super) retry_backoff_factor: Option<f64>,
-    #[serde(deserialize_with = "duration")]
-    pub(super) retry_backoff_max: Option<Duration>,
-    pub(super) retry_backoff_jitter: Option<u32>,
-    pub(super) retry_backoff_first_at_once: Option<bool>,
-    pub(super) kind: Option<Kind>,
-    #[serde(deserialize_with = "duration_or_none")]
-    pub(super) max_age: Option<OrNone<Duration>>,
-    pub(super) keep_forever: bool,
-    pub(super) groups: BTreeMap<String, Spanned<RawGroup>>,
-    pub(super) labels: RawLabels,
-}
-
 #[derive(Debug, Default)]
 pub(super) struct RawLabels(Labels);
 
@@ -97,40 +46,6 @@ impl<'de> Deserialize<'de> for RawLabels {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let labels = Value::deserialize(from)?.try_into();
         labels.map(Self).map_err(|_| D::Error::custom(LABELS_MUST))
-    }
-}
-
-/// Where dead letters go.
-#[derive(Debug, Default)]
-pub(super) struct RawTarget(TargetOptions);
-
-impl<'de> Deserialize<'de> for RawTarget {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let text = |value: Value| match value {
-            Value::String(text) => Ok(text),
-            _ => Err(D::Error::custom(TARGET_MUST)),
-        };
-        let mut table = match Value::deserialize(from)? {
-            Value::Table(table) => table,
-            queue => {
-                return Ok(Self(TargetOptions {
-                    dead_letter: Some(text(queue)?),
-                    ..TargetOptions::default()
-                }));
-            }
-        };
-        let exchange = table.remove("exchange").map(text).transpose()?;
-        // Bindings take both names, too.
-        let key = table.remove("routing_key").or_else(|| table.remove("key"));
-        let key = key.map(text).transpose()?;
-        if exchange.as_ref().is_none_or(String::is_empty) || !table.is_empty() {
-            return Err(D::Error::custom(TARGET_MUST));
-        }
-        Ok(Self(TargetOptions {
-            dead_letter: None,
-            dead_letter_exchange: exchange,
-            dead_letter_key: key,
-        }))
     }
 }
 
@@ -311,50 +226,6 @@ fn setting(field: &str) -> Option<&str> {
         "start" | "start.offset" | "start.time" => "from",
         same => written_name(same),
     })
-}
-
-impl RawQueue {
-    pub(super) fn settings(self) -> Result<QueueSettings, String> {
-        let retry = RetryOptions {
-            retry_backoff: self.retry_backoff,
-            retry_backoff_factor: self.retry_backoff_factor,
-            retry_backoff_max: self.retry_backoff_max,
-            retry_backoff_jitter: self.retry_backoff_jitter,
-            retry_backoff_first_at_once: self.retry_backoff_first_at_once,
-        };
-        let options = QueueOptions {
-            lease: self.lease,
-            max_deliveries: self.max_deliveries,
-            target: self.dead_letter.unwrap_or_default().0,
-            on_reject: self.on_reject,
-            single_active_consumer: self.single_active_consumer,
-            keys: KeyOptions {
-                on_key_failure: self.on_key_failure,
-                deduplication: self.deduplication,
-                deduplication_window: self.deduplication_window,
-            },
-            limits: LimitOptions {
-                message_ttl: self.message_ttl,
-                max_messages: self.max_messages,
-                max_bytes: self.max_bytes,
-                overflow: self.overflow,
-                rate: self.messages_per_second,
-                idle_expiry: self.idle_expiry,
-            },
-            retry,
-            retention: RetentionOptions {
-                kind: self.kind,
-                keep_age: self.max_age,
-                keep: self.keep_forever.then_some(Keep::Forever),
-                ..RetentionOptions::default()
-            },
-            ..QueueOptions::default()
-        };
-        // This is the only way in which the options can conflict.
-        declared(&options).map_err(|_| {
-            "`retry_backoff = \"none\"` cannot be combined with other backoff settings".to_owned()
-        })
-    }
 }
 
 impl RawBinding {

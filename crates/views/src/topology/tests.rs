@@ -10,7 +10,7 @@ use ticketrail_client::{
 };
 
 use super::{Declared, Document};
-use crate::settings::QueueOptions;
+use crate::settings::{QueueOptions, written_name};
 
 fn queue(name: &str, settings: QueueSettings) -> DeclaredQueue {
     DeclaredQueue {
@@ -219,7 +219,6 @@ fn each_value_of_a_header_comes_back() {
     }
 }
 
-/// Whoever adds an option adds it here, too.
 #[test]
 fn a_queue_has_the_settings_of_the_command_line() {
     let error = Declared::read("[queues.a]\nno_such_setting_at_all = 1").unwrap_err();
@@ -233,10 +232,7 @@ fn a_queue_has_the_settings_of_the_command_line() {
         "dead-letter-exchange" | "dead-letter-key" => None,
         // The limits of a stream have the names of the API.
         "keep-bytes" | "keep-messages" => None,
-        "keep-age" => Some("max_age".to_owned()),
-        "keep" => Some("keep_forever".to_owned()),
-        "rate" => Some("messages_per_second".to_owned()),
-        same => Some(same.replace('-', "_")),
+        _ => Some(written_name(arg.get_id().as_str()).to_owned()),
     });
     let mut options: Vec<String> = options
         .chain(["groups", "labels"].map(str::to_owned))

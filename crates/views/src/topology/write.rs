@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 
 use ticketrail_client::proto::binding::Destination;
 use ticketrail_client::proto::{Binding, DeclaredGroup, ExchangeSettings, HeadersMatch, Topology};
-use ticketrail_client::{
-    DeadLetterTarget, DeduplicationMode, Labels, QueueKind, QueueSettings, RejectPolicy,
-};
+use ticketrail_client::{DeadLetterTarget, Labels, QueueSettings, RetryBackoff};
 use toml::{Table, Value};
 
 use super::header;
 use crate::json;
 use crate::json::exchange::type_word;
-use crate::settings::{Wait, holds, refuses, retry_options};
-use crate::text::units::{show_duration, show_size};
+use crate::settings::{
+    Field, Owner, RETRY_OPTIONS, SETTINGS, Setting, Wait, Word, retry_options, written_name,
+};
+use crate::text::units::show_duration;
 
 /// Names and values, in the order in which they are written.
 type Settings = Vec<(&'static str, Value)>;
@@ -176,92 +176,48 @@ fn key(name: &str) -> String {
     quoted
 }
 
-/// The settings that differ from their defaults.
+/// The settings that differ from their defaults. Those that only a stream has come first.
 fn queue_settings(queue: &QueueSettings) -> Settings {
-    let text = |text: &str| Value::String(text.to_owned());
-    let duration = |duration| Value::String(show_duration(duration));
-    let lease = json::duration(queue.lease_duration.as_ref());
-    let max_deliveries = queue.max_deliveries.map(|max| match max {
-        0 => text("never"),
-        max => Value::Integer(max.into()),
-    });
-    // TOML has no larger numbers.
-    let number = |number: u64| match i64::try_from(number) {
-        Ok(number) => Value::Integer(number),
-        Err(_) => Value::String(number.to_string()),
-    };
-    let ttl = json::duration(queue.message_ttl.as_ref());
-    let idle_expiry = json::duration(queue.idle_expiry.as_ref());
-    let overflow = match refuses(queue) {
-        true => None,
-        false => Some(json::queue::overflow_word(queue)),
-    };
-    let on_reject = match queue.on_reject() {
-        RejectPolicy::Unspecified => None,
-        RejectPolicy::Drop => Some("drop"),
-        RejectPolicy::Park => Some("park"),
-    };
-    let retry = queue.retry_backoff.as_ref().map(retry_options);
-    let retry = retry.unwrap_or_default();
-    let wait = retry.retry_backoff.map(|wait| match wait {
-        Wait::Never => text("none"),
-        Wait::Default => text("default"),
-        Wait::For(base) => duration(base),
-    });
-    let is_until_done = queue.deduplication() == DeduplicationMode::UntilDone;
-    let window = json::duration(queue.deduplication_window.as_ref());
-    let first_at_once = retry.retry_backoff_first_at_once;
-    let settings = [
-        (
-            "kind",
-            (queue.kind() == QueueKind::Stream).then(|| text("stream")),
-        ),
-        (
-            "max_age",
-            json::duration(queue.max_age.as_ref()).map(duration),
-        ),
-        (
-            "keep_forever",
-            queue.keep_forever.then_some(Value::Boolean(true)),
-        ),
-        ("lease", lease.map(duration)),
-        ("max_deliveries", max_deliveries),
-        ("dead_letter", queue.dead_letter.as_ref().and_then(target)),
-        ("on_reject", on_reject.map(text)),
-        ("on_key_failure", holds(queue).then(|| text("hold"))),
-        ("deduplication", is_until_done.then(|| text("until_done"))),
-        ("deduplication_window", window.map(duration)),
-        ("message_ttl", ttl.map(duration)),
-        ("max_messages", queue.max_messages.map(number)),
-        (
-            "max_bytes",
-            queue.max_bytes.map(|max| Value::String(show_size(max))),
-        ),
-        ("overflow", overflow.map(text)),
-        ("messages_per_second", queue.messages_per_second.map(rate)),
-        ("idle_expiry", idle_expiry.map(duration)),
-        (
-            "single_active_consumer",
-            queue.single_active_consumer.then_some(Value::Boolean(true)),
-        ),
-        ("retry_backoff", wait),
-        (
-            "retry_backoff_factor",
-            retry.retry_backoff_factor.map(Value::Float),
-        ),
-        ("retry_backoff_max", retry.retry_backoff_max.map(duration)),
-        (
-            "retry_backoff_jitter",
-            retry
-                .retry_backoff_jitter
-                .map(|percent| Value::Integer(percent.into())),
-        ),
-        (
-            "retry_backoff_first_at_once",
-            first_at_once.map(Value::Boolean),
-        ),
+    let mut rows = Vec::from_iter(SETTINGS);
+    rows.sort_by_key(|row| row.owners != [Owner::Stream]);
+    let entry = |row: &Setting| Some((written_name(row.name), value(row, queue)?));
+    let backoff = queue.retry_backoff.iter().flat_map(backoff);
+    rows.into_iter().filter_map(entry).chain(backoff).collect()
+}
+
+fn value(setting: &Setting, queue: &QueueSettings) -> Option<Value> {
+    match setting.field {
+        Field::Count(field) => {
+            let count = (field.get)(queue)?;
+            // TOML has no larger numbers.
+            Some(i64::try_from(count).map_or_else(|_| count.to_string().into(), Value::Integer))
+        }
+        Field::CountOrNever(field) if (field.get)(queue)? == 0 => Some("never".into()),
+        Field::CountOrNever(field) => (field.get)(queue).map(Value::from),
+        Field::Rate(field) => (field.get)(queue).map(rate),
+        Field::Switch(field) => (field.get)(queue).then_some(Value::Boolean(true)),
+        Field::Choice(field, _, words) if setting.exports_default => {
+            Word::name_of(words, (field.get)(queue)).map(Value::from)
+        }
+        Field::Target => target(queue.dead_letter.as_ref()?),
+        field => field.text(queue).map(Value::String),
+    }
+}
+
+fn backoff(backoff: &RetryBackoff) -> Settings {
+    let retry = retry_options(backoff);
+    let values = [
+        retry.retry_backoff.map(|wait| match wait {
+            Wait::Never => "none".into(),
+            Wait::Default => "default".into(),
+            Wait::For(base) => show_duration(base).into(),
+        }),
+        retry.retry_backoff_factor.map(Value::Float),
+        retry.retry_backoff_max.map(|max| show_duration(max).into()),
+        retry.retry_backoff_jitter.map(Value::from),
+        retry.retry_backoff_first_at_once.map(Value::Boolean),
     ];
-    set(settings)
+    set(RETRY_OPTIONS.into_iter().zip(values))
 }
 
 /// A queue by its name, or an exchange with the key that it sees.
@@ -321,7 +277,7 @@ fn binding_settings(binding: &Binding) -> Settings {
     ])
 }
 
-fn set<const N: usize>(settings: [(&'static str, Option<Value>); N]) -> Settings {
+fn set(settings: impl IntoIterator<Item = (&'static str, Option<Value>)>) -> Settings {
     let settings = settings.into_iter();
     settings
         .filter_map(|(name, value)| Some((name, value?)))

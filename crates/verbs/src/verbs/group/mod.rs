@@ -88,7 +88,7 @@ async fn create(
 
 /// Refuses retention options on a group. The cluster would, too, but under other names.
 fn refuse_retention(source: &Source, options: &QueueOptions) -> Result {
-    match options.retention.first_given() {
+    match options.retention_flag {
         Some(option) => Err(Failure::Usage(format!(
             "{option} is a setting of the stream, for all its groups: ticketrail queue update {}",
             quoted(&source.queue)

@@ -84,16 +84,14 @@ pub(in crate::verbs) fn explain_hold(
     let Some(settings) = settings.filter(|settings| holds(settings)) else {
         return;
     };
-    if options.keys.on_key_failure.is_some() && settings.max_deliveries == Some(0) {
+    if options.names("on_key_failure") && settings.max_deliveries == Some(0) {
         let text = "no limit of deliveries: a message that always fails is retried for ever, and its key waits (--max-deliveries parks it)";
         context.advise(text);
     }
-    let target = &options.target;
-    let names_target = target.dead_letter.is_some() || target.dead_letter_exchange.is_some();
-    let is_news = names_target || options.keys.on_key_failure.is_some();
+    let is_news = options.names("dead_letter") || options.names("on_key_failure");
     let others = match Target::of(settings) {
         Some(target) if is_news => format!("only messages without a key go to {target}"),
-        None if options.on_reject.is_some() => {
+        None if options.names("on_reject") => {
             "--on-reject applies only to messages without a key".to_owned()
         }
         _ => return,

@@ -14,8 +14,8 @@ use std::collections::BTreeSet;
 use futures::{StreamExt, TryStreamExt};
 use serde_json::{Value, json};
 use ticketrail_client::proto::Queue as QueueInfo;
-use ticketrail_client::{Error, Labelled, Labels, QueueStats};
-use ticketrail_views::settings::{self, Kind, QueueChanges, QueueOptions, Update};
+use ticketrail_client::{Error, Labelled, Labels, QueueKind, QueueStats};
+use ticketrail_views::settings::{self, QueueChanges, QueueOptions, Update};
 use ticketrail_views::text::units::{plural, show_count};
 
 use crate::args::{Consent, Queue};
@@ -71,7 +71,7 @@ pub(super) async fn run(context: &Context, verb: Queue) -> Result {
 
 async fn create(context: &Context, name: String, options: QueueOptions, labels: Labels) -> Result {
     let settings = settings::declared(&options)?;
-    let is_stream = options.retention.kind == Some(Kind::Stream);
+    let is_stream = settings.kind() == QueueKind::Stream;
     stream::check_limits(&name, &options, is_stream)?;
     if is_stream {
         stream::check_retention(&settings)?;
@@ -115,7 +115,7 @@ async fn create(context: &Context, name: String, options: QueueOptions, labels: 
         dead_letters::look_at(context, &name, target).await;
     }
     keys::explain_hold(context, &options, queue.settings.as_ref());
-    if !response.already_existed && options.on_reject.is_none() {
+    if !response.already_existed && !options.names("on_reject") {
         dead_letters::tell_dropped(context, &queue);
     }
     Ok(())
@@ -224,7 +224,7 @@ pub(super) async fn planned_update(
     source: &Source,
     changes: &QueueChanges,
 ) -> Result<Update> {
-    if changes.settings.retention.kind.is_some() {
+    if changes.settings.names("kind") {
         let text = "--kind cannot be changed: create another queue";
         return Err(Failure::Usage(text.to_owned()));
     }
@@ -268,7 +268,7 @@ async fn update(
     let has_new_target = settings.dead_letter.is_some();
     let sentence = format!("queue `{name}` changed: {}", fields.join(", "));
     let updated = context.client.update_queue(&name, settings, fields).await;
-    let is_stream = changes.settings.retention.first_given().is_some();
+    let is_stream = changes.settings.retention_flag.is_some();
     let response = updated.map_err(|error| not_updated(error).for_stream(is_stream))?;
     let queue = response.queue.unwrap_or_default();
     let losses = change.outcome(context).await;

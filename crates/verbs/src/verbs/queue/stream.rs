@@ -17,12 +17,11 @@ const GROUPS_SHOWN_MAX: usize = 20;
 
 /// Refuses the limits of the other kind. The API has one name for both, so the cluster cannot tell a capacity from a retention.
 pub(super) fn check_limits(name: &str, options: &QueueOptions, is_stream: bool) -> Result {
-    let limits = &options.limits;
-    let text = match (is_stream, options.retention.first_given()) {
+    let text = match (is_stream, options.retention_flag) {
         (false, Some(option)) => format!(
             "{option} is for a stream, and `{name}` is a work queue: a new stream needs --kind stream"
         ),
-        (true, _) if limits.max_bytes.is_some() || limits.max_messages.is_some() => {
+        (true, _) if options.has_capacity => {
             "a stream is never full, it cuts its oldest messages: say --keep-bytes or --keep-messages".to_owned()
         }
         _ => return Ok(()),

@@ -1,0 +1,213 @@
+//! The table of the settings of work queues, streams and consumer groups. [`Setting`] explains the columns.
+
+use ticketrail_client::{
+    DeduplicationMode, KeyFailurePolicy, OverflowPolicy, QueueKind, RejectPolicy,
+};
+
+use super::Field::*;
+use super::Owner::{Group, Queue, Stream};
+use super::{Access, Form, Setting, Word};
+
+/// The [`Access`] to a field of `QueueSettings`.
+macro_rules! access {
+    ($field:ident) => {
+        Access {
+            get: |values| values.$field,
+            set: |values, value| values.$field = value,
+        }
+    };
+}
+
+/// Every field of `QueueSettings`. For a new one, copy the row of `idle_expiry`.
+#[rustfmt::skip]
+pub static SETTINGS: &[Setting] = &[
+    Setting {
+        name: "lease_duration", flag: "--lease", owners: &[Queue, Group], field: Duration(access!(lease_duration)),
+        help: "The time that a consumer has to settle or extend a delivery [default for a new queue: 30s]",
+        form: form(4, "Lease", "30", "how long a consumer may stay silent about a message"),
+        ..BLANK
+    },
+    Setting {
+        name: "max_deliveries", flag: "--max-deliveries", owners: &[Queue, Group], field: CountOrNever(access!(max_deliveries)),
+        help: "Give up on a message after N failed deliveries: a number, never or default. With 1, a consumer's crash gives up on all \
+               its unsettled messages, so use a prefetch of 1 [default for a new queue: 10 with a dead-letter queue, else never]",
+        form: form(2, "Deliveries until it is given up", "", "0 is never"),
+        ..BLANK
+    },
+    Setting {
+        name: "dead_letter", flag: "--dead-letter", owners: &[Queue, Group], field: Target,
+        off: Some(("--no-dead-letter", "Remove the dead-letter queue or exchange from the settings. Parked messages stay parked")),
+        form: form(1, "Dead letters go to", "", ""),
+        ..BLANK
+    },
+    Setting {
+        name: "on_reject", flag: "--on-reject", owners: &[Queue, Group], field: Choice(access!(on_reject), "WHAT", ON_REJECT),
+        help: "The policy for rejected messages if there is no dead-letter queue [default for a new queue: drop]",
+        exports_default: true,
+        form: form(3, "A rejected message", "", ""),
+        ..BLANK
+    },
+    Setting {
+        name: "on_key_failure", flag: "--on-key-failure", owners: &[Queue, Group], field: Choice(access!(on_key_failure), "WHAT", ON_KEY_FAILURE),
+        help: "What happens to a key when its message is rejected or given up: see `publish --group-key` [default for a new queue: go-on]",
+        form: form(14, "The key of a message that is given up", "", ""),
+        ..BLANK
+    },
+    Setting {
+        name: "deduplication", flag: "--deduplication", owners: &[Queue], field: Choice(access!(deduplication), "HOW LONG", DEDUPLICATION),
+        help: "For how long the queue remembers the id of `publish --deduplication-id` [default for a new queue: window]",
+        form: form(15, "A deduplication id is remembered", "", ""),
+        ..BLANK
+    },
+    Setting {
+        name: "deduplication_window", flag: "--deduplication-window", owners: &[Queue, Stream], field: Duration(access!(deduplication_window)),
+        help: "The time for which a deduplication id is remembered, from its first message: 20s to 7d [default for a new queue: 5m]",
+        form: form(16, "Deduplication window", "300", "from 20 seconds to a week"),
+        ..BLANK
+    },
+    Setting {
+        name: "message_ttl", flag: "--message-ttl", owners: &[Queue], field: DurationOrNone(access!(message_ttl)),
+        help: "The longest time that a message waits for a consumer, such as 1h, or none. An expired message becomes a dead letter. \
+               Without a dead-letter target it is dropped [default for a new queue: none]",
+        form: form(5, "Messages expire after", "never", ""),
+        ..BLANK
+    },
+    Setting {
+        name: "max_messages", flag: "--max-messages", owners: &[Queue, Stream], field: Count(access!(max_messages)),
+        help: "The maximum number of messages in the queue, including those in flight, or none [default for a new queue: none]",
+        form: form(7, "Most messages", "any number", ""),
+        ..BLANK
+    },
+    Setting {
+        name: "max_bytes", flag: "--max-bytes", owners: &[Queue, Stream], field: Size(access!(max_bytes)),
+        help: "The maximum size of all messages in the queue, such as 1GiB, or none [default for a new queue: none]",
+        form: form(8, "Most bytes", "any number", ""),
+        ..BLANK
+    },
+    Setting {
+        name: "overflow", flag: "--overflow", owners: &[Queue], field: Choice(access!(overflow), "WHAT", OVERFLOW),
+        help: "The policy when the queue is full [default for a new queue: reject-publish]",
+        form: form(10, "When it is full", "", ""),
+        ..BLANK
+    },
+    Setting {
+        name: "messages_per_second", flag: "--rate", owners: &[Queue, Group], field: Rate(access!(messages_per_second)),
+        help: "Deliver at most N messages per second, such as 100 or 0.5, or none. Use it to protect a slow system behind the \
+               consumers [default for a new queue: none]",
+        shown: Some(("delivers", "at most {} messages a second")),
+        listed: Some("{}/s"),
+        form: form(11, "Deliveries a second", "any number", ""),
+        ..BLANK
+    },
+    Setting {
+        name: "idle_expiry", flag: "--idle-expiry", owners: &[Queue, Group], field: DurationOrNone(access!(idle_expiry)),
+        help: "Delete the queue and its ready messages when it has been unused for this long, such as 1h, or none. A queue is in use \
+               while it has a consumer, a lease, a delayed message or a pending retry, and while it is paused. Receiving from it, \
+               publishing to it by name, creating it again and an arriving dead letter also count as use [default for a new queue: none]",
+        group_help: Some("Delete the group when it has been unused for this long, such as 30d, or none [default for a new group: none]"),
+        shown: Some(("idle expiry", "deleted after {} without use")),
+        listed: Some("idle {} → deleted"),
+        form: form(12, "Deleted when unused for", "never", "with all its messages"),
+        ..BLANK
+    },
+    Setting {
+        name: "single_active_consumer", flag: "--single-active-consumer", owners: &[Queue, Group], field: Switch(access!(single_active_consumer)),
+        help: "Deliver messages to one consumer at a time, in order. Other consumers stand by",
+        off: Some(("--no-single-active-consumer", "Deliver messages to all consumers")),
+        form: form(13, "One consumer at a time", "", ""),
+        ..BLANK
+    },
+    Setting {
+        name: "retry_backoff", flag: "--retry-backoff", owners: &[Queue, Group], field: Backoff,
+        form: form(17, "Wait before a retry", "", ""),
+        ..BLANK
+    },
+    Setting {
+        name: "kind", flag: "--kind", owners: &[Stream], field: Choice(access!(kind), "KIND", KIND),
+        help: "The kind of the queue. It cannot be changed later [default: work]",
+        ..BLANK
+    },
+    Setting {
+        name: "max_age", flag: "--keep-age", owners: &[Stream], field: DurationOrNone(access!(max_age)),
+        help: "A stream keeps each message for this long, such as 7d, or none. It cuts its oldest messages as soon as one limit is \
+               passed, whether its groups have read them or not",
+        form: form(6, "Keeps messages for", "any time", "a day has 86,400, a week 604,800"),
+        ..BLANK
+    },
+    Setting {
+        name: "keep_forever", flag: "--keep forever", owners: &[Stream], field: Switch(access!(keep_forever)),
+        form: form(9, "Keeps all messages for ever", "", ""),
+        ..BLANK
+    },
+];
+
+#[rustfmt::skip]
+const ON_REJECT: &[Word] = &[
+    Word { number: RejectPolicy::Drop as i32, name: "drop", argument: "drop", label: "is dropped",
+           help: "The message is deleted and counted as dropped" },
+    Word { number: RejectPolicy::Park as i32, name: "park", argument: "park", label: "stays here, parked",
+           help: "The message stays in the queue and is not delivered: see `ticketrail dead`" },
+];
+
+#[rustfmt::skip]
+const ON_KEY_FAILURE: &[Word] = &[
+    Word { number: KeyFailurePolicy::GoOn as i32, name: "go_on", argument: "go-on", label: "goes on with its next message",
+           help: "The message goes where any other would go, and the next one of its key is delivered" },
+    Word { number: KeyFailurePolicy::Hold as i32, name: "hold", argument: "hold", label: "is held until somebody acts",
+           help: "The message is parked in its place. Its key waits until you redrive, edit or delete it: see `ticketrail queue keys`" },
+];
+
+#[rustfmt::skip]
+const DEDUPLICATION: &[Word] = &[
+    Word { number: DeduplicationMode::Window as i32, name: "window", argument: "window", label: "for the window",
+           help: "For the --deduplication-window, unless the message is cancelled, deleted or purged" },
+    Word { number: DeduplicationMode::UntilDone as i32, name: "until_done", argument: "until-done", label: "until its message is done",
+           help: "While the message is ready, delayed or in flight. Not for a stream" },
+];
+
+#[rustfmt::skip]
+const OVERFLOW: &[Word] = &[
+    Word { number: OverflowPolicy::RejectPublish as i32, name: "reject_publish", argument: "reject-publish", label: "it refuses new messages",
+           help: "New messages are refused. Producers wait until the queue is no longer full" },
+    Word { number: OverflowPolicy::DropHead as i32, name: "drop_head", argument: "drop-head", label: "it drops the oldest",
+           help: "The oldest messages are dropped and counted" },
+    Word { number: OverflowPolicy::DeadLetterHead as i32, name: "dead_letter_head", argument: "dead-letter-head", label: "the oldest are dead letters",
+           help: "The oldest messages become dead letters" },
+];
+
+#[rustfmt::skip]
+const KIND: &[Word] = &[
+    Word { number: QueueKind::Work as i32, name: "work", argument: "work", label: "",
+           help: "Each message goes to one consumer, and is deleted when it is acknowledged" },
+    Word { number: QueueKind::Stream as i32, name: "stream", argument: "stream", label: "",
+           help: "Messages are kept, and each group gets all of them: see `ticketrail group`" },
+];
+
+/// The columns that a row leaves out. Every row sets the first four.
+const BLANK: Setting = Setting {
+    name: "",
+    field: Target,
+    owners: &[],
+    flag: "",
+    help: "",
+    group_help: None,
+    off: None,
+    exports_default: false,
+    shown: None,
+    listed: None,
+    form: None,
+};
+
+const fn form(
+    order: u8,
+    label: &'static str,
+    placeholder: &'static str,
+    hint: &'static str,
+) -> Option<Form> {
+    Some(Form {
+        order,
+        label,
+        placeholder,
+        hint,
+    })
+}
