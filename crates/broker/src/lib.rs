@@ -31,7 +31,7 @@
 //! ([`check`]), makes messages ready to be stored ([`NewMessage::new`], [`MessageLimits`] for
 //! batches), and settles deliveries by number ([`delivery_ids`]) or by receipt ([`Receipts`]).
 //!
-//! Start reading at `log/mod.rs` and `hub/mod.rs`, then the calls: `publishing/publish.rs`, `consuming/consume.rs`.
+//! Start reading at `log/mod.rs` and `hub/mod.rs`, then the calls: `publishing/publish.rs`, `consuming/attachment/`.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod access;
@@ -65,8 +65,8 @@ pub use broker::{Broker, OnBehalf};
 pub use cluster::health::{Health, Unwell, has_quorum};
 pub use cluster::members::{LAG_ENTRIES_MAX, MembersAnswer, MembersRequest, Standing};
 pub use cluster::view::{ClusterView, NodeView};
-pub use consuming::consume::{
-    ConsumeRequest, Consumer, ConsumerEnd, ConsumerEvent, ConsumerHandle,
+pub use consuming::attachment::{
+    Attachment, AttachmentEnd, AttachmentEvent, AttachmentHandle, ConsumeRequest,
 };
 pub use consuming::deliver::{Deliveries, Delivery};
 pub use consuming::delivery_ids;
@@ -101,9 +101,10 @@ pub use overload::{
     Admission, AdmissionConfig, Blocked, Bound, Budget, BudgetSource, CallBudgets, CallKind, Level,
     MessageShare, PublishBudget, RefusalCounts, Share,
 };
+pub use publishing::pipeline::{Confirm, Pipeline, UNCONFIRMED_MAX};
 pub use publishing::publish::{KnownBy, Producer, Published};
-pub use publishing::publish_stream::{Confirm, PublishStream, UNCONFIRMED_MAX};
 pub use publishing::transact::{Transacted, Transaction};
+pub use runtime::when_woken::WhenWoken;
 pub use runtime::{Enclose, Entropy, WallClockSource};
 pub use start::{BrokerConfig, StartError};
 pub use streams::groups::Sought;

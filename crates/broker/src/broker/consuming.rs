@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::Broker;
 use super::on_behalf::OnBehalf;
 use crate::access::On;
-use crate::consuming::consume::{ConsumeRequest, Consumer};
+use crate::consuming::attachment::{Attachment, ConsumeRequest};
 use crate::consuming::deliver::Deliveries;
 use crate::consuming::reasons::FailureReasons;
 use crate::consuming::receive::ReceiveRequest;
@@ -29,7 +29,7 @@ impl OnBehalf {
         &self,
         mut request: ConsumeRequest,
         deadline: Instant,
-    ) -> Result<Consumer, Problem> {
+    ) -> Result<Attachment, Problem> {
         let caller = self.caller();
         let is_named_here = request.exclusive && request.queue.is_empty();
         if is_named_here {

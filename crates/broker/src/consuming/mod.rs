@@ -1,12 +1,12 @@
 //! Delivering messages to consumers, and taking their settlements.
 //!
-//! The state machine decides who is granted which messages. This folder turns grants into deliveries (`deliver`), on a stream (`consume`) or as
+//! The state machine decides who is granted which messages. This folder turns grants into deliveries (`deliver`), on a stream (`attachment`) or as
 //! the answer to a long poll (`receive`). Settlements go the other way (`settle`); a client names its deliveries by number (`delivery_ids`) or by
 //! receipt (`receipts`), and may say why they failed (`reasons`). `workers` knows who consumes, and `right` whether a stream still may.
 //!
-//! Start at `consume`.
+//! Start at `attachment`.
 
-pub(crate) mod consume;
+pub(crate) mod attachment;
 pub(crate) mod deliver;
 pub mod delivery_ids;
 pub(crate) mod farewell;

@@ -35,7 +35,7 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         | Command::SetVersion(SetVersion { version: _ })
         | Command::CreateNamespace(CreateNamespace { namespace: _ })
         | Command::DeleteNamespace(DeleteNamespace { namespace: _ })
-        // `consuming/consume.rs` sets `in_order` from version 2 on.
+        // `consuming/attachment/` sets `in_order` from version 2 on.
         | Command::DetachConsumer(DetachConsumer { session: _, owner: _, release: _, in_order: _ })
         | Command::NodeBooted(NodeBooted { node: _, boot: _ })
         | Command::SessionsLost(SessionsLost { node: _, boot: _ })

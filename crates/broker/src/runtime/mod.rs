@@ -2,6 +2,7 @@
 //! [`Enclose`], so the simulator can replace all three.
 
 pub(crate) mod in_flight;
+pub(crate) mod when_woken;
 
 use std::sync::Arc;
 

@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::FutureExt;
-use ticketrail_broker::{ConsumeRequest, ConsumerEnd, ConsumerEvent, Forward, Urgency};
+use ticketrail_broker::{AttachmentEnd, AttachmentEvent, ConsumeRequest, Forward, Urgency};
 use ticketrail_core::command::{AttachConsumer, SettleKind, SettleRange};
 use ticketrail_core::{Command, Grant, Owner, SessionId, State, UserId};
 use ticketrail_proto::error::Reason;
@@ -68,7 +68,7 @@ async fn an_acknowledgement_that_may_wait_goes_with_what_comes_or_soon_alone() {
         .await
         .unwrap();
     let handle = consumer.handle.clone();
-    let ConsumerEvent::Deliveries(held) = consumer.next().await else {
+    let AttachmentEvent::Deliveries(held) = consumer.next().await else {
         panic!("two messages are ready");
     };
     let settled = handle.settle(vec![ack(&held[0])], Urgency::WithOthers, soon());
@@ -94,8 +94,8 @@ async fn a_consumer_that_comes_late_is_not_handed_what_it_has_no_lease_on_any_mo
     node.lease_expired().await;
     let first = loop {
         match tokio::time::timeout_at(soon(), consumer.next()).await {
-            Ok(ConsumerEvent::Deliveries(batch)) => break batch,
-            Ok(ConsumerEvent::LeasesLost { .. }) => {}
+            Ok(AttachmentEvent::Deliveries(batch)) => break batch,
+            Ok(AttachmentEvent::LeasesLost { .. }) => {}
             other => panic!("{other:?}"),
         }
     };
@@ -112,7 +112,7 @@ async fn what_waits_for_a_slow_consumer_is_renewed_and_delivered_once() {
         ..consume(None, false)
     };
     let mut consumer = node.broker.consume(request, soon()).await.unwrap();
-    let ConsumerEvent::Deliveries(first) = consumer.next().await else {
+    let AttachmentEvent::Deliveries(first) = consumer.next().await else {
         panic!("300 messages are ready");
     };
     // It takes two leases for some of them, and reads nothing meanwhile.
@@ -147,7 +147,7 @@ async fn what_an_auto_ack_consumer_acknowledged_is_delivered_though_calls_are_dr
     let mut delivered = 0;
     eventually("all deliveries", async || {
         // Each look drops the call, as a stream does that has something else to do.
-        if let Some(ConsumerEvent::Deliveries(batch)) = consumer.next().now_or_never() {
+        if let Some(AttachmentEvent::Deliveries(batch)) = consumer.next().now_or_never() {
             delivered += batch.len();
         }
         (delivered == 5).then_some(())
@@ -167,7 +167,7 @@ async fn neighbours_are_acknowledged_before_they_are_delivered_each_under_its_ow
     };
     let held = node.broker.consume(request(None, false), soon()).await;
     let mut held = held.unwrap();
-    let ConsumerEvent::Deliveries(batch) = held.next().await else {
+    let AttachmentEvent::Deliveries(batch) = held.next().await else {
         panic!("two messages are ready");
     };
     // Given back and granted again, the first has a later fence than the second.
@@ -239,7 +239,7 @@ async fn a_snapshot_has_what_a_session_holds_delivered_once() {
     let index = u64::MAX;
     (node.ear).replaced(&State::new(), Replaced { index, term });
     let event = tokio::time::timeout_at(soon(), consumer.next()).await;
-    let is_over = matches!(event, Ok(ConsumerEvent::Ended(ConsumerEnd::CutOff)));
+    let is_over = matches!(event, Ok(AttachmentEvent::Ended(AttachmentEnd::CutOff)));
     assert!(is_over, "{event:?}");
     node.broker.shutdown().await;
 }
@@ -274,7 +274,10 @@ async fn what_is_given_back_unstarted_is_all_of_it_whatever_lies_between() {
     let told = tokio::time::timeout_at(soon(), consumer.next())
         .await
         .unwrap();
-    assert!(matches!(told, ConsumerEvent::LeasesLost { .. }), "{told:?}");
+    assert!(
+        matches!(told, AttachmentEvent::LeasesLost { .. }),
+        "{told:?}"
+    );
     node.broker.shutdown().await;
 }
 
@@ -290,7 +293,7 @@ async fn a_large_message_is_delivered_alone() {
     let mut batches = Vec::new();
     while batches.iter().sum::<usize>() < 5 {
         match tokio::time::timeout_at(soon(), consumer.next()).await {
-            Ok(ConsumerEvent::Deliveries(batch)) => batches.push(batch.len()),
+            Ok(AttachmentEvent::Deliveries(batch)) => batches.push(batch.len()),
             other => panic!("{other:?} after {batches:?}"),
         }
     }

@@ -25,7 +25,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use tempfile::TempDir;
 use ticketrail_broker::{
-    AdmissionConfig, Broker, BrokerConfig, ConsumeRequest, Consumer, ConsumerEvent, Delivery,
+    AdmissionConfig, Attachment, AttachmentEvent, Broker, BrokerConfig, ConsumeRequest, Delivery,
     Forward, Link, LinkError, NewMessage, OnBehalf, ReceiveRequest,
 };
 use ticketrail_core::command::{SettleKind, SettleRange, Timing};
@@ -283,11 +283,11 @@ fn messages(count: usize) -> Vec<NewMessage> {
 }
 
 /// The offsets of the next `count` deliveries.
-async fn delivered(consumer: &mut Consumer, count: usize) -> Vec<u64> {
+async fn delivered(consumer: &mut Attachment, count: usize) -> Vec<u64> {
     let mut offsets = Vec::new();
     while offsets.len() < count {
         match tokio::time::timeout_at(soon(), consumer.next()).await {
-            Ok(ConsumerEvent::Deliveries(batch)) => {
+            Ok(AttachmentEvent::Deliveries(batch)) => {
                 offsets.extend(batch.iter().map(|delivery| delivery.offset.0));
             }
             other => panic!("{other:?} after {offsets:?}"),

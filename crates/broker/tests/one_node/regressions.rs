@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use ticketrail_broker::{
-    ApplyOptions, ConsumeRequest, Consumer, ConsumerEvent, DeclaredTopology, Delivery, KnownBy,
+    ApplyOptions, Attachment, AttachmentEvent, ConsumeRequest, DeclaredTopology, Delivery, KnownBy,
     ReceiveRequest, Urgency,
 };
 use ticketrail_core::{NodeId, QueueSettings, STATE_VERSION, SessionId};
@@ -21,7 +21,7 @@ const APPLY: ApplyOptions = ApplyOptions {
 };
 
 /// A consumer whose leases outlast the test.
-async fn consumer(node: &Node, session: Option<SessionId>) -> Consumer {
+async fn consumer(node: &Node, session: Option<SessionId>) -> Attachment {
     let request = ConsumeRequest {
         lease: Some(Duration::from_secs(600)),
         ..consume(session, false)
@@ -29,9 +29,9 @@ async fn consumer(node: &Node, session: Option<SessionId>) -> Consumer {
     node.broker.consume(request, soon()).await.unwrap()
 }
 
-async fn batch(consumer: &mut Consumer) -> Vec<Delivery> {
+async fn batch(consumer: &mut Attachment) -> Vec<Delivery> {
     match timeout_at(soon(), consumer.next()).await {
-        Ok(ConsumerEvent::Deliveries(batch)) => batch,
+        Ok(AttachmentEvent::Deliveries(batch)) => batch,
         other => panic!("{other:?}"),
     }
 }

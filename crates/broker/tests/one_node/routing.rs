@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use ticketrail_broker::{
-    ApplyOptions, ChangeKind, ConsumerEvent, DeclaredTopology, NewMessage, ReceiveRequest, Subject,
-    Urgency,
+    ApplyOptions, AttachmentEvent, ChangeKind, DeclaredTopology, NewMessage, ReceiveRequest,
+    Subject, Urgency,
 };
 use ticketrail_core::view::BindingFilter;
 use ticketrail_core::{
@@ -72,7 +72,7 @@ async fn a_message_tells_the_exchange_and_the_key_that_it_was_published_with() {
     assert_eq!(published.accepted[0].queues, 1);
     let request = consume(None, false);
     let mut consumer = node.broker.consume(request, soon()).await.unwrap();
-    let ConsumerEvent::Deliveries(got) = consumer.next().await else {
+    let AttachmentEvent::Deliveries(got) = consumer.next().await else {
         panic!("a message is ready");
     };
     let address = (got[0].exchange.as_str(), got[0].routing_key.as_str());

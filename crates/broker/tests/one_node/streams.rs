@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ticketrail_broker::{
-    ConsumeRequest, ConsumerEvent, Place, ReadStream, ReceiveRequest, Urgency,
+    AttachmentEvent, ConsumeRequest, Place, ReadStream, ReceiveRequest, Urgency,
 };
 use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_core::{Offset, QueueKind, QueueSettings, StreamPosition, join_group};
@@ -178,11 +178,11 @@ async fn a_consumer_gets_nothing_that_a_seek_has_taken_from_it() {
             .await
             .unwrap()
         {
-            ConsumerEvent::Deliveries(batch) => {
+            AttachmentEvent::Deliveries(batch) => {
                 offsets.extend(batch.iter().map(|one| one.offset.0))
             }
-            ConsumerEvent::LeasesLost { .. } => {}
-            ConsumerEvent::Ended(end) => panic!("{end:?}"),
+            AttachmentEvent::LeasesLost { .. } => {}
+            AttachmentEvent::Ended(end) => panic!("{end:?}"),
         }
     }
     assert_eq!(offsets, [12, 13, 14]);

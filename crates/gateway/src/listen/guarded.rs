@@ -9,6 +9,7 @@ use std::task::{Context, Poll};
 
 use futures::future::{MaybeDone, maybe_done};
 use ticketrail_broker::PublishBudget;
+use ticketrail_broker::WhenWoken;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::sync::OwnedSemaphorePermit;
@@ -18,7 +19,6 @@ use super::ListenerConfig;
 use super::files::ClientFile;
 use super::tcp_watch::TcpWatch;
 use crate::clients::{Client, OpenClient};
-use crate::runtime::WhenWoken;
 use crate::{limits, metrics};
 
 type End = Pin<Box<dyn Future<Output = ()> + Send + Sync>>;

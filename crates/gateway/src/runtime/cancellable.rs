@@ -4,10 +4,9 @@ use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
+use ticketrail_broker::WhenWoken;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
-
-use super::WhenWoken;
 
 /// A stream whose reads and writes fail once its token is cancelled.
 pub struct Cancellable<S> {

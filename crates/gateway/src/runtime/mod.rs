@@ -2,8 +2,6 @@
 
 mod cancellable;
 mod log_throttle;
-mod when_woken;
 
 pub use cancellable::Cancellable;
 pub use log_throttle::{LogThrottle, LogThrottles};
-pub use when_woken::WhenWoken;

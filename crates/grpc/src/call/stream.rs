@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::{FutureExt, Stream, StreamExt, stream};
-use ticketrail_gateway::runtime::WhenWoken;
+use ticketrail_broker::WhenWoken;
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::sync::mpsc;
 use tokio::time::Instant;

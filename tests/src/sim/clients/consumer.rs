@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use ticketrail_broker::{ConsumeRequest, Consumer, ConsumerEvent, ConsumerHandle, Delivery};
+use ticketrail_broker::{Attachment, AttachmentEvent, AttachmentHandle, ConsumeRequest, Delivery};
 use ticketrail_core::SessionId;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -165,7 +165,7 @@ impl Client {
     }
 
     /// Another prefetch, or the end of the session.
-    async fn steer(&mut self, handle: &ConsumerHandle, prefetch: Option<(u32, Option<u64>)>) {
+    async fn steer(&mut self, handle: &AttachmentHandle, prefetch: Option<(u32, Option<u64>)>) {
         let handle = handle.clone();
         // What it is told does not matter: the model knows what is right.
         let _ = self
@@ -184,7 +184,7 @@ fn breaks(delivery: &Delivery) -> bool {
 }
 
 /// The node's end of the connection.
-pub(super) async fn pump(mut consumer: Consumer, news: mpsc::Sender<News>) {
+pub(super) async fn pump(mut consumer: Attachment, news: mpsc::Sender<News>) {
     loop {
         let next = tokio::select! {
             biased;
@@ -192,9 +192,9 @@ pub(super) async fn pump(mut consumer: Consumer, news: mpsc::Sender<News>) {
             next = consumer.next() => next,
         };
         let (next, last) = match next {
-            ConsumerEvent::Deliveries(deliveries) => (News::Deliveries(deliveries), false),
-            ConsumerEvent::Ended(_) => (News::Ended, true),
-            ConsumerEvent::LeasesLost { .. } => continue,
+            AttachmentEvent::Deliveries(deliveries) => (News::Deliveries(deliveries), false),
+            AttachmentEvent::Ended(_) => (News::Ended, true),
+            AttachmentEvent::LeasesLost { .. } => continue,
         };
         if news.send(next).await.is_err() || last {
             return;

@@ -15,15 +15,15 @@ use std::task::Poll;
 
 use futures::future::BoxFuture;
 use futures::stream::{FuturesOrdered, StreamExt};
+use ticketrail_broker::WhenWoken;
 use ticketrail_broker::delivery_ids::{Gathered, Settlements};
 use ticketrail_broker::{
-    Consumer, ConsumerEnd, ConsumerEvent, ConsumerHandle, Delivery, MessageShare, OnBehalf,
+    Attachment, AttachmentEnd, AttachmentEvent, AttachmentHandle, Delivery, MessageShare, OnBehalf,
     Receipts, Urgency, namespace_or_default,
 };
 use ticketrail_core::event::SessionEnd;
 use ticketrail_core::limits as core;
 use ticketrail_gateway::Gateway;
-use ticketrail_gateway::runtime::WhenWoken;
 use ticketrail_gateway::spans::{Delivered, Settling};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1::{self, consume_request, consume_response};
@@ -100,8 +100,8 @@ struct Credit {
 }
 
 struct Session {
-    consumer: Consumer,
-    handle: ConsumerHandle,
+    consumer: Attachment,
+    handle: AttachmentHandle,
     gateway: Arc<Gateway>,
     broker: OnBehalf,
     receipts: Receipts,
@@ -134,7 +134,7 @@ struct Session {
 
 impl Session {
     fn new(
-        consumer: Consumer,
+        consumer: Attachment,
         gateway: Arc<Gateway>,
         broker: OnBehalf,
         receipts: Receipts,
@@ -215,7 +215,7 @@ impl Session {
                     }
                 },
                 event = next_event(&mut self.consumer, last), if delivers => match event {
-                    Some(ConsumerEvent::Ended(ConsumerEnd::Failed(problem))) if is_revocation(&problem) => {
+                    Some(AttachmentEvent::Ended(AttachmentEnd::Failed(problem))) if is_revocation(&problem) => {
                         return Err(self.revoked(problem, outbox).await);
                     }
                     Some(event) => self.tell(event, outbox)?,
@@ -280,10 +280,10 @@ impl Session {
     }
 
     /// Handles an event from the broker.
-    fn tell(&mut self, event: ConsumerEvent, outbox: &mut Out) -> Result<(), End> {
+    fn tell(&mut self, event: AttachmentEvent, outbox: &mut Out) -> Result<(), End> {
         match event {
-            ConsumerEvent::Deliveries(deliveries) => self.deliver(deliveries, outbox)?,
-            ConsumerEvent::LeasesLost {
+            AttachmentEvent::Deliveries(deliveries) => self.deliver(deliveries, outbox)?,
+            AttachmentEvent::LeasesLost {
                 first_offset,
                 count,
                 revoked,
@@ -302,7 +302,7 @@ impl Session {
                     outbox.push(frame(consume_response::Frame::LeaseLost(lost)));
                 }
             }
-            ConsumerEvent::Ended(end) => return Err(Self::cancel(self.ended(end), outbox)),
+            AttachmentEvent::Ended(end) => return Err(Self::cancel(self.ended(end), outbox)),
         }
         Ok(())
     }
@@ -347,7 +347,7 @@ impl Session {
         }
     }
 
-    fn ended(&self, end: ConsumerEnd) -> Problem {
+    fn ended(&self, end: AttachmentEnd) -> Problem {
         let queue = || {
             let namespace = namespace_or_default(&self.name.namespace);
             match self.name.group.as_str() {
@@ -356,21 +356,21 @@ impl Session {
             }
         };
         match end {
-            ConsumerEnd::Session(SessionEnd::QueueDeleted) => queue(),
-            ConsumerEnd::Session(SessionEnd::Closed | SessionEnd::GraceOver) => {
+            AttachmentEnd::Session(SessionEnd::QueueDeleted) => queue(),
+            AttachmentEnd::Session(SessionEnd::Closed | SessionEnd::GraceOver) => {
                 Problem::from(&ticketrail_core::Rejection::SessionNotFound)
             }
-            ConsumerEnd::Moved => Problem::new(
+            AttachmentEnd::Moved => Problem::new(
                 Reason::SessionMoved,
                 "another stream took the session over; this one gets nothing more",
             ),
-            ConsumerEnd::CutOff => Problem::new(
+            AttachmentEnd::CutOff => Problem::new(
                 Reason::OutcomeUnknown,
                 "the stream was cut off: its deliveries were not read in time, or the cluster \
                  considered this node lost; open it again with the session id",
             )
             .retry_after(limits::RETRY_AFTER),
-            ConsumerEnd::Failed(problem) => problem,
+            AttachmentEnd::Failed(problem) => problem,
         }
     }
 
@@ -538,7 +538,7 @@ fn has_key(delivery: &v1::Delivery) -> bool {
 }
 
 /// The next event; with `last`, `None` once none is left that was granted before. Cancel safe.
-async fn next_event(consumer: &mut Consumer, last: bool) -> Option<ConsumerEvent> {
+async fn next_event(consumer: &mut Attachment, last: bool) -> Option<AttachmentEvent> {
     poll_fn(|cx| {
         let next = pin!(consumer.next()).poll(cx);
         match next {

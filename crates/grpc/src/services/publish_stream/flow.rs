@@ -5,8 +5,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ticketrail_broker::WhenWoken;
 use ticketrail_broker::{Admission, Blocked, BudgetSource};
-use ticketrail_gateway::runtime::WhenWoken;
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::v1;
 use tokio::sync::watch;

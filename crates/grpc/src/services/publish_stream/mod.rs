@@ -8,14 +8,14 @@ use std::mem;
 use std::sync::Arc;
 
 use futures::FutureExt;
+use ticketrail_broker::WhenWoken;
 use ticketrail_broker::{
-    BatchPart, Confirm, MessageShare, OnBehalf, Producer, PublishStream, Published, Trace, check,
+    BatchPart, Confirm, MessageShare, OnBehalf, Pipeline, Producer, Published, Trace, check,
     namespace_or_default,
 };
 use ticketrail_core::Rejection;
 use ticketrail_gateway::Gateway;
 use ticketrail_gateway::clients::Client;
-use ticketrail_gateway::runtime::WhenWoken;
 use ticketrail_gateway::spans::Publishing;
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1::{self, publish_stream_request, publish_stream_response};
@@ -87,7 +87,7 @@ fn frame(frame: publish_stream_response::Frame) -> v1::PublishStreamResponse {
 /// A stream that was opened.
 struct Stream {
     namespace: String,
-    stream: PublishStream,
+    stream: Pipeline,
     next_sequence: NextSequence,
 }
 
@@ -234,7 +234,7 @@ struct Session {
     shares: MessageShares,
     trace: Trace,
     namespace: String,
-    stream: PublishStream,
+    stream: Pipeline,
     next_sequence: NextSequence,
     /// Each frame that is not confirmed, or each part of it.
     under_way: VecDeque<UnderWay>,

@@ -5,14 +5,14 @@ use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
-use super::ConsumerHandle;
+use super::AttachmentHandle;
 use super::detach::DETACH_MAX;
 use crate::consuming::deliver::Delivery;
 use crate::log::route::Urgency;
 
 /// Acknowledges a batch before it is delivered. Returns the deliveries that were still leased.
 pub(super) async fn acknowledge(
-    handle: ConsumerHandle,
+    handle: AttachmentHandle,
     batch: Vec<Delivery>,
 ) -> Result<Vec<Delivery>, Problem> {
     let ranges = ranges(&batch, SettleKind::Ack);

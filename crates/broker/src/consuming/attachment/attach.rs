@@ -13,7 +13,7 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::detach::{Detach, detach_in_background};
-use super::{Consumer, ConsumerHandle, last_fence};
+use super::{Attachment, AttachmentHandle, last_fence};
 use crate::consuming::Deliverer;
 use crate::consuming::deliver::Seen;
 use crate::consuming::right::ConsumerRight;
@@ -63,7 +63,7 @@ impl Deliverer {
         request: ConsumeRequest,
         right: ConsumerRight,
         deadline: Instant,
-    ) -> Result<Consumer, Problem> {
+    ) -> Result<Attachment, Problem> {
         let deliverer = Arc::clone(self);
         let session = request.session.unwrap_or_else(|| deliverer.fresh_session());
         let owner = deliverer.connect();
@@ -127,9 +127,9 @@ impl Deliverer {
         let told = held.iter().map(last_fence).max().unwrap_or(Fence(0));
         let grants = held.into_iter().map(|grant| (grant, seen, true)).collect();
         drop(guard);
-        Ok(Consumer {
+        Ok(Attachment {
             entered: EnteredStream::new(&deliverer, queue, owner.connection, worker),
-            handle: ConsumerHandle {
+            handle: AttachmentHandle {
                 deliverer,
                 session,
                 owner,

@@ -12,7 +12,7 @@ use ticketrail_core::limits::SETTLE_RANGES_MAX;
 use ticketrail_proto::error::Problem;
 use tokio::time::{Instant, sleep_until};
 
-use super::Consumer;
+use super::Attachment;
 use crate::bodies::{Entry, NotRead};
 use crate::consuming::Deliverer;
 use crate::consuming::deliver::Seen;
@@ -46,7 +46,7 @@ pub(super) fn pause(until: Instant) -> Wait {
     sleep_until(until).map(|()| Waited::Paused).boxed()
 }
 
-impl Consumer {
+impl Attachment {
     /// Finishes all pending waits, and returns the entry that was read, with its index. Cancel safe.
     pub(super) async fn waited(&mut self) -> Result<Option<(u64, Entry)>, Problem> {
         while let Some(wait) = &mut self.wait {

@@ -24,7 +24,7 @@ use tokio::sync::mpsc;
 pub use self::attach::ConsumeRequest;
 use self::auto_ack::acknowledge;
 use self::detach::{Detach, detach_in_background};
-pub use self::handle::ConsumerHandle;
+pub use self::handle::AttachmentHandle;
 use super::deliver::{self, BATCH_BYTES_MAX, BATCH_MESSAGES_MAX, Delivery, Seen};
 use super::right::ConsumerRight;
 use super::workers::entered::EnteredStream;
@@ -33,7 +33,7 @@ use crate::hub::sessions::SessionEvent;
 
 /// What a consumer gets.
 #[derive(Debug)]
-pub enum ConsumerEvent {
+pub enum AttachmentEvent {
     /// Messages, in queue order as far as one batch goes.
     Deliveries(Vec<Delivery>),
     /// Leases ended without the consumer settling them.
@@ -48,12 +48,12 @@ pub enum ConsumerEvent {
         revoked: bool,
     },
     /// The consumer has ended.
-    Ended(ConsumerEnd),
+    Ended(AttachmentEnd),
 }
 
 /// Why a consumer has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ConsumerEnd {
+pub enum AttachmentEnd {
     /// It was closed, here or by its session's end.
     Session(SessionEnd),
     /// Another connection serves the session now.
@@ -64,10 +64,10 @@ pub enum ConsumerEnd {
     Failed(Problem),
 }
 
-/// An attached consumer. Dropping it without [`ConsumerHandle::close`] is a broken connection.
-pub struct Consumer {
+/// An attached consumer. Dropping it without [`AttachmentHandle::close`] is a broken connection.
+pub struct Attachment {
     /// Lets one task settle and control the consumer while another waits for deliveries.
-    pub handle: ConsumerHandle,
+    pub handle: AttachmentHandle,
     /// An existing session was resumed.
     pub resumed: bool,
     /// Commit position of the attachment.
@@ -95,28 +95,28 @@ pub struct Consumer {
     checked_at: Option<u64>,
 }
 
-impl Consumer {
+impl Attachment {
     /// The next event. Cancel safe: what was begun goes on with the next call.
-    pub async fn next(&mut self) -> ConsumerEvent {
+    pub async fn next(&mut self) -> AttachmentEvent {
         let event = self.next_event().await;
-        if let ConsumerEvent::Deliveries(batch) = &event {
+        if let AttachmentEvent::Deliveries(batch) = &event {
             self.entered.got(batch);
         }
         event
     }
 
-    async fn next_event(&mut self) -> ConsumerEvent {
+    async fn next_event(&mut self) -> AttachmentEvent {
         loop {
             if self.is_acknowledging() {
                 match self.acknowledged().await {
                     Ok(batch) if batch.is_empty() => {}
-                    Ok(batch) => return ConsumerEvent::Deliveries(batch),
-                    Err(problem) => return ConsumerEvent::Ended(ConsumerEnd::Failed(problem)),
+                    Ok(batch) => return AttachmentEvent::Deliveries(batch),
+                    Err(problem) => return AttachmentEvent::Ended(AttachmentEnd::Failed(problem)),
                 }
             }
             let read = match self.waited().await {
                 Ok(read) => read,
-                Err(problem) => return ConsumerEvent::Ended(ConsumerEnd::Failed(problem)),
+                Err(problem) => return AttachmentEvent::Ended(AttachmentEnd::Failed(problem)),
             };
             if self.grants.is_empty() {
                 let event = match self.later.pop_front() {
@@ -131,12 +131,12 @@ impl Consumer {
             self.gather();
             match self.check_right().and_then(|()| self.batch(read)) {
                 Ok(batch) if batch.is_empty() => {}
-                Ok(batch) if !self.auto_ack => return ConsumerEvent::Deliveries(batch),
+                Ok(batch) if !self.auto_ack => return AttachmentEvent::Deliveries(batch),
                 Ok(batch) => {
                     let acknowledging = acknowledge(self.handle.clone(), batch);
                     self.acknowledging = Some(Box::pin(acknowledging));
                 }
-                Err(problem) => return ConsumerEvent::Ended(ConsumerEnd::Failed(problem)),
+                Err(problem) => return AttachmentEvent::Ended(AttachmentEnd::Failed(problem)),
             }
         }
     }
@@ -304,7 +304,7 @@ impl Consumer {
         Ok(batch)
     }
 
-    fn take_in(&mut self, event: Option<SessionEvent>) -> Option<ConsumerEvent> {
+    fn take_in(&mut self, event: Option<SessionEvent>) -> Option<AttachmentEvent> {
         let end = match event {
             Some(SessionEvent::Granted {
                 grant,
@@ -319,26 +319,26 @@ impl Consumer {
                 self.later.extend(end);
                 return None;
             }
-            Some(SessionEvent::CutOff) => ConsumerEnd::CutOff,
+            Some(SessionEvent::CutOff) => AttachmentEnd::CutOff,
             Some(SessionEvent::LeasesLost {
                 queue,
                 first_offset,
                 count,
                 revoked,
             }) => {
-                return Some(ConsumerEvent::LeasesLost {
+                return Some(AttachmentEvent::LeasesLost {
                     queue,
                     first_offset,
                     count,
                     revoked,
                 });
             }
-            Some(SessionEvent::Ended(why)) => ConsumerEnd::Session(why),
-            Some(SessionEvent::Moved) => ConsumerEnd::Moved,
-            None => ConsumerEnd::CutOff,
+            Some(SessionEvent::Ended(why)) => AttachmentEnd::Session(why),
+            Some(SessionEvent::Moved) => AttachmentEnd::Moved,
+            None => AttachmentEnd::CutOff,
         };
-        self.ended = end != ConsumerEnd::CutOff;
-        Some(ConsumerEvent::Ended(end))
+        self.ended = end != AttachmentEnd::CutOff;
+        Some(AttachmentEvent::Ended(end))
     }
 }
 
@@ -346,9 +346,9 @@ fn last_fence(grant: &Grant) -> Fence {
     Fence(grant.first_fence.0 + u64::from(grant.count.saturating_sub(1)))
 }
 
-impl Drop for Consumer {
+impl Drop for Attachment {
     fn drop(&mut self) {
-        let ConsumerHandle {
+        let AttachmentHandle {
             deliverer,
             session,
             owner,

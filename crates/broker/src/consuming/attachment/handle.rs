@@ -16,7 +16,7 @@ use crate::log::submit::{not_proposed, stopped};
 
 /// Settles for a consumer, changes its prefetch, and closes it.
 #[derive(Clone)]
-pub struct ConsumerHandle {
+pub struct AttachmentHandle {
     pub(super) deliverer: Arc<Deliverer>,
     pub(super) session: SessionId,
     pub(super) owner: Owner,
@@ -26,7 +26,7 @@ pub struct ConsumerHandle {
     pub(super) turn: Arc<Semaphore>,
 }
 
-impl ConsumerHandle {
+impl AttachmentHandle {
     /// The session, to come back to.
     #[must_use]
     pub fn session(&self) -> SessionId {

@@ -37,7 +37,7 @@ const ATTEMPT_IDEMPOTENT_MAX: Duration = Duration::from_secs(5);
 
 /// A publishing stream. It has no task: what was sent moves while [`Self::next`] is waited for. Dropping
 /// it ends it; what was sent may still be stored.
-pub struct PublishStream {
+pub struct Pipeline {
     log: Arc<Log>,
     on_behalf: OnBehalf,
     rights: StreamRights,
@@ -98,10 +98,10 @@ impl OnBehalf {
         &self,
         namespace: &str,
         producer: Option<Producer>,
-    ) -> Result<PublishStream, Problem> {
+    ) -> Result<Pipeline, Problem> {
         let (caller, namespace) = (self.caller(), namespace_or_default(namespace));
         caller.require_somewhere(Right::Publish, namespace).await?;
-        Ok(PublishStream {
+        Ok(Pipeline {
             log: Arc::clone(self.log()),
             on_behalf: self.clone(),
             rights: StreamRights::new(caller, namespace),
@@ -128,7 +128,7 @@ impl Broker {
     }
 }
 
-impl PublishStream {
+impl Pipeline {
     /// Splits each message that the user may not publish off into a wrong part of its own. Waits only before it refuses one.
     ///
     /// # Errors

@@ -6,11 +6,11 @@ use std::ops::RangeInclusive;
 use ticketrail_core::{Fence, Grant, State};
 use tokio::time::Instant;
 
-use super::{Consumer, ConsumerHandle, last_fence};
+use super::{Attachment, AttachmentHandle, last_fence};
 use crate::consuming::deliver::{self, Seen};
 use crate::hub::sessions::{Now, Resynced, SessionEvent};
 
-impl Consumer {
+impl Attachment {
     /// Goes on from what a snapshot says of the session: what it holds and was not delivered here yet
     /// is delivered, once; what waited here and it does not hold any more is not. An event if it is over.
     pub(super) fn resync(&mut self, resynced: Resynced) -> Option<SessionEvent> {
@@ -38,7 +38,7 @@ impl Consumer {
 
     /// Rereads the waiting grants: those that waited long behind a slow client may have been renewed, which only the state knows.
     pub(super) fn look_again(&mut self) {
-        let ConsumerHandle { session, owner, .. } = self.handle;
+        let AttachmentHandle { session, owner, .. } = self.handle;
         let look = |state: &State| {
             let view = state.session(session);
             let is_ours = view.is_some_and(|view| view.owner == owner);
@@ -57,7 +57,7 @@ impl Consumer {
     /// The fences of the leases that the session has now, ascending. None while events wait here: these may tell how others ended.
     #[must_use]
     pub fn leased(&self) -> Option<Vec<RangeInclusive<Fence>>> {
-        let ConsumerHandle { session, .. } = self.handle;
+        let AttachmentHandle { session, .. } = self.handle;
         let replica = &self.handle.deliverer.log.replica;
         let is_told = || self.events.is_empty() && self.later.is_empty();
         let held = replica.with_state(|state| is_told().then(|| state.held(session)))?;
