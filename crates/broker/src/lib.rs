@@ -8,7 +8,7 @@
 //! | folder | subject |
 //! | --- | --- |
 //! | `input` | checks and limits of what a client sends |
-//! | `runtime` | the wall clock, randomness and tasks, which the simulator replaces |
+//! | `runtime` | the wall clock, randomness and tasks, which the simulator replaces; the [`Host`] of consumers and publishers |
 //! | `needed_version` | the version of the state machine that each command needs |
 //! | `overload` | who is let in, and who is refused while a node is short of something ([`Admission`]) |
 //! | `bodies` | the bytes of messages, from memory or from the disk |
@@ -18,31 +18,41 @@
 //! | `consuming` | deliveries and settlements |
 //! | `cluster` | members, health, upgrades |
 //! | `broker` | [`Broker`], which contains the parts above |
-//! | `publishing` | batches, streams, producers, transactions |
+//! | `consumer` | [`Consumer`]: the life of a consumer on one connection |
+//! | `publishing` | batches, [`Publisher`], producers, transactions |
 //! | `contents` | the messages in a queue, for operators: peek, search, events, leases, keys, changes of single messages |
 //! | `streams` | consumer groups, positions, and reading without a group |
 //! | `topology` | namespaces, queues, exchanges, bindings, labels |
 //! | `dead_letters` | calls on dead letters, and the leader's work on them: it sends them on and makes the steps of jobs |
 //! | `users` | calls on users, their secrets and the audit log |
 //! | `start` | makes the parts and spawns the tasks |
+//! | `internals` | lower layers of the message path, for the simulator and for tests |
 //!
 //! A protocol reads requests and writes answers; what lies between is here. It says what a call does
-//! ([`CallKind`]) and takes the share of its messages ([`CallBudgets`]), checks names and other fields
-//! ([`check`]), makes messages ready to be stored ([`NewMessage::new`], [`MessageLimits`] for
-//! batches), and settles deliveries by number ([`delivery_ids`]) or by receipt ([`Receipts`]).
+//! ([`CallKind`]) and takes the share of its messages ([`CallBudgets`]). It states a request in the types of the public protos, which the
+//! broker checks; errors name their fields.
 //!
-//! Start reading at `log/mod.rs` and `hub/mod.rs`, then the calls: `publishing/publish.rs`, `consuming/attachment/`.
+//! | to | a protocol calls |
+//! | --- | --- |
+//! | publish with confirms | [`OnBehalf::publisher`], then [`Publisher::send`] and [`Publisher::next`] |
+//! | consume | [`OnBehalf::consumer`], then [`Consumer::next`] and [`Consumer::settle`] |
+//! | do either in single calls | [`OnBehalf::publish`], [`OnBehalf::receive`], [`OnBehalf::settle`], [`OnBehalf::transact`] |
+//!
+//! Start reading at `log/mod.rs` and `hub/mod.rs`, then the calls: `publishing/publish.rs`, `consumer/mod.rs`.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod access;
 mod bodies;
 mod broker;
 mod cluster;
+mod consumer;
 mod consuming;
 mod contents;
 mod dead_letters;
 mod hub;
 mod input;
+#[doc(hidden)]
+pub mod internals;
 mod log;
 mod needed_version;
 mod overload;
@@ -59,21 +69,17 @@ pub use access::open_to::OpenTo;
 pub use access::source::Source;
 pub use access::token::{TokenHash, secret_id};
 pub use access::{Caller, On, is_same_secret};
+pub use broker::consuming::Received;
 pub use broker::figures::BrokerFigures;
 pub use broker::state::Written;
 pub use broker::{Broker, OnBehalf};
 pub use cluster::health::{Health, Unwell, has_quorum};
 pub use cluster::members::{LAG_ENTRIES_MAX, MembersAnswer, MembersRequest, Standing};
 pub use cluster::view::{ClusterView, NodeView};
-pub use consuming::attachment::{
-    Attachment, AttachmentEnd, AttachmentEvent, AttachmentHandle, ConsumeRequest,
-};
-pub use consuming::deliver::{Deliveries, Delivery};
+pub use consumer::{Consumer, ConsumerEnd, ConsumerEvent, OpenedConsumer};
 pub use consuming::delivery_ids;
-pub use consuming::reasons::FailureReasons;
-pub use consuming::receipts::Receipts;
-pub use consuming::receive::ReceiveRequest;
-pub use consuming::settle::{SETTLE_MESSAGES_MAX, Settled};
+pub use consuming::public::{corrected_from, death_records};
+pub use consuming::requests::{ClientInfo, ReceiveRequest};
 pub use consuming::workers::{
     QueueWorkers, ServedQueue, Worker, WorkerCounts, WorkerQuery, WorkerReport, WorkerScope,
 };
@@ -86,10 +92,11 @@ pub use contents::reader::PeekFilter;
 pub use contents::search::{MessageMatch, Offered, SearchAgenda, SearchScope, Searched};
 pub use dead_letters::{DeadLetterGroup, DeadLetterSummary, FailureGroup, Replacing};
 pub use hub::recent_losses::{Loss, Losses};
-pub use input::batch::{BatchPart, MessageLimits};
+pub use input::batch::MessageLimits;
 pub use input::message::{NewMessage, check_headers, read_message};
 pub use input::namespace::namespace_or_default;
 pub use input::search_text::{SearchText, TextMatch};
+pub use input::settlement::delivery_ids_of;
 pub use input::trace::{Trace, is_traceparent, traceparent_of};
 pub use input::{check, limits, queue_settings};
 pub use log::peers::PeerProcess;
@@ -101,9 +108,10 @@ pub use overload::{
     Admission, AdmissionConfig, Blocked, Bound, Budget, BudgetSource, CallBudgets, CallKind, Level,
     MessageShare, PublishBudget, RefusalCounts, Share,
 };
-pub use publishing::pipeline::{Confirm, Pipeline, UNCONFIRMED_MAX};
-pub use publishing::publish::{KnownBy, Producer, Published};
+pub use publishing::publish::{Producer, PublishBatch, Published};
+pub use publishing::publisher::{Pause, Publisher, PublisherEvent};
 pub use publishing::transact::{Transacted, Transaction};
+pub use runtime::host::{Buffered, Host, Step};
 pub use runtime::when_woken::WhenWoken;
 pub use runtime::{Enclose, Entropy, WallClockSource};
 pub use start::{BrokerConfig, StartError};

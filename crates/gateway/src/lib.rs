@@ -9,7 +9,8 @@
 //! 1. counts the call with [`metrics::Calls::begin`];
 //! 2. describes it as a [`Call`] to [`Gateway::admit`], which returns the broker for the call's user;
 //! 3. takes the share of its bytes from [`ticketrail_broker::CallBudgets`] before it buffers them;
-//! 4. calls the broker. Work that lasts runs in [`Streams`], and watches [`Stopping`] and [`QuorumLoss`].
+//! 4. calls the broker. Work that lasts runs in [`Streams`], and watches [`Stopping`] and [`QuorumLoss`]. The broker's consumers
+//!    and publishers watch these themselves, with the gateway as their [`ticketrail_broker::Host`].
 //!
 //! A folder uses only folders that stand before it in this table.
 //!

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use ticketrail_broker::limits as broker;
-use ticketrail_core::limits as core;
 
 pub(crate) use ticketrail_gateway::limits::{
     BACKUP_PIECE_BYTES, CALL_TIME_MAX, CONSUMERS_LISTED_MAX, DEADLINE_DEFAULT, KEEPALIVE_INTERVAL,
@@ -11,21 +10,8 @@ pub(crate) use ticketrail_gateway::limits::{
     request_bytes_max,
 };
 
-/// Maximum length of the name that a consumer gives itself.
-pub(crate) const CONSUMER_NAME_BYTES_MAX: usize = 255;
 /// Consumers per queue that `ListConsumers` lists by default when it covers many queues.
 pub(crate) const CONSUMERS_LISTED_DEFAULT: u32 = 3;
-
-/// Longest name that a client gives a batch.
-pub(crate) const REQUEST_ID_BYTES_MAX: usize = 128;
-/// Longest `max_batch_wait` of a `Receive`.
-pub(crate) const RECEIVE_BATCH_WAIT_MAX: Duration = Duration::from_secs(20);
-/// Longest wait of a `Receive`.
-pub(crate) const RECEIVE_WAIT_MAX: Duration = Duration::from_secs(20);
-/// Default credit of a `Consume`.
-pub(crate) const PREFETCH_DEFAULT: u32 = 100;
-/// Longest `max_batch_wait` of a `Consume`.
-pub(crate) const BATCH_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// Default page size of a list.
 pub(crate) const PAGE_DEFAULT: u32 = 100;
@@ -43,28 +29,15 @@ pub(crate) const HOLDERS_MAX: usize = 1_000;
 /// then fits into an answer that any client accepts.
 pub(crate) const TOPOLOGY_BYTES_MAX: usize = 3 << 20;
 
-/// Messages that may be unconfirmed on one publish stream.
-pub(crate) const STREAM_CREDIT_MESSAGES: u32 = 1_024;
-/// Bytes that may be unconfirmed on one publish stream; one batch always may.
-pub(crate) const STREAM_CREDIT_BYTES: u64 = 8 << 20;
-/// How long a stream's message may wait for its share of the budget before its client is told to pause.
-pub(crate) const FLOW_PATIENCE: Duration = Duration::from_millis(100);
-/// How often the pause notice to a client is repeated while the pause lasts.
-pub(crate) const FLOW_AGAIN: Duration = Duration::from_secs(1);
 /// Bytes of an answer passed to HTTP/2 at a time: the initial window of clients.
 pub(crate) const ANSWER_PIECE_BYTES: usize = 64 << 10;
 /// Frames that wait for a slow client, per stream, beside what HTTP/2 takes; nothing more is read
 /// from the broker until they are gone.
 pub(crate) const FRAMES_WAITING_MAX: usize = 4;
-/// Settlement frames of one stream that wait for their commit; no further frame is read until one
-/// is answered.
-pub(crate) const SETTLEMENTS_WAITING_MAX: usize = 32;
 /// Maximum confirms that are sent together when several are available.
 pub(crate) const CONFIRMS_TOGETHER_MAX: usize = 64;
 /// Messages that a `Peek` looks up at a time.
 pub(crate) const PEEK_AT_ONCE: usize = 16;
-/// How long to wait for the last settlements of a client that has disconnected.
-pub(crate) const FAREWELL_MAX: Duration = Duration::from_secs(2);
 
 /// Time taken off a client's deadline, so that our answer still reaches it.
 pub(crate) const DEADLINE_MARGIN: Duration = Duration::from_millis(5);
@@ -77,8 +50,6 @@ pub(crate) const CLIENT_PING_TIMEOUT: Duration =
 pub(crate) const WATCH_INTERVAL_DEFAULT: Duration = Duration::from_secs(1);
 /// The shortest watch interval that a client may request.
 pub(crate) const WATCH_INTERVAL_MIN: Duration = Duration::from_millis(100);
-/// How long a consume stream of a node that stops tries to give back what it has not sent.
-pub(crate) const LEAVE_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// Maximum deleted queues and exchanges that the log names when a topology is applied.
 pub(crate) const DELETED_NAMED_MAX: usize = 100;
@@ -96,11 +67,8 @@ pub(crate) const GREETING_BYTES: usize = 24 + 9;
 const _: () = {
     assert!(TOPOLOGY_BYTES_MAX < broker::ANSWER_BYTES_MAX);
     assert!(2 * BACKUP_PIECE_BYTES < ENCODED_BYTES_MAX);
-    assert!(core::PUBLISH_MESSAGES_MAX <= STREAM_CREDIT_MESSAGES as usize);
-    assert!(STREAM_CREDIT_MESSAGES as usize <= ticketrail_broker::UNCONFIRMED_MAX);
-    assert!(PREFETCH_DEFAULT <= core::PREFETCH_MAX);
     assert!(PAGE_DEFAULT <= PAGE_MAX && PEEK_PAGE_DEFAULT <= PAGE_MAX);
-    assert!(RECEIVE_WAIT_MAX.as_secs() < DEADLINE_DEFAULT.as_secs());
+    assert!(broker::RECEIVE_WAIT_MAX.as_secs() < DEADLINE_DEFAULT.as_secs());
     assert!(CONNECTION_WINDOW_BYTES / STREAM_WINDOW_BYTES == CONNECTION_STREAMS_MAX);
     assert!(CONNECTION_WINDOW_BYTES <= i32::MAX as u32);
 };

@@ -1,5 +1,7 @@
 //! Values of the core in the form that clients get.
 
+use std::time::Duration;
+
 use ticketrail_core as core;
 use ticketrail_core::settings::Role;
 
@@ -211,9 +213,56 @@ fn secret(secret: &core::Secret) -> v1::Secret {
     }
 }
 
-fn timestamp(time: core::WallTime) -> prost_types::Timestamp {
+/// A replicated time.
+#[must_use]
+#[inline]
+pub fn timestamp(time: core::WallTime) -> prost_types::Timestamp {
     prost_types::Timestamp {
-        seconds: (time.0 / 1_000).cast_signed(),
-        nanos: (time.0 % 1_000) as i32 * 1_000_000,
+        seconds: i64::try_from(time.0 / 1_000).unwrap_or(i64::MAX),
+        nanos: i32::try_from(time.0 % 1_000 * 1_000_000).unwrap_or(0),
+    }
+}
+
+/// Converts one of our durations, which are far below the limits of the protobuf type.
+#[must_use]
+#[inline]
+pub fn duration_to_proto(span: Duration) -> prost_types::Duration {
+    prost_types::Duration {
+        seconds: i64::try_from(span.as_secs()).unwrap_or(i64::MAX),
+        nanos: i32::try_from(span.subsec_nanos()).unwrap_or(0),
+    }
+}
+
+/// A place in the log.
+#[must_use]
+#[inline]
+pub fn commit_position(position: core::Position) -> v1::CommitPosition {
+    v1::CommitPosition {
+        index: position.index,
+        place: position.place,
+    }
+}
+
+/// Why a queue gave a message up.
+#[must_use]
+#[inline]
+pub fn death_reason(reason: core::DeathReason) -> v1::DeathReason {
+    match reason {
+        core::DeathReason::Rejected => v1::DeathReason::Rejected,
+        core::DeathReason::MaxDeliveries => v1::DeathReason::MaxDeliveries,
+        core::DeathReason::Expired => v1::DeathReason::Expired,
+        core::DeathReason::MaxLength => v1::DeathReason::MaxLength,
+    }
+}
+
+/// What a settlement that was not OK did.
+#[must_use]
+#[inline]
+pub fn settle_outcome(status: core::SettleStatus) -> v1::SettleOutcome {
+    match status {
+        core::SettleStatus::AlreadySettled => v1::SettleOutcome::AlreadySettled,
+        core::SettleStatus::LeaseLost => v1::SettleOutcome::LeaseLost,
+        core::SettleStatus::NotFound => v1::SettleOutcome::NotFound,
+        core::SettleStatus::Invalid => v1::SettleOutcome::Invalid,
     }
 }

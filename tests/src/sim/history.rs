@@ -5,7 +5,8 @@ use std::fmt::{self, Write as _};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
-use ticketrail_broker::{Delivery, NewMessage};
+use ticketrail_broker::NewMessage;
+use ticketrail_broker::internals::Delivery;
 use ticketrail_core::limits::REQUEST_MEMORY_MS;
 use ticketrail_core::version::{KEYS, RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0, STREAMS};
 use ticketrail_core::{
@@ -211,7 +212,7 @@ impl History {
         let mut record = self.lock();
         messages
             .iter()
-            .for_each(|new| record.writes.tried(new.message.clone()));
+            .for_each(|new| record.writes.tried(new.encoded().clone()));
     }
 
     /// A message was confirmed as published.
@@ -230,7 +231,7 @@ impl History {
         record.counts.refused += messages.len() as u64;
         messages
             .iter()
-            .for_each(|new| record.writes.refused(new.message.clone()));
+            .for_each(|new| record.writes.refused(new.encoded().clone()));
     }
 
     /// Messages came to a client.

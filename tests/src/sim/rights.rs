@@ -7,12 +7,12 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use futures::future::join_all;
-use ticketrail_broker::{
-    ConsumeRequest, Credentials, NewUser, OnBehalf, SecretRequest, Source, WantedSecret,
-};
+use ticketrail_broker::internals::{Pipeline, attach};
+use ticketrail_broker::{Credentials, NewUser, OnBehalf, SecretRequest, Source, WantedSecret};
 use ticketrail_core::command::UpdateUser;
 use ticketrail_core::{Permission, Right, STATE_VERSION};
 use ticketrail_proto::error::Reason;
+use ticketrail_proto::v1;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
 
@@ -132,8 +132,8 @@ async fn open_streams(node: &Reachable, token: &str) -> JoinHandle<[Instant; 2]>
         let source = Arc::new(Source::network(address, true));
         let caller = broker.log_in(Credentials::Token(&token), &source, deadline());
         let user = broker.on_behalf_of(&caller.await.expect("the token fits"));
-        let consumer = user.consume(consume_request(), deadline()).await;
-        let publisher = user.publish_stream("", None).await;
+        let consumer = attach(&user, consume_request(), deadline()).await;
+        let publisher = Pipeline::open(&user, "", None).await;
         (
             consumer.expect("it may consume"),
             publisher.expect("it may publish"),
@@ -151,21 +151,12 @@ async fn open_streams(node: &Reachable, token: &str) -> JoinHandle<[Instant; 2]>
     })
 }
 
-fn consume_request() -> ConsumeRequest {
-    ConsumeRequest {
-        namespace: String::new(),
+fn consume_request() -> v1::ConsumeOpen {
+    v1::ConsumeOpen {
         queue: QUEUE.to_owned(),
-        prefetch: 1,
-        prefetch_bytes: None,
-        priority: 0,
-        lease: None,
-        session: None,
-        auto_ack: false,
-        client: None,
+        prefetch: Some(1),
         consumer_name: USER.to_owned(),
-        program: String::new(),
-        key_prefetch: 1,
-        exclusive: false,
+        ..Default::default()
     }
 }
 

@@ -179,6 +179,22 @@ fn the_verbs_build_without_the_crates_of_a_node() {
 }
 
 #[test]
+fn no_product_code_uses_the_internals_of_the_broker() {
+    let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates");
+    let sources = |name| crates.join(name).join("src");
+    let mut paths = Vec::from_iter(dependents("broker").into_iter().map(sources));
+    while let Some(path) = paths.pop() {
+        if path.is_dir() {
+            let entries = fs::read_dir(&path).unwrap();
+            paths.extend(entries.map(|entry| entry.unwrap().path()));
+        } else if path.extension().is_some_and(|end| end == "rs") {
+            let text = fs::read_to_string(&path).unwrap();
+            assert!(!text.contains("internals::"), "{}", path.display());
+        }
+    }
+}
+
+#[test]
 fn nothing_that_is_shipped_depends_on_the_tests() {
     for (name, dependencies) in dependencies() {
         for package in TEST_PACKAGES {

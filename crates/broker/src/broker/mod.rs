@@ -6,11 +6,12 @@
 mod acts;
 mod backup;
 mod cluster;
-mod consuming;
+pub(crate) mod consuming;
 pub(crate) mod figures;
 mod logins;
 pub(crate) mod on_behalf;
 mod receipts;
+pub(crate) mod settle;
 pub(crate) mod state;
 pub(crate) mod tuning;
 pub(crate) mod wants;

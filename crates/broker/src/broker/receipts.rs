@@ -28,22 +28,16 @@ enum Verdict {
 
 impl OnBehalf {
     /// Returns the maker of receipts for a queue's deliveries to the caller. The receipts of a group name its stream.
-    #[must_use]
-    pub fn receipts(&self, cluster_id: u128, namespace: &str, queue: &str) -> Receipts {
+    pub(crate) fn receipts(&self, namespace: &str, queue: &str) -> Receipts {
+        let cluster_id = self.broker().parts.cluster.cluster_id;
+        let (queue, _) = split_group(queue);
         Receipts::new(cluster_id, self.caller().key(), namespace, queue)
     }
 
-    /// Reads a receipt of any queue that the caller gave in `field`. One that was made without a login is good for a user, too, while
+    /// Reads a receipt of any queue. One that was made without a login is good for a user, too, while
     /// `anonymous` may consume its queue: a program that begins to log in finishes its work.
-    ///
-    /// # Errors
-    /// It is not a receipt of this cluster, or belongs to another user.
-    pub fn read_receipt(
-        &self,
-        cluster_id: u128,
-        receipt: &[u8],
-        field: impl Fn() -> String,
-    ) -> Result<Receipt, Problem> {
+    pub(crate) fn read_receipt(&self, receipt: &[u8]) -> Result<Receipt, Problem> {
+        let cluster_id = self.broker().parts.cluster.cluster_id;
         let plain = || Receipt::decode(cluster_id, receipt).ok();
         let (read, must) = match self.caller().key() {
             None => (plain(), "the receipt of a delivery, unchanged"),
@@ -54,40 +48,32 @@ impl OnBehalf {
                 (signed.ok().or_else(open), must)
             }
         };
-        read.ok_or_else(|| Problem::invalid_field(field(), must))
+        read.ok_or_else(|| Problem::invalid_field("receipt", must))
     }
 
     /// Reads a receipt that must belong to the queue of `receipts`.
-    ///
-    /// # Errors
-    /// It is not a receipt of this cluster, or belongs to another user or queue.
-    pub fn read_receipt_of(
+    pub(crate) fn read_receipt_of(
         &self,
         receipts: &Receipts,
         receipt: &[u8],
-        field: impl Fn() -> String,
     ) -> Result<Receipt, Problem> {
-        let receipt = self.read_receipt(receipts.cluster_id, receipt, &field)?;
+        let receipt = self.read_receipt(receipt)?;
         if receipt.queue_tag != receipts.queue_tag {
             let must = "the receipt of a delivery of the named queue, it is of another";
-            return Err(Problem::invalid_field(field(), must));
+            return Err(Problem::invalid_field("receipt", must));
         }
         Ok(receipt)
     }
 
     /// Reads a receipt on a stream that consumes the queue `own`. It may be of another group, or of a queue that had the name before.
     /// The stream's right says nothing about these.
-    ///
-    /// # Errors
-    /// As [`Self::read_receipt_of`]; the caller may not consume its queue.
-    pub fn read_receipt_on_stream(
+    pub(crate) fn read_receipt_on_stream(
         &self,
         receipts: &Receipts,
         own: QueueId,
         receipt: &[u8],
-        field: impl Fn() -> String,
     ) -> Result<Receipt, Problem> {
-        let mut receipt = self.read_receipt_of(receipts, receipt, field)?;
+        let mut receipt = self.read_receipt_of(receipts, receipt)?;
         if receipt.queue == own || self.caller().is_admin() {
             return Ok(receipt);
         }
@@ -104,10 +90,11 @@ impl OnBehalf {
 
     /// Refuses a caller who can settle nothing in this queue or stream, before the lookup. Without a queue, it checks whether a caller
     /// with unreadable receipts also lacks the permission, which is reported first; an empty namespace then means any.
-    ///
-    /// # Errors
-    /// The caller may not consume there.
-    pub async fn require_to_settle(&self, namespace: &str, queue: &str) -> Result<(), Problem> {
+    pub(crate) async fn require_to_settle(
+        &self,
+        namespace: &str,
+        queue: &str,
+    ) -> Result<(), Problem> {
         let caller = self.caller();
         let is_anywhere = namespace.is_empty() && queue.is_empty();
         let namespace = namespace_or_default(namespace);

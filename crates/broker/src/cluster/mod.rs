@@ -23,7 +23,7 @@ use crate::log::Log;
 /// This node as a member of its cluster.
 pub(crate) struct Cluster {
     log: Arc<Log>,
-    cluster_id: u128,
+    pub(crate) cluster_id: u128,
     /// The disk that this node's id is bound to.
     disk: DiskId,
     /// The newest version of the state machine that this program says it knows.

@@ -4,15 +4,17 @@
 //! the answer to a long poll (`receive`). Settlements go the other way (`settle`); a client names its deliveries by number (`delivery_ids`) or by
 //! receipt (`receipts`), and may say why they failed (`reasons`). `workers` knows who consumes, and `right` whether a stream still may.
 //!
-//! Start at `attachment`.
+//! `requests` checks what a client asks for, and `public` makes what it gets. Start at `attachment`.
 
 pub(crate) mod attachment;
 pub(crate) mod deliver;
 pub mod delivery_ids;
 pub(crate) mod farewell;
+pub(crate) mod public;
 pub(crate) mod reasons;
 pub(crate) mod receipts;
 pub(crate) mod receive;
+pub(crate) mod requests;
 pub(crate) mod right;
 pub(crate) mod sessions;
 pub(crate) mod settle;

@@ -9,7 +9,7 @@ use crate::input::namespace::namespace_or_default;
 /// Makes the receipts of one queue's deliveries to one user.
 #[derive(Clone, Copy, Debug)]
 pub struct Receipts {
-    pub(crate) cluster_id: u128,
+    cluster_id: u128,
     /// None without a login.
     key: Option<ReceiptKey>,
     pub(crate) queue_tag: u32,

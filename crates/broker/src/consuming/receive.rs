@@ -1,7 +1,6 @@
 //! Receiving by long poll: waits on this node and asks the log only when there is something. What does not fit into an answer
 //! that any client accepts is given back before it is sent.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,9 +15,10 @@ use tokio::time::Instant;
 
 use super::Deliverer;
 use super::deliver::{Answer, Deliveries, Seen};
+use super::requests::ReceiveRequest;
 use super::unseen::{GIVE_BACK_MAX, Unseen};
 use super::workers::entered::EnteredCall;
-use crate::access::{Caller, On};
+use crate::access::Caller;
 use crate::hub::bell::Bell;
 use crate::input::namespace::namespace_or_default;
 use crate::log::sight::Sight;
@@ -27,40 +27,6 @@ use crate::runtime::half_way;
 
 /// A call that leases nothing, and was shown none of the ready messages, asks again after this time unless more become ready.
 const SHOW_AGAIN_AFTER: Duration = Duration::from_secs(1);
-
-/// Asks for messages.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ReceiveRequest {
-    /// The queue's namespace; empty: the default one.
-    pub namespace: String,
-    /// The queue's name; the joined name for a consumer group.
-    pub queue: String,
-    /// The maximum number of messages.
-    pub max_messages: u32,
-    /// Most messages of one key among them; at least 1.
-    pub key_prefetch: u32,
-    /// How long to wait for the first; zero: answer at once.
-    pub wait: Duration,
-    /// How long to wait from then on until there are `max_messages`.
-    pub batch_wait: Duration,
-    /// The lease duration; `None`: the queue's; zero: show messages without leasing them.
-    pub lease: Option<Duration>,
-    /// The client's attempt id; empty: a fresh one, so that the call cannot be repeated.
-    pub attempt: Vec<u8>,
-    /// Where the client connects from, for operators.
-    pub client: Option<SocketAddr>,
-    /// The name that the client gives itself, for operators; may be empty.
-    pub consumer_name: String,
-    /// The client's program, as its protocol reports it; may be empty.
-    pub program: String,
-}
-
-impl ReceiveRequest {
-    /// What its caller must be allowed to consume.
-    pub(crate) fn target(&self) -> On<'_> {
-        On::queue(&self.namespace, &self.queue)
-    }
-}
 
 /// Refuses a call that was allowed when it began, if its caller has lost the right since.
 fn check_right(caller: &Caller, request: &ReceiveRequest) -> Result<(), Problem> {
@@ -150,7 +116,7 @@ impl Deliverer {
                 }
                 // A group counts expired messages as ready until a lease passes over them. Asking again at once would flood the log.
                 if promises
-                    && request.lease == Some(Duration::ZERO)
+                    && request.lease_ms == Some(0)
                     && let Some(look) = &look
                 {
                     let by = until.min(Instant::now() + SHOW_AGAIN_AFTER);
@@ -201,8 +167,12 @@ impl Deliverer {
         request: &ReceiveRequest,
     ) -> Option<&'b EnteredCall<'a>> {
         let is_entered = entered.as_ref().is_some_and(|call| call.queue() == queue);
-        if !is_entered && request.lease != Some(Duration::ZERO) {
-            let caller = self.new_worker(&request.consumer_name, &request.program, request.client);
+        if !is_entered && request.lease_ms != Some(0) {
+            let caller = self.new_worker(
+                &request.consumer_name,
+                &request.client.program,
+                request.client.address,
+            );
             *entered = Some(EnteredCall::new(self, queue, caller));
         }
         entered.as_ref()
@@ -219,11 +189,9 @@ impl Deliverer {
             queue: request.queue.clone(),
             max_messages: request.max_messages,
             key_prefetch: request.key_prefetch,
-            lease_ms: request
-                .lease
-                .map(|lease| u64::try_from(lease.as_millis()).unwrap_or(u64::MAX)),
+            lease_ms: request.lease_ms,
             attempt,
-            client: request.client,
+            client: request.client.address,
             consumer_name: request.consumer_name.clone(),
         })
     }

@@ -18,7 +18,7 @@ use crate::log::route::Urgency;
 use crate::log::submit::{RETRY_AFTER, unexpected};
 
 /// Messages that the ranges of one settle may name, repetitions included. Many of them take several commands.
-pub const SETTLE_MESSAGES_MAX: u64 = 4 * PREFETCH_MAX as u64;
+pub(crate) const SETTLE_MESSAGES_MAX: u64 = 4 * PREFETCH_MAX as u64;
 const _: () = assert!(2 * SETTLEMENT_MESSAGES_MAX <= SETTLE_MESSAGES_MAX);
 /// Different reasons in one command, so that they take no more than a batch of deliveries does. More of them take several commands.
 const REASONS_PER_COMMAND_MAX: usize = 1_000;

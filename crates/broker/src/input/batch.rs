@@ -3,9 +3,11 @@
 use std::mem;
 
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
 
 use super::limits;
 use super::message::NewMessage;
+use super::trace::Trace;
 
 /// Bounds of what clients may send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,7 +22,7 @@ pub struct MessageLimits {
 
 /// Messages of a stream's frame that go to the broker together, or one that is wrong in itself.
 #[derive(Debug)]
-pub enum BatchPart {
+pub(crate) enum BatchPart {
     /// Consecutive valid messages.
     Messages(Vec<NewMessage>),
     /// The error of one invalid message.
@@ -38,12 +40,23 @@ impl Default for MessageLimits {
 }
 
 impl MessageLimits {
+    /// Lazily checks and encodes the messages of a request.
+    pub fn messages(
+        &self,
+        items: Vec<v1::PublishItem>,
+        trace: &Trace,
+    ) -> impl ExactSizeIterator<Item = Result<NewMessage, Problem>> {
+        items.into_iter().map(move |item| {
+            let missing = || Problem::invalid_field("message", "given");
+            let message = item.message.as_ref().ok_or_else(missing)?;
+            let (exchange, key, bytes_max) = (item.exchange, item.routing_key, self.body_bytes_max);
+            NewMessage::new(exchange, key, item.mandatory, message, trace, bytes_max)
+        })
+    }
+
     /// The messages of a batch, in their order, ready to be stored. `items` makes them ready one after the
     /// other, or says what is wrong with them.
-    ///
-    /// # Errors
-    /// The first that is wrong in itself, as `items[3]`; too many, or too many bytes, as `items`.
-    pub fn batch(
+    pub(crate) fn batch(
         &self,
         items: impl ExactSizeIterator<Item = Result<NewMessage, Problem>>,
     ) -> Result<Vec<NewMessage>, Problem> {
@@ -57,10 +70,7 @@ impl MessageLimits {
     }
 
     /// Splits a batch into parts, so that an invalid message does not fail the others.
-    ///
-    /// # Errors
-    /// Too many, or too many bytes, as `items`.
-    pub fn parts(
+    pub(crate) fn parts(
         &self,
         items: impl ExactSizeIterator<Item = Result<NewMessage, Problem>>,
     ) -> Result<Vec<BatchPart>, Problem> {
@@ -114,8 +124,7 @@ impl MessageLimits {
 
 impl BatchPart {
     /// How many messages it stands for.
-    #[must_use]
-    pub fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         match self {
             Self::Messages(messages) => messages.len(),
             Self::Wrong(_) => 1,
@@ -123,8 +132,7 @@ impl BatchPart {
     }
 
     /// Bytes that are to be stored.
-    #[must_use]
-    pub fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         match self {
             Self::Messages(messages) => messages
                 .iter()
@@ -139,7 +147,10 @@ impl BatchPart {
 mod tests {
     use super::*;
     use bytes::Bytes;
+    use prost::Message as _;
     use ticketrail_core::command::Timing;
+    use ticketrail_proto::error::Reason;
+    use ticketrail_proto::stored::encode_message;
 
     const LIMITS: MessageLimits = MessageLimits {
         body_bytes_max: 8,
@@ -187,5 +198,114 @@ mod tests {
                 "{problem}"
             );
         }
+    }
+
+    fn item(body: &'static [u8]) -> v1::PublishItem {
+        v1::PublishItem {
+            routing_key: "orders".to_owned(),
+            message: Some(v1::Message {
+                body: Bytes::from_static(body),
+                ..v1::Message::default()
+            }),
+            ..v1::PublishItem::default()
+        }
+    }
+
+    fn batch(
+        items: Vec<v1::PublishItem>,
+        limits: &MessageLimits,
+        trace: &Trace,
+    ) -> Result<Vec<NewMessage>, Problem> {
+        limits.batch(limits.messages(items, trace))
+    }
+
+    fn check(items: Vec<v1::PublishItem>) -> Result<Vec<NewMessage>, Problem> {
+        batch(items, &LIMITS, &Trace::default())
+    }
+
+    #[test]
+    fn a_batch_at_its_bounds_passes_in_order() {
+        let messages = check(vec![item(b"1"), item(b"12345678"), item(b"3")]).unwrap();
+        let stored = messages
+            .iter()
+            .map(|m| v1::Message::decode(m.message.clone()).unwrap().body);
+        assert_eq!(stored.collect::<Vec<_>>(), [&b"1"[..], b"12345678", b"3"]);
+        assert_eq!(messages[2].routing_key, "orders");
+
+        let limits = MessageLimits {
+            batch_bytes_max: 8,
+            ..LIMITS
+        };
+        let alone = batch(vec![item(b"12345678")], &limits, &Trace::default());
+        assert!(alone.is_ok(), "a body may have all that its limit says");
+    }
+
+    #[test]
+    fn each_bad_batch_names_its_field() {
+        type Change = fn(&mut Vec<v1::PublishItem>);
+        let table: &[(Change, Reason, &str)] = &[
+            (Vec::clear, Reason::InvalidField, "items"),
+            (|i| i.push(i[0].clone()), Reason::InvalidField, "items"),
+            (
+                |i| i[1].exchange = "a\nb".into(),
+                Reason::InvalidField,
+                "items[1].exchange",
+            ),
+            (
+                |i| i[2].routing_key = "k".repeat(256),
+                Reason::InvalidField,
+                "items[2].routing_key",
+            ),
+            (
+                |i| i[1].message = None,
+                Reason::InvalidField,
+                "items[1].message",
+            ),
+            (
+                |i| i[1] = item(b"123456789"),
+                Reason::InvalidField,
+                "items[1].message.body",
+            ),
+        ];
+        for (change, reason, field) in table {
+            let mut items = vec![item(b"1"), item(b"2"), item(b"3")];
+            change(&mut items);
+            let problem = check(items).unwrap_err();
+            assert_eq!(problem.reason(), *reason, "{problem}");
+            assert!(
+                problem.message().starts_with(&format!("`{field}`")),
+                "{field}: {problem}"
+            );
+        }
+        let mut large = vec![item(b"12345678"); 3];
+        for (place, item) in large.iter_mut().enumerate() {
+            let properties = v1::Properties {
+                reply_to: format!("{place:06}"),
+                ..Default::default()
+            };
+            item.message.as_mut().unwrap().properties = Some(properties);
+        }
+        let problem = check(large).unwrap_err();
+        assert!(
+            problem
+                .message()
+                .starts_with("`items` must be up to 40 bytes"),
+            "{problem}"
+        );
+    }
+
+    #[test]
+    fn what_was_given_is_known_where_a_trace_was_added() {
+        let parent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
+        let trace = Trace::of(|key| (key == "traceparent").then_some(parent));
+        let limits = MessageLimits {
+            batch_bytes_max: 1_000,
+            ..LIMITS
+        };
+        let stored = batch(vec![item(b"x")], &limits, &trace).unwrap();
+        let given = encode_message(item(b"x").message.as_ref().unwrap());
+        assert_eq!(stored[0].given.as_ref(), Some(&given));
+        let untraced = batch(vec![item(b"x")], &limits, &Trace::default()).unwrap();
+        assert_eq!((&untraced[0].given, &untraced[0].message), (&None, &given));
     }
 }

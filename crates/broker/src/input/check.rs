@@ -1,10 +1,12 @@
 //! What the fields of a request must be, on any protocol. Whatever is wrong is named by its field, as the
 //! protocol calls it.
 
+use std::fmt::Display;
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use ticketrail_core::limits as core;
-use ticketrail_core::{WallTime, join_group};
+use ticketrail_core::{ProducerId, SessionId, WallTime, join_group};
 use ticketrail_proto::error::Problem;
 
 /// Nanoseconds of a second, and of a millisecond.
@@ -23,16 +25,19 @@ pub fn not_yet(is_set: bool, field: &str) -> Result<(), Problem> {
     }
 }
 
-/// Converts a duration in seconds and nanoseconds to milliseconds within `bounds`. It is rounded, since programs calculate with
+/// Converts a duration, if it is given, to milliseconds within `bounds`. It is rounded, since programs calculate with
 /// fractions, but a positive duration is never rounded to 0.
 ///
 /// # Errors
 /// The duration is invalid or out of bounds.
 pub fn millis(
-    (seconds, nanos): (i64, i32),
+    span: Option<&prost_types::Duration>,
     bounds: RangeInclusive<u64>,
     field: &str,
-) -> Result<u64, Problem> {
+) -> Result<Option<u64>, Problem> {
+    let Some(&prost_types::Duration { seconds, nanos }) = span else {
+        return Ok(None);
+    };
     let millis = || {
         let (seconds, nanos) = (u64::try_from(seconds).ok()?, u64::try_from(nanos).ok()?);
         let millis = seconds.checked_mul(1_000)?;
@@ -41,10 +46,55 @@ pub fn millis(
         (nanos < NANOS).then_some(rounded.max(least))
     };
     let millis = millis().filter(|millis| bounds.contains(millis));
-    millis.ok_or_else(|| {
+    millis.map(Some).ok_or_else(|| {
         let (first, last) = (in_words(*bounds.start()), in_words(*bounds.end()));
         Problem::invalid_field(field, format!("{first}..{last}"))
     })
+}
+
+/// Like [`millis`], for a wait of at most `max` that is zero by default.
+pub(crate) fn duration(
+    span: Option<&prost_types::Duration>,
+    max: Duration,
+    field: &str,
+) -> Result<Duration, Problem> {
+    let max = u64::try_from(max.as_millis()).unwrap_or(u64::MAX);
+    let millis = millis(span, 0..=max, field)?;
+    Ok(Duration::from_millis(millis.unwrap_or_default()))
+}
+
+/// Returns a number that is within its bounds.
+pub(crate) fn within<T: PartialOrd + Display>(
+    number: T,
+    bounds: RangeInclusive<T>,
+    field: &str,
+) -> Result<T, Problem> {
+    if !bounds.contains(&number) {
+        let must = format!("{}..{}, it is {number}", bounds.start(), bounds.end());
+        return Err(Problem::invalid_field(field, must));
+    }
+    Ok(number)
+}
+
+/// A producer's id.
+pub(crate) fn producer_id(bytes: &[u8], field: &str) -> Result<ProducerId, Problem> {
+    id(bytes, field, "OpenProducer").map(ProducerId)
+}
+
+/// A session's id.
+///
+/// # Errors
+/// It does not have 16 bytes.
+pub fn session_id(bytes: &[u8], field: &str) -> Result<SessionId, Problem> {
+    id(bytes, field, "`opened.session_id`").map(SessionId)
+}
+
+fn id(bytes: &[u8], field: &str, origin: &str) -> Result<u128, Problem> {
+    let bytes = <[u8; 16]>::try_from(bytes).map_err(|_| {
+        let found = bytes.len();
+        Problem::invalid_field(field, format!("the 16 bytes of {origin}, it has {found}"))
+    })?;
+    Ok(u128::from_be_bytes(bytes))
 }
 
 /// A bound as people say it: in the largest unit that it is a whole number of.
@@ -182,6 +232,14 @@ mod tests {
     use super::*;
 
     #[test]
+    fn ids_have_16_bytes() {
+        let id = 7_u128.to_be_bytes();
+        assert_eq!(producer_id(&id, "producer_id"), Ok(ProducerId(7)));
+        assert!(producer_id(&id[..15], "producer_id").is_err());
+        assert!(session_id(b"", "session_id").is_err());
+    }
+
+    #[test]
     fn names_of_other_systems_pass_and_bad_ones_are_told_why() {
         for good in [
             "a",
@@ -217,7 +275,10 @@ mod tests {
 
     #[test]
     fn spans_are_rounded_and_those_inside_the_bounds_pass() {
-        let check = |span| millis(span, 1..=core::LEASE_MS_MAX, "x");
+        let check = |(seconds, nanos)| {
+            let span = prost_types::Duration { seconds, nanos };
+            millis(Some(&span), 1..=core::LEASE_MS_MAX, "x").map(Option::unwrap)
+        };
         assert_eq!(check((1, 500_000_000)), Ok(1_500));
         assert_eq!(check((0, 1_000_000)), Ok(1));
         // A rounding error like that of 0.1 + 0.2 seconds.

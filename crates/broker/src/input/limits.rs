@@ -1,6 +1,8 @@
 //! What clients may give and hold, whatever protocol they speak. The bounds of how this crate works are beside what
 //! they bound; those that the state machine holds are in [`ticketrail_core::limits`].
 
+use std::time::Duration;
+
 use ticketrail_core::limits as core;
 
 /// The default for the maximum size of a message's body.
@@ -54,6 +56,41 @@ pub const ANSWER_BYTES_MAX: usize = 4 << 20;
 /// The part of an answer that is reserved for everything but messages.
 pub const ANSWER_SPARE_BYTES: usize = 256;
 
+/// Maximum length of the name that a consumer gives itself.
+pub const CONSUMER_NAME_BYTES_MAX: usize = 255;
+/// Longest name that a client gives a batch.
+pub const REQUEST_ID_BYTES_MAX: usize = 128;
+/// Longest `max_batch_wait` of a `Receive`.
+pub const RECEIVE_BATCH_WAIT_MAX: Duration = Duration::from_secs(20);
+/// Longest wait of a `Receive`.
+pub const RECEIVE_WAIT_MAX: Duration = Duration::from_secs(20);
+/// Default credit of a `Consume`.
+pub const PREFETCH_DEFAULT: u32 = 100;
+/// Longest `max_batch_wait` of a `Consume`.
+pub const BATCH_WAIT_MAX: Duration = Duration::from_secs(1);
+/// Messages that may be unconfirmed on one publish stream; also how many messages of an idempotent producer are remembered.
+pub const STREAM_CREDIT_MESSAGES: u32 = 1_024;
+/// Bytes that may be unconfirmed on one publish stream; one batch always may.
+pub const STREAM_CREDIT_BYTES: u64 = 8 << 20;
+/// Messages that a read of a stream returns by default.
+pub const READ_MESSAGES_DEFAULT: u32 = 100;
+/// The most messages that a read of a stream may ask for.
+pub const READ_MESSAGES_MAX: u32 = 1_000;
+
+/// How long a stream's message may wait for its share of the budget before its client is told to pause.
+pub(crate) const FLOW_PATIENCE: Duration = Duration::from_millis(100);
+/// How often the pause notice to a client is repeated while the pause lasts.
+pub(crate) const FLOW_AGAIN: Duration = Duration::from_secs(1);
+/// Settlement frames of one stream that wait for their commit; no further frame is read until one
+/// is answered.
+pub(crate) const SETTLEMENTS_WAITING_MAX: usize = 32;
+/// How long to wait for the last settlements of a client that has disconnected.
+pub(crate) const FAREWELL_MAX: Duration = Duration::from_secs(2);
+/// How long a consume stream of a node that stops tries to give back what it has not sent.
+pub(crate) const LEAVE_WAIT_MAX: Duration = Duration::from_secs(3);
+/// How long a consumer or publisher waits for the log, when it opens and for each settlement or change of credit.
+pub(crate) const STREAM_COMMAND_WAIT_MAX: Duration = Duration::from_secs(30);
+
 /// Runs of deliveries that one connection may have unsettled; above any prefetch.
 pub const UNSETTLED_RUNS_MAX: usize = 2 * core::PREFETCH_MAX as usize;
 /// Runs of settled deliveries that a connection remembers, so that a repeated ack is answered exactly.
@@ -84,13 +121,15 @@ pub const PASSWORDS_OF_HOST_MAX: usize = 16;
 /// After this many wrong passwords for one name, a host must pause: for a second, and twice as long after each further one.
 pub const WRONG_PASSWORDS_FREE: u32 = 5;
 /// The longest such pause.
-pub const WRONG_PASSWORD_PAUSE_MAX: std::time::Duration = std::time::Duration::from_secs(60);
+pub const WRONG_PASSWORD_PAUSE_MAX: Duration = Duration::from_secs(60);
 /// The maximum lifetime of a token that users create for themselves.
 pub const OWN_TOKEN_MS_MAX: u64 = 30 * 24 * 60 * 60 * 1_000;
 /// Items of each list in a node's report on logins.
 pub const ACTIVITY_ITEMS_MAX: usize = 1_000;
 
 const _: () = {
+    assert!(core::PUBLISH_MESSAGES_MAX <= STREAM_CREDIT_MESSAGES as usize);
+    assert!(PREFETCH_DEFAULT <= core::PREFETCH_MAX);
     assert!(PASSWORD_HASHES_MAX <= PASSWORDS_OF_HOST_MAX);
     assert!(PASSWORDS_OF_HOST_MAX < PASSWORDS_WAITING_MAX);
     assert!(BODY_BYTES_DEFAULT <= BATCH_BYTES_DEFAULT);

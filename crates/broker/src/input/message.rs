@@ -19,30 +19,30 @@ use super::limits;
 use super::timing::timing;
 use super::trace::{Trace, is_trace_key};
 
-/// A message to be stored.
+/// A checked message that is ready to be stored.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NewMessage {
     /// The exchange; empty is the default one.
-    pub exchange: String,
+    pub(crate) exchange: String,
     /// On the default exchange the queue's name.
-    pub routing_key: String,
+    pub(crate) routing_key: String,
     /// Refuse it when it reaches no queue.
-    pub mandatory: bool,
+    pub(crate) mandatory: bool,
     /// A higher priority is granted first; `message` has the same value.
-    pub priority: u8,
+    pub(crate) priority: u8,
     /// When it is ready, and for how long; `message` says the same.
-    pub timing: Timing,
+    pub(crate) timing: Timing,
     /// The hash of the `group_key` in `message`.
-    pub key: Option<KeyHash>,
+    pub(crate) key: Option<KeyHash>,
     /// The hash of its `deduplication_id`.
-    pub deduplication_id: Option<DeduplicationHash>,
+    pub(crate) deduplication_id: Option<DeduplicationHash>,
     /// The encoded `store.v1.Message`.
-    pub message: Bytes,
+    pub(crate) message: Bytes,
     /// The encoded message as the client gave it, where `message` holds more.
-    pub given: Option<Bytes>,
+    pub(crate) given: Option<Bytes>,
     /// What a retry must repeat, where that is less than what the client gave: the message without its trace. It is
     /// encoded only where a retry is to be known.
-    pub essence: Option<v1::Message>,
+    pub(crate) essence: Option<v1::Message>,
 }
 
 impl NewMessage {
@@ -94,6 +94,18 @@ impl NewMessage {
             given,
             essence,
         })
+    }
+
+    /// The exchange that it is published to.
+    #[must_use]
+    pub fn exchange(&self) -> &str {
+        &self.exchange
+    }
+
+    /// The bytes that are stored.
+    #[must_use]
+    pub fn encoded(&self) -> &Bytes {
+        &self.message
     }
 }
 

@@ -11,5 +11,6 @@ pub(crate) mod message;
 pub(crate) mod namespace;
 pub mod queue_settings;
 pub(crate) mod search_text;
+pub(crate) mod settlement;
 pub(crate) mod timing;
 pub(crate) mod trace;

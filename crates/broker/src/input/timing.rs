@@ -13,14 +13,7 @@ pub(crate) fn timing(properties: Option<&v1::Properties>) -> Result<Timing, Prob
     let Some(properties) = properties else {
         return Ok(Timing::default());
     };
-    let ttl = properties.ttl.as_ref().map(|ttl| {
-        let span = (ttl.seconds, ttl.nanos);
-        millis(span, 1..=TTL_MS_MAX, "properties.ttl")
-    });
-    let delay = properties.delay.as_ref().map(|delay| {
-        let span = (delay.seconds, delay.nanos);
-        millis(span, 0..=DELAY_MS_MAX, "properties.delay")
-    });
+    let (ttl, delay) = (properties.ttl.as_ref(), properties.delay.as_ref());
     let deliver_at = properties.deliver_at.as_ref().map(|at| {
         let field = "properties.deliver_at";
         if delay.is_some() {
@@ -32,8 +25,8 @@ pub(crate) fn timing(properties: Option<&v1::Properties>) -> Result<Timing, Prob
         wall_time((at.seconds, at.nanos), field)
     });
     Ok(Timing {
-        ttl_ms: ttl.transpose()?,
-        delay_ms: delay.transpose()?.unwrap_or_default(),
+        ttl_ms: millis(ttl, 1..=TTL_MS_MAX, "properties.ttl")?,
+        delay_ms: millis(delay, 0..=DELAY_MS_MAX, "properties.delay")?.unwrap_or_default(),
         deliver_at: deliver_at.transpose()?,
     })
 }

@@ -1,4 +1,4 @@
-//! Publishing: a batch in one call (`publish`), or message by message on a stream (`pipeline`). `producers` opens the idempotent producers
+//! Publishing: a batch in one call (`publish`), or message by message on a stream (`publisher`, on top of `pipeline`). `producers` opens the idempotent producers
 //! that both may use. `transact` publishes a batch together with settlements. `targets` checks the right to publish.
 //!
 //! Start at `publish`, which also makes the command for the stream.
@@ -6,5 +6,6 @@
 pub(crate) mod pipeline;
 pub(crate) mod producers;
 pub(crate) mod publish;
+pub(crate) mod publisher;
 mod targets;
 pub(crate) mod transact;

@@ -16,10 +16,8 @@ use tokio::task::unconstrained;
 use tokio::time::Instant;
 
 use super::publish::{self, KnownBy, Producer, Published, Publishing};
-use super::targets::{self, StreamRights};
-use crate::broker::Broker;
+use super::targets;
 use crate::broker::on_behalf::OnBehalf;
-use crate::input::batch::BatchPart;
 use crate::input::message::NewMessage;
 use crate::input::namespace::namespace_or_default;
 use crate::log::Log;
@@ -27,8 +25,6 @@ use crate::log::route::Urgency;
 use crate::log::submit::Attempt;
 use crate::runtime::in_flight::InFlight;
 
-/// The maximum of unconfirmed messages on one stream; also how many messages of an idempotent producer are remembered.
-pub const UNCONFIRMED_MAX: usize = 1_024;
 /// How long one attempt may stay without an outcome.
 const ATTEMPT_MAX: Duration = Duration::from_secs(30);
 /// The timeout of an attempt whose frame can be resent without harm. If the connection to a leader broke
@@ -39,9 +35,8 @@ const ATTEMPT_IDEMPOTENT_MAX: Duration = Duration::from_secs(5);
 /// it ends it; what was sent may still be stored.
 pub struct Pipeline {
     log: Arc<Log>,
-    on_behalf: OnBehalf,
-    rights: StreamRights,
-    namespace: String,
+    pub(super) broker: OnBehalf,
+    pub(super) namespace: String,
     producer: Option<Producer>,
     /// Number of the window's first frame.
     first_id: u64,
@@ -53,17 +48,6 @@ pub struct Pipeline {
     recovering: bool,
     /// The pause before lost frames are resent.
     pause: Option<BoxFuture<'static, ()>>,
-}
-
-/// What became of one frame. Frames are confirmed in the order in which they were sent.
-#[derive(Debug)]
-pub struct Confirm {
-    /// Sequence of its first message.
-    pub first_sequence: u64,
-    /// How many messages it had.
-    pub count: u32,
-    /// What became of each, or why that is not known.
-    pub result: Result<Published, Problem>,
 }
 
 /// A frame on its way.
@@ -89,22 +73,21 @@ enum FrameState {
     Done(Result<Published, Problem>),
 }
 
-impl OnBehalf {
+impl Pipeline {
     /// Opens a publishing stream.
     ///
     /// # Errors
     /// The caller may publish nothing in the namespace.
-    pub async fn publish_stream(
-        &self,
+    pub async fn open(
+        broker: &OnBehalf,
         namespace: &str,
         producer: Option<Producer>,
-    ) -> Result<Pipeline, Problem> {
-        let (caller, namespace) = (self.caller(), namespace_or_default(namespace));
+    ) -> Result<Self, Problem> {
+        let (caller, namespace) = (broker.caller(), namespace_or_default(namespace));
         caller.require_somewhere(Right::Publish, namespace).await?;
-        Ok(Pipeline {
-            log: Arc::clone(self.log()),
-            on_behalf: self.clone(),
-            rights: StreamRights::new(caller, namespace),
+        Ok(Self {
+            log: Arc::clone(broker.log()),
+            broker: broker.clone(),
             namespace: namespace.to_owned(),
             producer,
             first_id: 0,
@@ -115,38 +98,25 @@ impl OnBehalf {
             pause: None,
         })
     }
-}
 
-impl Broker {
-    /// Returns a stream's message if all nodes understand it. A stream does not wait for that: later messages would overtake.
+    /// Returns a message if all nodes understand it. A stream does not wait for that: later messages would overtake.
     ///
     /// # Errors
     /// `NOT_YET`: the cluster is being upgraded. It is to be delivered at a time that is too far away.
     pub fn understood(&self, message: NewMessage) -> Result<NewMessage, Problem> {
-        self.check_deliver_at(&message)?;
-        self.log().check_message(&message).map(|()| message)
-    }
-}
-
-impl Pipeline {
-    /// Splits each message that the user may not publish off into a wrong part of its own. Waits only before it refuses one.
-    ///
-    /// # Errors
-    /// `NO_LEADER`: this node cannot tell whether a right has just been given.
-    pub async fn allowed(&mut self, parts: Vec<BatchPart>) -> Result<Vec<BatchPart>, Problem> {
-        self.rights.sort_out(parts).await
+        self.broker.check_deliver_at(&message)?;
+        self.log.check_message(&message).map(|()| message)
     }
 
     /// Resolves when the user may publish nothing in the namespace any more. What was sent before is still confirmed by [`Self::next`].
     pub fn revoked(&self) -> impl Future<Output = Problem> + Send + use<> {
-        targets::all_lost(self.on_behalf.caller().clone(), self.namespace.clone())
+        targets::all_lost(self.broker.caller().clone(), self.namespace.clone())
     }
 
-    /// Puts messages that [`Self::allowed`] has let through behind those that were sent. The caller sees to it that at most
-    /// [`UNCONFIRMED_MAX`] messages are unconfirmed.
+    /// Puts messages behind those that were sent. The caller has checked the right to publish them, and the credit.
     pub fn send(&mut self, first_sequence: u64, messages: Vec<NewMessage>) {
         let count = u32::try_from(messages.len()).unwrap_or(u32::MAX);
-        let caller = self.on_behalf.caller();
+        let caller = self.broker.caller();
         let known_by = |producer| (KnownBy::Sequence(producer, first_sequence), caller);
         let publishing = Publishing {
             known_by: self.producer.map(known_by),
@@ -175,8 +145,8 @@ impl Pipeline {
         });
     }
 
-    /// The next confirm; `None`: nothing is unconfirmed. Cancel safe.
-    pub async fn next(&mut self) -> Option<Confirm> {
+    /// The outcome of the oldest unconfirmed frame; `None`: nothing is unconfirmed. Cancel safe.
+    pub async fn next(&mut self) -> Option<Result<Published, Problem>> {
         loop {
             if let Some(confirm) = self.confirm() {
                 return Some(confirm);
@@ -190,12 +160,6 @@ impl Pipeline {
                 return None;
             }
         }
-    }
-
-    /// Why one of its messages was refused, in a client's words.
-    #[must_use]
-    pub fn refusal(&self, rejection: &Rejection) -> Problem {
-        self.on_behalf.refusal_for(&self.namespace, rejection)
     }
 
     fn attempt(&self, id: u64, frame: &Arc<Frame>) {
@@ -270,7 +234,7 @@ impl Pipeline {
     }
 
     /// What is known of the window's first frame.
-    fn confirm(&mut self) -> Option<Confirm> {
+    fn confirm(&mut self) -> Option<Result<Published, Problem>> {
         let sent = self.window.front_mut()?;
         let FrameState::Done(result) = &sent.state else {
             return None;
@@ -291,11 +255,7 @@ impl Pipeline {
         self.first_id += 1;
         let end = sent.first_sequence + u64::from(sent.count);
         self.next_sequence = (!gap).then_some(end);
-        Some(Confirm {
-            first_sequence: sent.first_sequence,
-            count: sent.count,
-            result,
-        })
+        Some(result)
     }
 }
 

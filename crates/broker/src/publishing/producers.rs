@@ -4,12 +4,14 @@ use ticketrail_core::command::{DeleteProducer, OpenProducer, ProducerPast};
 use ticketrail_core::view::NamedProducer;
 use ticketrail_core::{Command, Outcome, ProducerId, Rejection, Right, State};
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
 use tokio::time::Instant;
 
 use super::publish::Producer;
 use crate::access::On;
 use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::{Written, done};
+use crate::input::check;
 use crate::input::namespace::namespace_or_default;
 
 impl OnBehalf {
@@ -20,12 +22,16 @@ impl OnBehalf {
     /// user's, and the caller may not operate everything in the namespace.
     pub async fn open_producer(
         &self,
-        namespace: &str,
-        name: Option<String>,
-        expected: Option<ProducerPast>,
+        request: v1::OpenProducerRequest,
         deadline: Instant,
     ) -> Result<Written<(Producer, u64)>, Problem> {
-        let namespace = namespace_or_default(namespace).to_owned();
+        check::namespace(&request.namespace)?;
+        let name = Some(request.name).filter(|name| !name.is_empty());
+        if let Some(name) = &name {
+            check::new_name(name, "name")?;
+        }
+        let expected = expectation(request.expected, name.is_some())?;
+        let namespace = namespace_or_default(&request.namespace).to_owned();
         let caller = self.caller();
         caller.require_somewhere(Right::Publish, &namespace).await?;
         let may_take_over = caller.may_everywhere(Right::Operate, &namespace);
@@ -86,6 +92,8 @@ impl OnBehalf {
         name: String,
         deadline: Instant,
     ) -> Result<Written<()>, Problem> {
+        check::namespace(namespace)?;
+        check::name(&name, "name")?;
         let (caller, namespace) = (self.caller(), namespace_or_default(namespace));
         let operates = caller.may_everywhere(Right::Operate, namespace);
         if operates || !self.owns_producer(namespace, &name, deadline).await? {
@@ -123,5 +131,24 @@ impl OnBehalf {
             }
             (false, None) => Err(Problem::namespace_not_found(namespace)),
         }
+    }
+}
+
+/// What is expected of a producer's name.
+fn expectation(expected: i32, has_name: bool) -> Result<Option<ProducerPast>, Problem> {
+    use v1::ProducerExpectation as Wire;
+    let field = "expected";
+    let expected = match Wire::try_from(expected) {
+        Ok(Wire::Unspecified) => return Ok(None),
+        Ok(Wire::New) => ProducerPast::New,
+        Ok(Wire::Known) => ProducerPast::Known,
+        Err(_) => {
+            let must = format!("NEW, KNOWN or unset, it is {expected}");
+            return Err(Problem::invalid_field(field, must));
+        }
+    };
+    match has_name {
+        true => Ok(Some(expected)),
+        false => Err(Problem::invalid_field(field, "unset without a `name`")),
     }
 }

@@ -10,6 +10,7 @@ use ticketrail_core::version::LASTING_NAMES;
 use ticketrail_core::{Command, Outcome, Position, ProducerId, UserId, WallTime};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::encode_message;
+use ticketrail_proto::v1;
 use tokio::time::{Instant, timeout_at};
 use xxhash_rust::xxh3::Xxh3;
 
@@ -17,10 +18,12 @@ use super::targets;
 use crate::access::Caller;
 use crate::broker::Broker;
 use crate::broker::on_behalf::OnBehalf;
+use crate::input::batch::MessageLimits;
 use crate::input::hashes::hash_of_user;
 use crate::input::message::NewMessage;
 use crate::input::namespace::namespace_or_default;
 use crate::input::timing::check_ahead;
+use crate::input::{check, limits};
 use crate::log::submit::unexpected;
 
 /// An open idempotent producer.
@@ -32,13 +35,78 @@ pub struct Producer {
     pub epoch: u32,
 }
 
+impl Producer {
+    pub(super) fn new(id: &[u8], epoch: u32) -> Result<Self, Problem> {
+        let id = check::producer_id(id, "producer_id")?;
+        match epoch {
+            0 => Err(Self::wrong_epoch()),
+            _ => Ok(Self { id, epoch }),
+        }
+    }
+
+    pub(super) fn wrong_epoch() -> Problem {
+        Problem::invalid_field("epoch", "the epoch that OpenProducer gave")
+    }
+}
+
+/// A checked batch that is stored whole or not at all.
+#[derive(Clone, Debug)]
+pub struct PublishBatch<'a> {
+    namespace: &'a str,
+    known_by: Option<KnownBy<'a>>,
+    messages: Vec<NewMessage>,
+}
+
+impl<'a> PublishBatch<'a> {
+    /// Checks the fields of a [`v1::PublishRequest`]. With a producer or a request id, the batch may be repeated.
+    ///
+    /// # Errors
+    /// The first field or message that is invalid.
+    pub fn new(
+        namespace: &'a str,
+        producer: Option<&v1::ProducerSequence>,
+        request_id: &'a str,
+        items: impl ExactSizeIterator<Item = Result<NewMessage, Problem>>,
+        limits: &MessageLimits,
+    ) -> Result<Self, Problem> {
+        check::namespace(namespace)?;
+        Ok(Self {
+            namespace,
+            known_by: KnownBy::new(producer, request_id)?,
+            messages: limits.batch(items)?,
+        })
+    }
+}
+
 /// How a repeated publish is recognised.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum KnownBy<'a> {
+pub(crate) enum KnownBy<'a> {
     /// A producer, and the sequence of the first message.
     Sequence(Producer, u64),
     /// A name that its client gave it.
     Request(&'a str),
+}
+
+impl<'a> KnownBy<'a> {
+    fn new(sequence: Option<&v1::ProducerSequence>, id: &'a str) -> Result<Option<Self>, Problem> {
+        check::at_most(id.len(), limits::REQUEST_ID_BYTES_MAX, "request_id")?;
+        let Some(sequence) = sequence else {
+            return Ok((!id.is_empty()).then_some(Self::Request(id)));
+        };
+        if !id.is_empty() {
+            let must = "empty together with `producer`: one of the two makes the call idempotent";
+            return Err(Problem::invalid_field("request_id", must));
+        }
+        let producer = Producer::new(&sequence.producer_id, sequence.epoch);
+        let producer = producer.map_err(|problem| problem.inside("producer"))?;
+        match sequence.first_sequence {
+            0 => Err(Problem::invalid_field(
+                "producer.first_sequence",
+                "1 or more",
+            )),
+            first => Ok(Some(Self::Sequence(producer, first))),
+        }
+    }
 }
 
 /// How long a batch waits for the one before it, where its producer sent both at once.
@@ -66,11 +134,10 @@ impl OnBehalf {
     /// outcome unknown. A refused item is not an error but in [`Published::refused`].
     pub async fn publish(
         &self,
-        namespace: &str,
-        known_by: Option<KnownBy<'_>>,
-        messages: Vec<NewMessage>,
+        batch: PublishBatch<'_>,
         deadline: Instant,
     ) -> Result<Published, Problem> {
+        let (namespace, known_by, messages) = (batch.namespace, batch.known_by, batch.messages);
         targets::require_all(self.caller(), namespace, &messages).await?;
         self.check_batch(&messages)?;
         let atomic = Publishing {
@@ -349,7 +416,6 @@ pub(crate) fn published(position: Position, outcome: Outcome) -> Result<Publishe
 #[cfg(test)]
 mod tests {
     use ticketrail_core::command::Timing;
-    use ticketrail_proto::v1;
 
     use super::*;
 
@@ -455,5 +521,46 @@ mod tests {
         assert_eq!(runs, expected);
         assert_eq!(publish.runs[3].timing.delay_ms, 50);
         assert_eq!(bodies.len(), 6);
+    }
+
+    #[test]
+    fn a_producer_needs_all_its_parts() {
+        let good = v1::ProducerSequence {
+            producer_id: Bytes::copy_from_slice(&7_u128.to_be_bytes()),
+            epoch: 1,
+            first_sequence: 1,
+        };
+        assert!(KnownBy::new(Some(&good), "").is_ok());
+        for (bad, field) in [
+            (
+                v1::ProducerSequence {
+                    producer_id: Bytes::new(),
+                    ..good.clone()
+                },
+                "producer_id",
+            ),
+            (
+                v1::ProducerSequence {
+                    epoch: 0,
+                    ..good.clone()
+                },
+                "epoch",
+            ),
+            (
+                v1::ProducerSequence {
+                    first_sequence: 0,
+                    ..good
+                },
+                "first_sequence",
+            ),
+        ] {
+            let problem = KnownBy::new(Some(&bad), "").unwrap_err();
+            assert!(
+                problem
+                    .message()
+                    .starts_with(&format!("`producer.{field}`")),
+                "{problem}"
+            );
+        }
     }
 }

@@ -1,32 +1,109 @@
 //! A transaction: settlements and a batch of messages in one command, all or nothing.
 
+use std::collections::BTreeMap;
+
 use ticketrail_core::command::{PublishRequest, SettleKind, SettleRange, Transact};
+use ticketrail_core::limits::TRANSACTION_SETTLEMENTS_MAX;
 use ticketrail_core::outcome::SettleException;
 use ticketrail_core::{Command, Outcome, Rejection, SettleStatus};
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
 use tokio::time::Instant;
 use xxhash_rust::xxh3::Xxh3;
 
 use super::publish::{Published, Publishing, publish_of, publish_request};
 use super::targets;
 use crate::broker::on_behalf::OnBehalf;
+use crate::broker::settle::lease_of;
 use crate::consuming::reasons::FailureReasons;
+use crate::input::batch::MessageLimits;
+use crate::input::check;
+use crate::input::limits::REQUEST_ID_BYTES_MAX;
 use crate::input::message::NewMessage;
 use crate::input::namespace::namespace_or_default;
 use crate::log::route::Urgency;
 use crate::log::submit::unexpected;
 
-/// Settlements and messages that are committed together.
-#[derive(Clone, Debug, Default)]
-pub struct Transaction {
+/// Checked settlements and messages that are committed together.
+#[derive(Clone, Debug)]
+#[cfg_attr(test, derive(Default))]
+pub struct Transaction<'a> {
+    namespace: &'a str,
     /// The client's name for it, by which it is known again; empty: none.
-    pub request_id: String,
+    request_id: &'a str,
     /// A range of one lease for each settlement. None of them extends its lease, and no message is named twice.
-    pub settlements: Vec<SettleRange>,
-    /// The reasons that these name.
-    pub reasons: FailureReasons,
-    /// The messages to store.
-    pub messages: Vec<NewMessage>,
+    settlements: Vec<SettleRange>,
+    reasons: FailureReasons,
+    messages: Vec<NewMessage>,
+}
+
+impl<'a> Transaction<'a> {
+    /// Checks the fields of a [`v1::TransactRequest`] of the user of `broker`.
+    ///
+    /// # Errors
+    /// The first field, receipt or message that is invalid. A user who can settle nothing in the namespace is told that instead.
+    pub async fn new(
+        broker: &OnBehalf,
+        namespace: &'a str,
+        request_id: &'a str,
+        settlements: &[v1::SettleItem],
+        items: impl ExactSizeIterator<Item = Result<NewMessage, Problem>>,
+        limits: &MessageLimits,
+    ) -> Result<Self, Problem> {
+        check::namespace(namespace)?;
+        let namespace = namespace_or_default(namespace);
+        let mut reasons = FailureReasons::default();
+        let ranges = check::at_most(request_id.len(), REQUEST_ID_BYTES_MAX, "request_id")
+            .and_then(|()| leases(broker, namespace, settlements, &mut reasons));
+        if ranges.is_err() && !settlements.is_empty() {
+            broker.require_to_settle(namespace, "").await?;
+        }
+        let settlements = ranges?;
+        let messages = match (items.len(), settlements.len()) {
+            (0, 0) => return Err(Problem::invalid_field("settlements", "given, or `items`")),
+            (0, _) => Vec::new(),
+            _ => limits.batch(items)?,
+        };
+        Ok(Self {
+            namespace,
+            request_id,
+            settlements,
+            reasons,
+            messages,
+        })
+    }
+}
+
+/// Checks the settlements of a transaction, and returns the lease of each.
+fn leases(
+    broker: &OnBehalf,
+    namespace: &str,
+    items: &[v1::SettleItem],
+    reasons: &mut FailureReasons,
+) -> Result<Vec<SettleRange>, Problem> {
+    let count = items.len();
+    if count > TRANSACTION_SETTLEMENTS_MAX {
+        let must = format!("up to {TRANSACTION_SETTLEMENTS_MAX} settlements, it has {count}");
+        return Err(Problem::invalid_field("settlements", must));
+    }
+    let (mut ranges, mut places) = (Vec::with_capacity(count), BTreeMap::new());
+    for (place, item) in items.iter().enumerate() {
+        let wrong = |problem: Problem| problem.inside(&format!("settlements[{place}]"));
+        if let v1::SettleKind::Extend | v1::SettleKind::Unspecified = item.kind() {
+            let must = "ACK, NACK, REJECT or RELEASE in a transaction; extend a lease with Settle";
+            return Err(wrong(Problem::invalid_field("kind", must)));
+        }
+        let range =
+            lease_of(item, |receipt| broker.read_receipt(receipt), reasons).map_err(wrong)?;
+        if let Some(first) = places.insert((range.queue, range.first_offset), place) {
+            let must = format!("of another message than that of `settlements[{first}]`");
+            return Err(wrong(Problem::invalid_field("receipt", must)));
+        }
+        ranges.push(range);
+    }
+    // The state machine refuses a receipt of another namespace, too, but does not say which one it is.
+    broker.check_namespace(namespace, &ranges, "settlements")?;
+    Ok(ranges)
 }
 
 /// What became of a transaction.
@@ -57,10 +134,10 @@ impl OnBehalf {
     /// outcome unknown. A wrong settlement or message is not an error: see [`Transacted::is_refused`].
     pub async fn transact(
         &self,
-        namespace: &str,
-        transaction: Transaction,
+        transaction: Transaction<'_>,
         deadline: Instant,
     ) -> Result<Transacted, Problem> {
+        let namespace = transaction.namespace;
         self.require_leases(&transaction.settlements, deadline)
             .await?;
         targets::require_all(self.caller(), namespace, &transaction.messages).await?;
@@ -68,7 +145,6 @@ impl OnBehalf {
         if !transaction.messages.is_empty() {
             self.check_batch(&transaction.messages)?;
         }
-        let namespace = namespace_or_default(namespace);
         let request = request(self.caller().key(), namespace, &transaction);
         let publishing = Publishing {
             known_by: None,
@@ -149,12 +225,12 @@ fn not_settled(status: SettleStatus) -> Problem {
 fn request(
     user_key: Option<u128>,
     namespace: &str,
-    transaction: &Transaction,
+    transaction: &Transaction<'_>,
 ) -> Option<PublishRequest> {
     if transaction.request_id.is_empty() {
         return None;
     }
-    let (id, messages) = (&transaction.request_id, &transaction.messages);
+    let (id, messages) = (transaction.request_id, &transaction.messages);
     let PublishRequest { id, digest } = publish_request(user_key, namespace, id, messages);
     let mut hash = Xxh3::new();
     hash.update(&digest.to_le_bytes());
@@ -199,7 +275,7 @@ mod tests {
                 reason,
             };
             let transaction = Transaction {
-                request_id: request_id.to_owned(),
+                request_id,
                 settlements: vec![settlement],
                 ..Transaction::default()
             };

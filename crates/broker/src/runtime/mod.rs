@@ -1,6 +1,7 @@
 //! Time, randomness and tasks. The broker gets the wall clock and random numbers from its process, and spawns each task through
 //! [`Enclose`], so the simulator can replace all three.
 
+pub(crate) mod host;
 pub(crate) mod in_flight;
 pub(crate) mod when_woken;
 

@@ -2,9 +2,12 @@
 
 use ticketrail_core::{Offset, QueueId, Right, State, StreamPosition, StreamView, WallTime};
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
+use ticketrail_proto::v1::stream_position::Kind;
 use tokio::time::Instant;
 
 use crate::broker::on_behalf::OnBehalf;
+use crate::input::check;
 use crate::input::namespace::namespace_or_default;
 
 /// How far a time may be ahead, since a client's clock is not the cluster's. A later time is a mistake, such as a wrong zone.
@@ -79,6 +82,31 @@ fn is_ahead(time: WallTime, now: WallTime) -> bool {
 }
 
 impl Place {
+    /// A place in a stream, which must be given in `field`.
+    ///
+    /// # Errors
+    /// It is missing or invalid.
+    pub fn new(wire: Option<v1::StreamPosition>, field: &str) -> Result<Self, Problem> {
+        let not_true = |name| {
+            let must = "true, or another kind of position set instead";
+            Err(Problem::invalid_field(format!("{field}.{name}"), must))
+        };
+        match wire.and_then(|wire| wire.kind) {
+            Some(Kind::Earliest(true)) => Ok(Self::At(StreamPosition::Earliest)),
+            Some(Kind::Latest(true)) => Ok(Self::At(StreamPosition::Latest)),
+            Some(Kind::Earliest(false)) => not_true("earliest"),
+            Some(Kind::Latest(false)) => not_true("latest"),
+            Some(Kind::Offset(offset)) => Ok(Self::At(StreamPosition::Offset(Offset(offset)))),
+            Some(Kind::Time(at)) => {
+                check::wall_time((at.seconds, at.nanos), &format!("{field}.time")).map(Self::Time)
+            }
+            None => {
+                let must = "given, with one of `earliest`, `latest`, `offset` and `time`";
+                Err(Problem::invalid_field(field, must))
+            }
+        }
+    }
+
     /// Its position in a stream that is about to be created.
     pub(crate) fn in_new_stream(self, now: WallTime) -> Result<StreamPosition, Problem> {
         let what = match self {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ticketrail_core::{MessageState, Offset, Peeked, QueueId, Right, StreamPosition, StreamView};
 use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::v1;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep_until};
 
@@ -17,28 +18,53 @@ use crate::consuming::deliver::answer_bytes;
 use crate::contents::peek::PeekedMessage;
 use crate::contents::reader::{LOOK_MESSAGES, READ_BYTES_MAX, TURN_BYTES};
 use crate::hub::bell::Bell;
-use crate::input::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES};
+use crate::input::check;
+use crate::input::limits::{
+    ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES, READ_MESSAGES_DEFAULT, READ_MESSAGES_MAX,
+    RECEIVE_WAIT_MAX,
+};
 use crate::input::namespace::namespace_or_default;
 use crate::overload::Share;
 use crate::runtime::half_way;
 
-/// Asks for messages of a stream.
+/// A checked [`v1::ReadStreamRequest`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReadStream<'a> {
-    /// The stream's namespace; empty: the default one.
-    pub namespace: &'a str,
-    /// Its name.
-    pub stream: &'a str,
-    /// The incarnation that it must have.
-    pub incarnation: Option<QueueId>,
-    /// The id that it must have.
-    pub stream_id: Option<u64>,
-    /// Where to begin.
-    pub start: Place,
-    /// The maximum number of messages.
-    pub max_messages: usize,
-    /// How long to wait for the first one at the end of the stream.
-    pub wait: Duration,
+    namespace: &'a str,
+    stream: &'a str,
+    /// The incarnation that the stream must have.
+    incarnation: Option<QueueId>,
+    /// The id that the stream must have.
+    stream_id: Option<u64>,
+    start: Place,
+    max_messages: usize,
+    wait: Duration,
+}
+
+impl<'a> ReadStream<'a> {
+    /// Checks a request and fills in its defaults.
+    ///
+    /// # Errors
+    /// The first field that is invalid.
+    pub fn new(request: &'a v1::ReadStreamRequest) -> Result<Self, Problem> {
+        check::queue(&request.namespace, &request.stream, "stream")?;
+        let most = request.max_messages.unwrap_or(READ_MESSAGES_DEFAULT);
+        Ok(Self {
+            namespace: &request.namespace,
+            stream: &request.stream,
+            start: Place::new(request.start, "start")?,
+            max_messages: check::within(most, 1..=READ_MESSAGES_MAX, "max_messages")? as usize,
+            wait: check::duration(request.wait.as_ref(), RECEIVE_WAIT_MAX, "wait")?,
+            incarnation: (request.incarnation != 0).then_some(QueueId(request.incarnation)),
+            stream_id: stream_id(&request.stream_id)?,
+        })
+    }
+
+    /// How long the read waits for a message at the end of the stream.
+    #[must_use]
+    pub fn wait(&self) -> Duration {
+        self.wait
+    }
 }
 
 /// Messages of a stream that fit into one answer.
@@ -269,4 +295,16 @@ fn created_again(request: &ReadStream<'_>) -> Problem {
     Problem::new(Reason::QueueNotFound, message)
         .with("namespace", namespace)
         .with("queue", stream)
+}
+
+fn stream_id(text: &str) -> Result<Option<u64>, Problem> {
+    if text.is_empty() {
+        return Ok(None);
+    }
+    let id = u64::from_str_radix(text, 16)
+        .ok()
+        .filter(|_| text.len() == 16);
+    let must = "the 16 hexadecimal digits that an earlier read returned";
+    id.map(Some)
+        .ok_or_else(|| Problem::invalid_field("stream_id", must))
 }

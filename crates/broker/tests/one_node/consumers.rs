@@ -4,20 +4,24 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::FutureExt;
-use ticketrail_broker::{AttachmentEnd, AttachmentEvent, ConsumeRequest, Forward, Urgency};
+use ticketrail_broker::internals::{AttachmentEnd, AttachmentEvent, attach};
+use ticketrail_broker::{Forward, Urgency};
 use ticketrail_core::command::{AttachConsumer, SettleKind, SettleRange};
 use ticketrail_core::{Command, Grant, Owner, SessionId, State, UserId};
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::stored::encode_command;
+use ticketrail_proto::v1;
 use ticketrail_raft::{AppliedSink, Replaced};
 
-use crate::{BOOT, NODE, Node, ack, consume, delivered, eventually, messages, soon};
+use crate::{
+    BOOT, NODE, Node, ack, batch_of, consume, delivered, eventually, messages, soon, span,
+};
 
 #[tokio::test]
 async fn a_session_whose_stream_is_gone_does_not_stay_connected() {
     let node = Node::start().await;
     // This is the state after an outage in which the stream's detach command timed out.
-    let attach = Command::AttachConsumer(AttachConsumer {
+    let command = Command::AttachConsumer(AttachConsumer {
         exclusive: false,
         prefetch_bytes: None,
         priority: 0,
@@ -37,7 +41,7 @@ async fn a_session_whose_stream_is_gone_does_not_stay_connected() {
         user: UserId::ANONYMOUS,
     });
     let term = node.broker.leadership().borrow().term;
-    let command = encode_command(&attach, None, &[]);
+    let command = encode_command(&command, None, &[]);
     let forward = Forward {
         term,
         commands: vec![command],
@@ -45,7 +49,7 @@ async fn a_session_whose_stream_is_gone_does_not_stay_connected() {
     };
     node.broker.accept_forward(forward).unwrap();
     eventually("the session", async || node.sessions().pop()).await;
-    let held = node.broker.consume(consume(None, false), soon()).await;
+    let held = attach(&node.broker, consume(None, false), soon()).await;
     let held = held.unwrap();
     eventually("its end", async || {
         let sessions = node.sessions();
@@ -62,9 +66,7 @@ async fn a_session_whose_stream_is_gone_does_not_stay_connected() {
 async fn an_acknowledgement_that_may_wait_goes_with_what_comes_or_soon_alone() {
     let node = Node::start().await;
     node.publish(2).await;
-    let mut consumer = node
-        .broker
-        .consume(consume(None, false), soon())
+    let mut consumer = attach(&node.broker, consume(None, false), soon())
         .await
         .unwrap();
     let handle = consumer.handle.clone();
@@ -72,7 +74,7 @@ async fn an_acknowledgement_that_may_wait_goes_with_what_comes_or_soon_alone() {
         panic!("two messages are ready");
     };
     let settled = handle.settle(vec![ack(&held[0])], Urgency::WithOthers, soon());
-    let published = node.broker.publish("", None, messages(1), soon());
+    let published = node.broker.publish(batch_of(messages(1)), soon());
     let (settled, published) = tokio::join!(settled, published);
     assert_eq!(
         settled.unwrap().position.index,
@@ -89,7 +91,7 @@ async fn an_acknowledgement_that_may_wait_goes_with_what_comes_or_soon_alone() {
 async fn a_consumer_that_comes_late_is_not_handed_what_it_has_no_lease_on_any_more() {
     let node = Node::start().await;
     let request = consume(None, false);
-    let mut consumer = node.broker.consume(request, soon()).await.unwrap();
+    let mut consumer = attach(&node.broker, request, soon()).await.unwrap();
     node.publish(1).await;
     node.lease_expired().await;
     let first = loop {
@@ -107,11 +109,11 @@ async fn a_consumer_that_comes_late_is_not_handed_what_it_has_no_lease_on_any_mo
 async fn what_waits_for_a_slow_consumer_is_renewed_and_delivered_once() {
     let node = Node::start().await;
     node.publish(300).await;
-    let request = ConsumeRequest {
-        prefetch: 300,
+    let request = v1::ConsumeOpen {
+        prefetch: Some(300),
         ..consume(None, false)
     };
-    let mut consumer = node.broker.consume(request, soon()).await.unwrap();
+    let mut consumer = attach(&node.broker, request, soon()).await.unwrap();
     let AttachmentEvent::Deliveries(first) = consumer.next().await else {
         panic!("300 messages are ready");
     };
@@ -138,9 +140,7 @@ async fn what_waits_for_a_slow_consumer_is_renewed_and_delivered_once() {
 #[tokio::test]
 async fn what_an_auto_ack_consumer_acknowledged_is_delivered_though_calls_are_dropped() {
     let node = Node::start().await;
-    let mut consumer = node
-        .broker
-        .consume(consume(None, true), soon())
+    let mut consumer = attach(&node.broker, consume(None, true), soon())
         .await
         .unwrap();
     node.publish(5).await;
@@ -161,11 +161,11 @@ async fn what_an_auto_ack_consumer_acknowledged_is_delivered_though_calls_are_dr
 async fn neighbours_are_acknowledged_before_they_are_delivered_each_under_its_own_lease() {
     let node = Node::start().await;
     node.publish(2).await;
-    let request = |session, auto_ack| ConsumeRequest {
-        lease: Some(Duration::from_secs(600)),
+    let request = |session, auto_ack| v1::ConsumeOpen {
+        lease_duration: Some(span(600_000)),
         ..consume(session, auto_ack)
     };
-    let held = node.broker.consume(request(None, false), soon()).await;
+    let held = attach(&node.broker, request(None, false), soon()).await;
     let mut held = held.unwrap();
     let AttachmentEvent::Deliveries(batch) = held.next().await else {
         panic!("two messages are ready");
@@ -179,14 +179,11 @@ async fn neighbours_are_acknowledged_before_they_are_delivered_each_under_its_ow
         kind: SettleKind::Release { delay_ms: 0 },
         reason: None,
     };
-    let settled = node
-        .broker
-        .settle(vec![release], Urgency::Now, soon())
-        .await;
+    let settled = node.settle(vec![release]).await;
     assert!(settled.unwrap().exceptions.is_empty());
     assert_eq!(delivered(&mut held, 1).await, [0]);
     let session = Some(held.handle.session());
-    let taken_over = node.broker.consume(request(session, true), soon()).await;
+    let taken_over = attach(&node.broker, request(session, true), soon()).await;
     assert_eq!(delivered(&mut taken_over.unwrap(), 2).await, [1, 0]);
     assert_eq!(node.counts(), (2, 0));
     node.broker.shutdown().await;
@@ -198,7 +195,7 @@ async fn a_refused_attachment_leaves_nothing_behind() {
     let before = node.broker.replica().status().applied_index.unwrap();
     let mut request = consume(None, false);
     request.queue = "none".to_owned();
-    assert!(node.broker.consume(request, soon()).await.is_err());
+    assert!(attach(&node.broker, request, soon()).await.is_err());
     node.publish(1).await;
     let after = node.broker.replica().status().applied_index.unwrap();
     assert!(after - before <= 2, "the attachment and the publish");
@@ -209,11 +206,11 @@ async fn a_refused_attachment_leaves_nothing_behind() {
 #[tokio::test]
 async fn a_snapshot_has_what_a_session_holds_delivered_once() {
     let node = Node::start().await;
-    let request = ConsumeRequest {
-        lease: Some(Duration::from_secs(600)),
+    let request = v1::ConsumeOpen {
+        lease_duration: Some(span(600_000)),
         ..consume(None, false)
     };
-    let mut consumer = node.broker.consume(request, soon()).await.unwrap();
+    let mut consumer = attach(&node.broker, request, soon()).await.unwrap();
     node.publish(2).await;
     assert_eq!(delivered(&mut consumer, 2).await, [0, 1]);
 
@@ -222,7 +219,7 @@ async fn a_snapshot_has_what_a_session_holds_delivered_once() {
     node.ear.is_deaf.store(true, Ordering::Relaxed);
     let broker = node.broker.clone();
     let publishing =
-        tokio::spawn(async move { broker.publish("", None, messages(1), soon()).await });
+        tokio::spawn(async move { broker.publish(batch_of(messages(1)), soon()).await });
     eventually("the lease", async || (node.in_flight() == 4).then_some(())).await;
     node.install();
     let problem = publishing.await.unwrap().unwrap_err();
@@ -247,9 +244,7 @@ async fn a_snapshot_has_what_a_session_holds_delivered_once() {
 #[tokio::test]
 async fn what_is_given_back_unstarted_is_all_of_it_whatever_lies_between() {
     let node = Node::start().await;
-    let mut consumer = node
-        .broker
-        .consume(consume(None, false), soon())
+    let mut consumer = attach(&node.broker, consume(None, false), soon())
         .await
         .unwrap();
     let session = consumer.handle.session();
@@ -285,11 +280,11 @@ async fn what_is_given_back_unstarted_is_all_of_it_whatever_lies_between() {
 async fn a_large_message_is_delivered_alone() {
     let node = Node::start().await;
     node.publish_large([1, 1, 4_000_000, 1, 1]).await;
-    let request = ConsumeRequest {
-        lease: Some(Duration::from_secs(600)),
+    let request = v1::ConsumeOpen {
+        lease_duration: Some(span(600_000)),
         ..consume(None, false)
     };
-    let mut consumer = node.broker.consume(request, soon()).await.unwrap();
+    let mut consumer = attach(&node.broker, request, soon()).await.unwrap();
     let mut batches = Vec::new();
     while batches.iter().sum::<usize>() < 5 {
         match tokio::time::timeout_at(soon(), consumer.next()).await {

@@ -2,21 +2,21 @@
 
 use std::time::Duration;
 
-use ticketrail_broker::{
-    Delivery, MessageFilter, NewMessage, PeekFilter, ReceiveRequest, Trace, Urgency,
-};
-use ticketrail_core::command::{Holder, JobChange, SettleKind, SettleRange, Timing};
+use ticketrail_broker::internals::{self, Delivery};
+use ticketrail_broker::{ClientInfo, MessageFilter, NewMessage, PeekFilter, ReceiveRequest, Trace};
+use ticketrail_core::command::{Holder, JobChange, SettleKind, SettleRange};
 use ticketrail_core::view::QueueView;
 use ticketrail_core::{
     Binding, BindingRule, DeadLetter, DeathReason, Destination, ExchangeSettings, ExchangeType,
     JobId, JobRow, JobState, JobTask, MessageId, MessageState, Offset, OnReject, QueueChanges,
     QueueSettings, Rate, WallTime,
 };
+use ticketrail_proto::public;
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::header_value::Value;
 use tokio::time::Instant;
 
-use crate::{Node, ack, eventually, messages, receive_one, soon};
+use crate::{Node, ack, batch_of, eventually, in_an_hour, receive_one, soon, with_properties};
 
 pub(crate) const ALL: JobTask = JobTask::Redrive { to: None };
 
@@ -77,20 +77,22 @@ impl Node {
     /// Has a consumer of `q` reject these messages.
     pub(crate) async fn reject(&self, messages: Vec<NewMessage>) {
         for some in messages.chunks(1_000) {
-            let published = self.broker.publish("", None, some.to_vec(), soon()).await;
+            let published = self.broker.publish(batch_of(some.to_vec()), soon()).await;
             assert!(published.unwrap().refused.is_empty());
-            let request = ReceiveRequest {
-                max_messages: 1_000,
+            let request = v1::ReceiveRequest {
+                max_messages: Some(1_000),
                 ..receive_one()
             };
-            let (_, received) = self.broker.receive(request, soon()).await.unwrap();
+            let (_, received) = internals::lease(&self.broker, request, soon())
+                .await
+                .unwrap();
             assert_eq!(received.len(), some.len());
             let reject = |delivery: &Delivery| SettleRange {
                 kind: SettleKind::Reject,
                 ..ack(delivery)
             };
             let rejected = received.iter().map(reject).collect();
-            let settled = self.broker.settle(rejected, Urgency::Now, soon()).await;
+            let settled = self.settle(rejected).await;
             assert!(settled.unwrap().exceptions.is_empty());
         }
     }
@@ -336,12 +338,16 @@ async fn leases_that_nobody_will_settle_are_seen_and_ended() {
     let node = Node::start().await;
     node.publish(3).await;
     let client = Some("10.0.0.7:4711".parse().unwrap());
-    let request = ReceiveRequest {
-        max_messages: 2,
-        attempt: b"script".to_vec(),
-        client,
+    let request = v1::ReceiveRequest {
+        max_messages: Some(2),
+        receive_attempt_id: "script".to_owned(),
         ..receive_one()
     };
+    let from = ClientInfo {
+        address: client,
+        ..ClientInfo::default()
+    };
+    let request = ReceiveRequest::new(&request, from).unwrap();
     node.broker.receive(request, soon()).await.unwrap();
     let seen = node.broker.lease_holders("", "q", soon()).await.unwrap();
     let script = Some(Holder::Attempt(b"script".to_vec()));
@@ -358,14 +364,8 @@ async fn leases_that_nobody_will_settle_are_seen_and_ended() {
 #[tokio::test]
 async fn a_message_that_waits_for_its_time_can_be_cancelled_once() {
     let node = Node::start().await;
-    let later = NewMessage {
-        timing: Timing {
-            delay_ms: 3_600_000,
-            ..Timing::default()
-        },
-        ..messages(1).remove(0)
-    };
-    let published = node.broker.publish("", None, vec![later.clone()], soon());
+    let later = in_an_hour();
+    let published = node.broker.publish(batch_of(vec![later]), soon());
     let id = published.await.unwrap().accepted[0].first_message_id;
     assert_eq!(node.see("q", |queue| queue.delayed), 1);
     let cancel = async || {
@@ -375,14 +375,11 @@ async fn a_message_that_waits_for_its_time_can_be_cancelled_once() {
     assert_eq!(cancel().await, Vec::<MessageId>::new());
     assert_eq!(cancel().await, [id]);
     // The clock of this cluster stands at the first second of 1970.
-    let far = NewMessage {
-        timing: Timing {
-            deliver_at: Some(WallTime(u64::MAX)),
-            ..Timing::default()
-        },
-        ..later
-    };
-    let refused = node.broker.publish("", None, vec![far], soon()).await;
+    let far = with_properties(v1::Properties {
+        deliver_at: Some(public::timestamp(WallTime(u64::MAX))),
+        ..Default::default()
+    });
+    let refused = node.broker.publish(batch_of(vec![far]), soon()).await;
     let refused = refused.unwrap_err();
     let named = "`items[0].message.properties.deliver_at` must be";
     assert!(refused.message().starts_with(named), "{refused}");

@@ -7,6 +7,7 @@ mod letters;
 mod many;
 mod parts;
 mod permissions;
+mod protocol;
 mod publishing;
 mod queues;
 mod receiving;
@@ -24,15 +25,21 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use tempfile::TempDir;
-use ticketrail_broker::{
-    AdmissionConfig, Attachment, AttachmentEvent, Broker, BrokerConfig, ConsumeRequest, Delivery,
-    Forward, Link, LinkError, NewMessage, OnBehalf, ReceiveRequest,
+use ticketrail_broker::internals::{
+    Attachment, AttachmentEvent, Delivery, FailureReasons, Settled, settle_leases,
 };
-use ticketrail_core::command::{SettleKind, SettleRange, Timing};
+use ticketrail_broker::limits::RECEIVE_WAIT_MAX;
+use ticketrail_broker::{
+    AdmissionConfig, Broker, BrokerConfig, Forward, Link, LinkError, MessageLimits, NewMessage,
+    OnBehalf, Problem, PublishBatch, Trace, Urgency,
+};
+use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_core::view::SessionView;
 use ticketrail_core::{
     BootId, Command, DiskId, NodeId, QueueSettings, STATE_VERSION, SessionId, State, limits,
 };
+use ticketrail_proto::public::duration_to_proto;
+use ticketrail_proto::v1;
 use ticketrail_raft::{
     AppliedEntry, AppliedSink, Folders, PeerAddress, PeerRequest, PeerResponse, Replaced, Replica,
     ReplicaConfig, Transport, TransportError,
@@ -44,6 +51,8 @@ const NODE: NodeId = NodeId(1);
 const BOOT: BootId = BootId(5);
 /// Longest wait for what must come.
 const PATIENCE: Duration = Duration::from_secs(60);
+/// The longest wait that a long poll may ask for.
+const WAIT_MS_MAX: u64 = RECEIVE_WAIT_MAX.as_millis() as u64;
 
 struct Alone;
 
@@ -194,18 +203,20 @@ impl Node {
     }
 
     async fn publish(&self, count: usize) {
-        let published = self.broker.publish("", None, messages(count), soon()).await;
+        let published = self.broker.publish(batch_of(messages(count)), soon()).await;
         assert!(published.unwrap().refused.is_empty());
+    }
+
+    async fn settle(&self, ranges: Vec<SettleRange>) -> Result<Settled, Problem> {
+        let reasons = FailureReasons::default();
+        settle_leases(&self.broker, ranges, &reasons, Urgency::Now, soon()).await
     }
 
     /// Publishes messages of these sizes, one after the other.
     async fn publish_large(&self, sizes: impl IntoIterator<Item = usize>) {
         for bytes in sizes {
-            let message = NewMessage {
-                message: Bytes::from(vec![0; bytes]),
-                ..messages(1).remove(0)
-            };
-            let published = self.broker.publish("", None, vec![message], soon());
+            let message = with_body(vec![0; bytes].into());
+            let published = self.broker.publish(batch_of(vec![message]), soon());
             assert!(published.await.unwrap().refused.is_empty());
         }
     }
@@ -266,20 +277,57 @@ impl Node {
     }
 }
 
-fn messages(count: usize) -> Vec<NewMessage> {
-    let message = NewMessage {
-        exchange: String::new(),
-        routing_key: "q".to_owned(),
-        mandatory: true,
-        priority: limits::PRIORITY_DEFAULT,
-        timing: Timing::default(),
-        message: Bytes::from_static(b"x"),
-        key: None,
-        deduplication_id: None,
-        given: None,
-        essence: None,
+fn checked(exchange: &str, key: &str, message: &v1::Message) -> NewMessage {
+    let (exchange, key) = (exchange.to_owned(), key.to_owned());
+    NewMessage::new(exchange, key, true, message, &Trace::default(), usize::MAX).unwrap()
+}
+
+fn with_body(body: Bytes) -> NewMessage {
+    let message = v1::Message {
+        body,
+        ..Default::default()
     };
-    vec![message; count]
+    checked("", "q", &message)
+}
+
+fn with_properties(properties: v1::Properties) -> NewMessage {
+    let message = v1::Message {
+        properties: Some(properties),
+        ..Default::default()
+    };
+    checked("", "q", &message)
+}
+
+fn in_an_hour() -> NewMessage {
+    with_properties(v1::Properties {
+        delay: Some(span(3_600_000)),
+        ..Default::default()
+    })
+}
+
+fn messages(count: usize) -> Vec<NewMessage> {
+    vec![with_body(Bytes::from_static(b"x")); count]
+}
+
+fn batch_of(messages: Vec<NewMessage>) -> PublishBatch<'static> {
+    repeatable(None, "", messages)
+}
+
+fn repeatable<'a>(
+    producer: Option<&v1::ProducerSequence>,
+    request_id: &'a str,
+    messages: Vec<NewMessage>,
+) -> PublishBatch<'a> {
+    let limits = MessageLimits {
+        batch_messages_max: limits::PUBLISH_MESSAGES_MAX,
+        ..MessageLimits::default()
+    };
+    let items = messages.into_iter().map(Ok);
+    PublishBatch::new("", producer, request_id, items, &limits).unwrap()
+}
+
+fn span(ms: u64) -> prost_types::Duration {
+    duration_to_proto(Duration::from_millis(ms))
 }
 
 /// The offsets of the next `count` deliveries.
@@ -322,37 +370,24 @@ async fn eventually<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> 
     }
 }
 
-fn consume(session: Option<SessionId>, auto_ack: bool) -> ConsumeRequest {
-    ConsumeRequest {
-        namespace: String::new(),
+fn consume(session: Option<SessionId>, auto_ack: bool) -> v1::ConsumeOpen {
+    v1::ConsumeOpen {
         queue: "q".to_owned(),
-        prefetch: 10,
-        prefetch_bytes: None,
-        priority: 0,
-        lease: None,
-        session,
+        prefetch: Some(10),
+        session_id: session
+            .map(|id| id.0.to_be_bytes().to_vec().into())
+            .unwrap_or_default(),
         auto_ack,
-        client: None,
-        consumer_name: String::new(),
-        program: String::new(),
-        exclusive: false,
-        key_prefetch: 1,
+        ..Default::default()
     }
 }
 
 /// A request for one message with a long lease, which its client cannot repeat.
-fn receive_one() -> ReceiveRequest {
-    ReceiveRequest {
-        namespace: String::new(),
+fn receive_one() -> v1::ReceiveRequest {
+    v1::ReceiveRequest {
         queue: "q".to_owned(),
-        max_messages: 1,
-        wait: Duration::ZERO,
-        batch_wait: Duration::ZERO,
-        lease: Some(Duration::from_secs(600)),
-        attempt: Vec::new(),
-        client: None,
-        consumer_name: String::new(),
-        program: String::new(),
-        key_prefetch: 1,
+        max_messages: Some(1),
+        lease_duration: Some(span(600_000)),
+        ..Default::default()
     }
 }

@@ -3,9 +3,10 @@
 use std::sync::atomic::Ordering;
 
 use futures::future::{join_all, try_join_all};
+use ticketrail_broker::internals;
 use ticketrail_broker::limits::ANSWER_BYTES_MAX;
-use ticketrail_broker::{MessageFilter, NewMessage, PeekFilter, ReceiveRequest, Urgency};
-use ticketrail_core::command::{SettleKind, SettleRange, Timing};
+use ticketrail_broker::{MessageFilter, PeekFilter};
+use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_core::{
     DeadLetter, ExchangeSettings, ExchangeType, JobTask, MessageId, MessageState, Offset, Overflow,
     Peeked, QueueChanges, QueueSettings,
@@ -14,7 +15,7 @@ use ticketrail_proto::v1;
 use ticketrail_proto::v1::header_value::Value;
 
 use crate::letters::{ALL, bind, halved, header};
-use crate::{Node, ack, messages, receive_one, soon};
+use crate::{Node, ack, batch_of, in_an_hour, messages, receive_one, soon};
 
 impl Node {
     /// The messages of a queue in these states that fit, read in pages of 300.
@@ -48,16 +49,18 @@ impl Node {
 
     /// Leases up to `max_messages` of `q`, and returns the range that would acknowledge each.
     pub(crate) async fn hold(&self, max_messages: u32) -> Vec<SettleRange> {
-        let request = ReceiveRequest {
-            max_messages,
+        let request = v1::ReceiveRequest {
+            max_messages: Some(max_messages),
             ..receive_one()
         };
-        let (_, held) = self.broker.receive(request, soon()).await.unwrap();
+        let (_, held) = internals::lease(&self.broker, request, soon())
+            .await
+            .unwrap();
         held.iter().map(ack).collect()
     }
 
     async fn settle_all(&self, ranges: impl Iterator<Item = SettleRange>) {
-        let settled = self.broker.settle(ranges.collect(), Urgency::Now, soon());
+        let settled = self.settle(ranges.collect());
         assert!(settled.await.unwrap().exceptions.is_empty());
     }
 
@@ -156,7 +159,7 @@ async fn letters_behind_more_than_a_call_looks_at_are_counted_found_and_sent() {
     for _ in 0..104 {
         // Real messages, since a replacement reads the key of the letter.
         let batch = vec![halved("", "q", 0); 1_000];
-        let published = node.broker.publish("", None, batch, soon());
+        let published = node.broker.publish(batch_of(batch), soon());
         assert!(published.await.unwrap().refused.is_empty());
     }
     node.until_ready("dead", 103_000).await;
@@ -232,7 +235,7 @@ async fn the_letters_of_more_queues_than_have_a_turn_together_go_on_behind_a_sna
     join_all((0..70).map(create)).await;
     let publish = || {
         node.broker
-            .publish("", None, vec![halved("in", "red", 0)], soon())
+            .publish(batch_of(vec![halved("in", "red", 0)]), soon())
     };
     publish().await.unwrap();
     node.ear.is_deaf.store(true, Ordering::Relaxed);
@@ -277,20 +280,12 @@ async fn more_leases_than_a_command_ends_are_all_taken_back() {
 #[tokio::test]
 async fn of_many_delayed_messages_each_is_cancelled_or_told_as_missing() {
     let node = Node::start().await;
-    let timing = Timing {
-        delay_ms: 3_600_000,
-        ..Timing::default()
-    };
-    let later = NewMessage {
-        timing,
-        ..messages(1).remove(0)
-    };
-    let mut all = vec![later; 50];
+    let mut all = vec![in_an_hour(); 50];
     let at_once = [3, 20, 44];
     for place in at_once {
-        all[place].timing = Timing::default();
+        all[place] = messages(1).remove(0);
     }
-    node.broker.publish("", None, all, soon()).await.unwrap();
+    node.broker.publish(batch_of(all), soon()).await.unwrap();
     let mut ids = node.ids("q").await;
     ids.sort();
     let missing = node

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use futures::future::try_join_all;
-use ticketrail_broker::Urgency;
 use ticketrail_core::command::SettleRange;
 use ticketrail_core::{ExchangeSettings, Offset, QueueChanges, SettleStatus, State, limits};
 
@@ -37,11 +36,7 @@ async fn a_large_settlement_takes_several_entries_and_names_its_own_ranges() {
     let (node, first) = Node::with_leases(11).await;
     let ranges = [1, 11_003, 2].map(|count| SettleRange { count, ..first });
     let before = node.entries();
-    let settled = node
-        .broker
-        .settle(ranges.into(), Urgency::Now, soon())
-        .await
-        .unwrap();
+    let settled = node.settle(ranges.into()).await.unwrap();
     assert!(node.entries() >= before + 3);
     let told: Vec<_> = settled
         .exceptions

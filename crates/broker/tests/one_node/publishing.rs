@@ -1,21 +1,29 @@
 //! Batches of an idempotent producer.
 
+use ticketrail_proto::v1;
+
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use ticketrail_broker::KnownBy;
-
-use crate::{Node, eventually, messages, soon};
+use crate::{Node, eventually, messages, repeatable, soon};
 
 #[tokio::test]
 async fn a_batch_waits_for_the_one_before_it_however_long_its_own_way_took() {
     let node = Node::start().await;
-    let name = Some("importer".to_owned());
-    let opened = node.broker.open_producer("", name, None, soon()).await;
+    let request = v1::OpenProducerRequest {
+        name: "importer".to_owned(),
+        ..Default::default()
+    };
+    let opened = node.broker.open_producer(request, soon()).await;
     let (producer, _) = opened.unwrap().value;
     let publish = |first| {
-        let known_by = Some(KnownBy::Sequence(producer, first));
-        node.broker.publish("", known_by, messages(1), soon())
+        let sequence = v1::ProducerSequence {
+            producer_id: producer.id.0.to_be_bytes().to_vec().into(),
+            epoch: producer.epoch,
+            first_sequence: first,
+        };
+        let batch = repeatable(Some(&sequence), "", messages(1));
+        node.broker.publish(batch, soon())
     };
     let applied = || node.broker.replica().status().applied_index;
     node.ear.is_deaf.store(true, Ordering::Relaxed);

@@ -3,32 +3,27 @@
 use std::time::Duration;
 
 use futures::FutureExt;
-use ticketrail_broker::{ReceiveRequest, Urgency};
+use ticketrail_broker::internals;
 use ticketrail_core::QueueSettings;
 use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_proto::error::Reason;
+use ticketrail_proto::v1;
 use tokio::time::Instant;
 
-use crate::{Node, PATIENCE, eventually, receive_one, soon};
+use crate::{Node, PATIENCE, WAIT_MS_MAX, eventually, receive_one, soon, span};
 
 #[tokio::test]
 async fn a_repeated_attempt_whose_leases_are_over_is_answered_at_once() {
     let node = Node::start().await;
     node.publish(2).await;
-    let ask = || ReceiveRequest {
-        namespace: String::new(),
+    let ask = || v1::ReceiveRequest {
         queue: "q".to_owned(),
-        max_messages: 1,
-        wait: Duration::from_secs(9),
-        batch_wait: Duration::ZERO,
-        lease: None,
-        attempt: b"once".to_vec(),
-        client: None,
-        consumer_name: String::new(),
-        program: String::new(),
-        key_prefetch: 1,
+        max_messages: Some(1),
+        wait: Some(span(9_000)),
+        receive_attempt_id: "once".to_owned(),
+        ..Default::default()
     };
-    let (_, first) = node.broker.receive(ask(), soon()).await.unwrap();
+    let (_, first) = internals::lease(&node.broker, ask(), soon()).await.unwrap();
     let receipt = SettleRange {
         queue: first[0].queue,
         first_offset: first[0].offset,
@@ -37,13 +32,10 @@ async fn a_repeated_attempt_whose_leases_are_over_is_answered_at_once() {
         kind: SettleKind::Release { delay_ms: 0 },
         reason: None,
     };
-    node.broker
-        .settle(vec![receipt], Urgency::Now, soon())
-        .await
-        .unwrap();
+    node.settle(vec![receipt]).await.unwrap();
     let before = node.broker.replica().status().applied_index.unwrap();
     let started = Instant::now();
-    let (position, again) = node.broker.receive(ask(), soon()).await.unwrap();
+    let (position, again) = internals::lease(&node.broker, ask(), soon()).await.unwrap();
     assert!(position.is_some() && again.is_empty());
     assert!(started.elapsed() < Duration::from_secs(5));
     let after = node.broker.replica().status().applied_index.unwrap();
@@ -59,20 +51,17 @@ async fn a_repeated_attempt_whose_leases_are_over_is_answered_at_once() {
 async fn a_receiver_that_hears_of_its_leases_when_they_are_over_gets_others() {
     let node = Node::start().await;
     node.publish(1).await;
-    let request = ReceiveRequest {
-        namespace: String::new(),
+    let request = v1::ReceiveRequest {
         queue: "q".to_owned(),
-        max_messages: 1,
-        wait: PATIENCE,
-        batch_wait: Duration::ZERO,
-        lease: None,
-        attempt: Vec::new(),
-        client: None,
-        consumer_name: String::new(),
-        program: String::new(),
-        key_prefetch: 1,
+        max_messages: Some(1),
+        wait: Some(span(WAIT_MS_MAX)),
+        ..Default::default()
     };
-    let mut receiving = Box::pin(node.broker.receive(request, Instant::now() + PATIENCE));
+    let mut receiving = Box::pin(internals::lease(
+        &node.broker,
+        request,
+        Instant::now() + PATIENCE,
+    ));
     assert!((&mut receiving).now_or_never().is_none(), "it asks the log");
     node.lease_expired().await;
     let (_, received) = receiving.await.unwrap();
@@ -84,10 +73,12 @@ async fn a_receiver_that_hears_of_its_leases_when_they_are_over_gets_others() {
 async fn what_was_granted_to_a_call_that_is_over_goes_back_uncounted() {
     let node = Node::start().await;
     node.publish(1).await;
-    let cancelled = node.broker.receive(receive_one(), soon()).now_or_never();
+    let cancelled = internals::lease(&node.broker, receive_one(), soon()).now_or_never();
     assert!(cancelled.is_none(), "it has just asked the log");
     node.given_back().await;
-    let (_, received) = node.broker.receive(receive_one(), soon()).await.unwrap();
+    let (_, received) = internals::lease(&node.broker, receive_one(), soon())
+        .await
+        .unwrap();
     assert_eq!(received[0].delivery_count, 1);
     node.broker.shutdown().await;
 }
@@ -96,11 +87,11 @@ async fn what_was_granted_to_a_call_that_is_over_goes_back_uncounted() {
 async fn who_asks_for_no_batch_waits_for_none() {
     let node = Node::start().await;
     node.publish(1).await;
-    let request = ReceiveRequest {
-        max_messages: 10,
+    let request = v1::ReceiveRequest {
+        max_messages: Some(10),
         ..receive_one()
     };
-    let cancelled = node.broker.receive(request, soon()).now_or_never();
+    let cancelled = internals::lease(&node.broker, request, soon()).now_or_never();
     assert!(cancelled.is_none(), "it has just asked the log");
     node.given_back().await;
     node.broker.shutdown().await;
@@ -121,11 +112,13 @@ async fn who_looks_in_again_and_again_uses_the_queue() {
     };
     let before = ends();
     eventually("a use", async || {
-        let request = ReceiveRequest {
+        let request = v1::ReceiveRequest {
             queue: "r".to_owned(),
             ..receive_one()
         };
-        let (_, received) = node.broker.receive(request, soon()).await.unwrap();
+        let (_, received) = internals::lease(&node.broker, request, soon())
+            .await
+            .unwrap();
         assert!(received.is_empty());
         (ends() > before).then_some(())
     })
@@ -140,11 +133,13 @@ async fn what_cannot_be_read_for_want_of_memory_goes_back_uncounted() {
     let answer = || node.broker.admission().answer(soon());
     let others = [answer().await.unwrap(), answer().await.unwrap()];
     let deadline = Instant::now() + Duration::from_secs(3);
-    let refused = node.broker.receive(receive_one(), deadline).await;
+    let refused = internals::lease(&node.broker, receive_one(), deadline).await;
     assert_eq!(refused.unwrap_err().reason(), Reason::Overloaded);
     node.given_back().await;
     drop(others);
-    let (_, received) = node.broker.receive(receive_one(), soon()).await.unwrap();
+    let (_, received) = internals::lease(&node.broker, receive_one(), soon())
+        .await
+        .unwrap();
     assert_eq!(received[0].delivery_count, 1);
     node.broker.shutdown().await;
 }
@@ -155,20 +150,16 @@ async fn what_does_not_fit_into_an_answer_is_ready_again_and_was_not_delivered()
     node.publish_large([1_000_000; 5]).await;
     node.publish_large([5_000_000, 1]).await;
     let receive = async |attempt: &str| {
-        let request = ReceiveRequest {
-            namespace: String::new(),
+        let request = v1::ReceiveRequest {
             queue: "q".to_owned(),
-            max_messages: 10,
-            wait: Duration::ZERO,
-            batch_wait: Duration::ZERO,
-            lease: Some(Duration::from_secs(600)),
-            attempt: attempt.as_bytes().to_vec(),
-            client: None,
-            consumer_name: String::new(),
-            program: String::new(),
-            key_prefetch: 1,
+            max_messages: Some(10),
+            lease_duration: Some(span(600_000)),
+            receive_attempt_id: attempt.to_owned(),
+            ..Default::default()
         };
-        let (_, received) = node.broker.receive(request, soon()).await.unwrap();
+        let (_, received) = internals::lease(&node.broker, request, soon())
+            .await
+            .unwrap();
         assert!(received.iter().all(|delivery| delivery.delivery_count == 1));
         let offsets = received.iter().map(|delivery| delivery.offset.0);
         offsets.collect::<Vec<_>>()

@@ -4,16 +4,18 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::FutureExt;
-use ticketrail_broker::{
-    ApplyOptions, Attachment, AttachmentEvent, ConsumeRequest, DeclaredTopology, Delivery, KnownBy,
-    ReceiveRequest, Urgency,
-};
+use ticketrail_broker::internals::{self, Attachment, AttachmentEvent, Delivery, attach};
+use ticketrail_broker::{ApplyOptions, DeclaredTopology, Urgency};
 use ticketrail_core::{NodeId, QueueSettings, STATE_VERSION, SessionId};
 use ticketrail_proto::error::Reason;
+use ticketrail_proto::public::duration_to_proto;
+use ticketrail_proto::v1;
 use ticketrail_raft::{MemberChange, PeerAddress};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
-use crate::{Node, ack, consume, delivered, eventually, messages, receive_one, soon};
+use crate::{
+    Node, ack, consume, delivered, eventually, messages, receive_one, repeatable, soon, span,
+};
 
 const APPLY: ApplyOptions = ApplyOptions {
     delete_others: false,
@@ -22,11 +24,11 @@ const APPLY: ApplyOptions = ApplyOptions {
 
 /// A consumer whose leases outlast the test.
 async fn consumer(node: &Node, session: Option<SessionId>) -> Attachment {
-    let request = ConsumeRequest {
-        lease: Some(Duration::from_secs(600)),
+    let request = v1::ConsumeOpen {
+        lease_duration: Some(span(600_000)),
         ..consume(session, false)
     };
-    node.broker.consume(request, soon()).await.unwrap()
+    attach(&node.broker, request, soon()).await.unwrap()
 }
 
 async fn batch(consumer: &mut Attachment) -> Vec<Delivery> {
@@ -49,8 +51,8 @@ fn one_queue(name: &str, settings: QueueSettings) -> DeclaredTopology {
 async fn a_publish_that_a_snapshot_hides_is_never_told_that_nothing_was_done() {
     let node = Node::start().await;
     let publish = |deadline| {
-        let known_by = Some(KnownBy::Request("order 17"));
-        node.broker.publish("", known_by, messages(1), deadline)
+        let batch = repeatable(None, "order 17", messages(1));
+        node.broker.publish(batch, deadline)
     };
     node.ear.is_deaf.store(true, Ordering::Relaxed);
     let deadline = Instant::now() + Duration::from_millis(300);
@@ -76,9 +78,7 @@ async fn what_is_settled_behind_a_reconnect_is_not_delivered_again() {
     let mut first = consumer(&node, None).await;
     let held = batch(&mut first).await;
     let mut second = consumer(&node, Some(first.handle.session())).await;
-    let settled = node
-        .broker
-        .settle(vec![ack(&held[1])], Urgency::Now, soon());
+    let settled = node.settle(vec![ack(&held[1])]);
     assert!(settled.await.unwrap().exceptions.is_empty());
     assert_eq!(delivered(&mut second, 2).await, [0, 2]);
     node.broker.shutdown().await;
@@ -89,12 +89,12 @@ async fn a_node_that_stood_still_hands_out_no_lease_that_ended_meanwhile() {
     let node = Node::start().await;
     let (began, lease) = (Instant::now(), Duration::from_millis(500));
     node.publish(1).await;
-    let request = ReceiveRequest {
-        lease: Some(lease),
-        attempt: b"once".to_vec(),
+    let request = v1::ReceiveRequest {
+        lease_duration: Some(duration_to_proto(lease)),
+        receive_attempt_id: "once".to_owned(),
         ..receive_one()
     };
-    let mut receiving = Box::pin(node.broker.receive(request, soon()));
+    let mut receiving = Box::pin(internals::lease(&node.broker, request, soon()));
     assert!((&mut receiving).now_or_never().is_none(), "it asks the log");
     let is_granted = async || (node.see("q", |queue| queue.counters.granted) > 0).then_some(());
     eventually("the grant", is_granted).await;
@@ -118,7 +118,7 @@ async fn a_settlement_on_a_stream_names_its_session_where_all_nodes_understand_t
         let acks = |place: usize| vec![ack(&held[place])];
         let on_stream = consumer.handle.settle(acks(0), Urgency::Now, soon());
         on_stream.await.unwrap();
-        let by_receipt = node.broker.settle(acks(1), Urgency::Now, soon());
+        let by_receipt = node.settle(acks(1));
         by_receipt.await.unwrap();
         let session = (version > 1).then_some(consumer.handle.session());
         assert_eq!(*node.ear.settled_by.lock().unwrap(), [session, None]);
@@ -149,12 +149,12 @@ async fn who_applies_a_topology_uses_its_queues() {
 #[tokio::test]
 async fn a_topology_cannot_declare_the_queue_of_a_consumer() {
     let node = Node::start().await;
-    let request = ConsumeRequest {
+    let request = v1::ConsumeOpen {
         queue: "mine".to_owned(),
         exclusive: true,
         ..consume(None, false)
     };
-    let _owner = node.broker.consume(request, soon()).await.unwrap();
+    let _owner = attach(&node.broker, request, soon()).await.unwrap();
     let declared = one_queue("mine", QueueSettings::default());
     let refused = node.broker.apply_topology("", &declared, APPLY, soon());
     let refused = refused.await.unwrap_err();

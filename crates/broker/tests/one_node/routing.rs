@@ -2,19 +2,19 @@
 
 use std::time::Duration;
 
-use ticketrail_broker::{
-    ApplyOptions, AttachmentEvent, ChangeKind, DeclaredTopology, NewMessage, ReceiveRequest,
-    Subject, Urgency,
-};
+use ticketrail_broker::internals::{self, AttachmentEvent, Pipeline, attach};
+use ticketrail_broker::{ApplyOptions, ChangeKind, DeclaredTopology, NewMessage, Subject};
 use ticketrail_core::view::BindingFilter;
 use ticketrail_core::{
     Binding, BindingRule, Destination, ExchangeId, ExchangeSettings, ExchangeType, QueueChanges,
     QueueSettings,
 };
 use ticketrail_proto::error::Reason;
+use ticketrail_proto::public::duration_to_proto;
+use ticketrail_proto::v1;
 use tokio::time::Instant;
 
-use crate::{Node, ack, consume, messages, soon};
+use crate::{Node, ack, batch_of, checked, consume, soon, span, with_properties};
 
 fn topic(alternate: Option<&str>) -> ExchangeSettings {
     ExchangeSettings {
@@ -35,11 +35,7 @@ fn binding(pattern: &str, queue: &str) -> Binding {
 }
 
 fn message(exchange: &str, key: &str) -> NewMessage {
-    NewMessage {
-        exchange: exchange.to_owned(),
-        routing_key: key.to_owned(),
-        ..messages(1).remove(0)
-    }
+    checked(exchange, key, &v1::Message::default())
 }
 
 impl Node {
@@ -68,10 +64,10 @@ impl Node {
 async fn a_message_tells_the_exchange_and_the_key_that_it_was_published_with() {
     let node = Node::with_logs().await;
     let sent = vec![message("logs", "kern.error")];
-    let published = node.broker.publish("", None, sent, soon()).await.unwrap();
+    let published = node.broker.publish(batch_of(sent), soon()).await.unwrap();
     assert_eq!(published.accepted[0].queues, 1);
     let request = consume(None, false);
-    let mut consumer = node.broker.consume(request, soon()).await.unwrap();
+    let mut consumer = attach(&node.broker, request, soon()).await.unwrap();
     let AttachmentEvent::Deliveries(got) = consumer.next().await else {
         panic!("a message is ready");
     };
@@ -115,7 +111,7 @@ async fn what_is_declared_again_writes_nothing() {
 async fn a_wrong_exchange_is_refused_with_the_one_that_was_meant() {
     let node = Node::with_logs().await;
     let sent = vec![message("log", "kern.error")];
-    let published = node.broker.publish("", None, sent, soon()).await.unwrap();
+    let published = node.broker.publish(batch_of(sent), soon()).await.unwrap();
     let refusal = node.broker.refusal_for("", &published.refused[0].rejection);
     assert_eq!(refusal.reason(), Reason::ExchangeNotFound);
     assert!(refusal.message().contains("did you mean `logs`?"));
@@ -204,15 +200,16 @@ async fn a_namespace_becomes_as_declared_and_is_shown_so() {
 async fn what_an_older_member_does_not_know_is_refused_by_name() {
     let node = Node::start_knowing(1).await;
     let sent = vec![message("logs", "kern.error")];
-    let refused = node.broker.publish("", None, sent, soon()).await;
+    let refused = node.broker.publish(batch_of(sent), soon()).await;
     assert_eq!(refused.unwrap_err().reason(), Reason::NotYet);
-    let urgent = NewMessage {
-        priority: 9,
-        ..message("", "q")
-    };
-    let refused = node.broker.understood(urgent).unwrap_err();
+    let urgent = with_properties(v1::Properties {
+        priority: Some(9),
+        ..Default::default()
+    });
+    let stream = Pipeline::open(&node.broker, "", None).await.unwrap();
+    let refused = stream.understood(urgent).unwrap_err();
     assert!(refused.message().contains("priority"), "{refused}");
-    assert!(node.broker.understood(message("", "q")).is_ok());
+    assert!(stream.understood(message("", "q")).is_ok());
     node.publish(1).await;
     node.broker.shutdown().await;
 }
@@ -227,34 +224,30 @@ async fn who_waits_for_a_queue_that_serves_one_at_a_time_writes_nothing() {
     let changed = node.broker.update_queue("", "q", alone, None, soon()).await;
     changed.unwrap();
     node.publish(2).await;
-    let receive = |wait| ReceiveRequest {
-        namespace: String::new(),
+    let receive = |wait| v1::ReceiveRequest {
         queue: "q".to_owned(),
-        max_messages: 1,
-        wait,
-        batch_wait: Duration::ZERO,
-        lease: Some(Duration::from_secs(600)),
-        attempt: Vec::new(),
-        client: None,
-        consumer_name: String::new(),
-        program: String::new(),
-        key_prefetch: 1,
+        max_messages: Some(1),
+        wait: Some(duration_to_proto(wait)),
+        lease_duration: Some(span(600_000)),
+        ..Default::default()
     };
-    let first = node.broker.receive(receive(Duration::ZERO), soon()).await;
+    let first = internals::lease(&node.broker, receive(Duration::ZERO), soon()).await;
     let (_, first) = first.unwrap();
     let before = node.applied_index();
     let wait = Duration::from_millis(500);
-    let nothing = node.broker.receive(receive(wait), soon()).await.unwrap();
+    let nothing = internals::lease(&node.broker, receive(wait), soon())
+        .await
+        .unwrap();
     assert!(nothing.1.is_empty());
     assert!(node.applied_index() <= before + 3, "but for ticks");
     // Once that one is done, the next is served.
     let patient = receive(Duration::from_secs(9));
-    let next = node
-        .broker
-        .receive(patient, Instant::now() + Duration::from_secs(30));
-    let settled = node
-        .broker
-        .settle(vec![ack(&first[0])], Urgency::Now, soon());
+    let next = internals::lease(
+        &node.broker,
+        patient,
+        Instant::now() + Duration::from_secs(30),
+    );
+    let settled = node.settle(vec![ack(&first[0])]);
     let (next, settled) = tokio::join!(next, settled);
     assert!(settled.unwrap().exceptions.is_empty());
     assert_eq!(next.unwrap().1[0].offset.0, 1);

@@ -2,14 +2,17 @@
 
 use std::time::Duration;
 
-use ticketrail_broker::{
-    AttachmentEvent, ConsumeRequest, Place, ReadStream, ReceiveRequest, Urgency,
-};
+use ticketrail_broker::internals::{self, AttachmentEvent, attach};
+use ticketrail_broker::{Place, Problem, ReadStream, StreamPage};
 use ticketrail_core::command::{SettleKind, SettleRange};
-use ticketrail_core::{Offset, QueueKind, QueueSettings, StreamPosition, join_group};
+use ticketrail_core::{Offset, QueueKind, QueueSettings, StreamPosition};
 use ticketrail_proto::error::Reason;
+use ticketrail_proto::v1;
+use ticketrail_proto::v1::stream_position::Kind;
 
-use crate::{Node, PATIENCE, ack, consume, delivered, eventually, receive_one, soon};
+use crate::{
+    Node, PATIENCE, WAIT_MS_MAX, ack, consume, delivered, eventually, receive_one, soon, span,
+};
 
 pub(crate) const EARLIEST: Place = Place::At(StreamPosition::Earliest);
 
@@ -42,29 +45,31 @@ impl Node {
 }
 
 /// A long poll that waits longer than the test does.
-fn long_poll(group: &str) -> ReceiveRequest {
-    ReceiveRequest {
-        queue: join_group("q", group),
-        wait: 2 * PATIENCE,
+fn long_poll(group: &str) -> v1::ReceiveRequest {
+    v1::ReceiveRequest {
+        group: group.to_owned(),
+        wait: Some(span(WAIT_MS_MAX)),
         ..receive_one()
     }
 }
 
-fn follow() -> ReadStream<'static> {
-    ReadStream {
-        namespace: "",
-        stream: "q",
-        incarnation: None,
-        stream_id: None,
-        start: Place::At(StreamPosition::Latest),
-        max_messages: 10,
-        wait: 2 * PATIENCE,
-    }
+/// Reads from `start`, and waits longer than the test does.
+async fn read_from(node: &Node, start: Kind) -> Result<StreamPage, Problem> {
+    let request = v1::ReadStreamRequest {
+        stream: "q".to_owned(),
+        start: Some(v1::StreamPosition { kind: Some(start) }),
+        max_messages: Some(10),
+        wait: Some(span(WAIT_MS_MAX)),
+        ..Default::default()
+    };
+    let request = ReadStream::new(&request)?;
+    node.broker.read_stream(request, soon() + PATIENCE).await
 }
 
 /// Runs long polls beside what shall end them, and fails if they outlast it.
 async fn woken<T>(polls: impl Future<Output = T>, cause: impl Future<Output = ()>) -> T {
-    let both = tokio::time::timeout(PATIENCE, async { tokio::join!(polls, cause) });
+    let before_they_end = Duration::from_millis(WAIT_MS_MAX * 3 / 4);
+    let both = tokio::time::timeout(before_they_end, async { tokio::join!(polls, cause) });
     both.await.expect("they are woken").0
 }
 
@@ -74,9 +79,9 @@ async fn long_polls_are_woken_by_the_stream_and_by_their_group() {
     let (broker, never) = (&node.broker, soon() + 3 * PATIENCE);
     let all = async {
         tokio::join!(
-            broker.receive(long_poll("a"), never),
-            broker.receive(long_poll("b"), never),
-            broker.read_stream(follow(), never)
+            internals::lease(broker, long_poll("a"), never),
+            internals::lease(broker, long_poll("b"), never),
+            read_from(&node, Kind::Latest(true))
         )
     };
     let publish = async {
@@ -90,18 +95,13 @@ async fn long_polls_are_woken_by_the_stream_and_by_their_group() {
     let release = async {
         node.long_polls(1).await;
         let kind = SettleKind::Release { delay_ms: 0 };
-        broker
-            .settle(
-                vec![SettleRange { kind, ..ack(&a[0]) }],
-                Urgency::Now,
-                soon(),
-            )
+        node.settle(vec![SettleRange { kind, ..ack(&a[0]) }])
             .await
             .unwrap();
     };
     // Answers take from a budget that has room for two.
     drop((b, read));
-    let again = woken(broker.receive(long_poll("a"), never), release).await;
+    let again = woken(internals::lease(broker, long_poll("a"), never), release).await;
     assert_eq!(again.unwrap().1[0].offset, Offset(0));
 
     let seek = async {
@@ -111,13 +111,13 @@ async fn long_polls_are_woken_by_the_stream_and_by_their_group() {
             .await
             .unwrap();
     };
-    let replayed = woken(broker.receive(long_poll("b"), never), seek).await;
+    let replayed = woken(internals::lease(broker, long_poll("b"), never), seek).await;
     assert_eq!(replayed.unwrap().1[0].offset, Offset(0));
 
     let both = async {
         tokio::join!(
-            broker.receive(long_poll("a"), never),
-            broker.read_stream(follow(), never)
+            internals::lease(broker, long_poll("a"), never),
+            read_from(&node, Kind::Latest(true))
         )
     };
     let delete = async {
@@ -141,18 +141,13 @@ async fn a_reader_writes_nothing_and_ends_its_wait_when_the_node_stops() {
     let broker = &node.broker;
     let commands = || broker.figures().other_commands.counts.iter().sum::<u64>();
     let before = commands();
-    let all = ReadStream {
-        start: EARLIEST,
-        wait: Duration::ZERO,
-        ..follow()
-    };
-    let page = broker.read_stream(all, soon()).await.unwrap();
+    let page = read_from(&node, Kind::Earliest(true)).await.unwrap();
     assert_eq!((page.messages.len(), page.next_offset), (3, Offset(3)));
     let stop = async {
         node.long_polls(1).await;
         broker.begin_farewell();
     };
-    let page = woken(broker.read_stream(follow(), soon() + 3 * PATIENCE), stop)
+    let page = woken(read_from(&node, Kind::Latest(true)), stop)
         .await
         .unwrap();
     assert_eq!((page.messages.len(), page.next_offset), (0, Offset(3)));
@@ -163,12 +158,12 @@ async fn a_reader_writes_nothing_and_ends_its_wait_when_the_node_stops() {
 async fn a_consumer_gets_nothing_that_a_seek_has_taken_from_it() {
     let node = Node::with_stream().await;
     node.publish(15).await;
-    let request = ConsumeRequest {
-        queue: join_group("q", "a"),
+    let request = v1::ConsumeOpen {
+        group: "a".to_owned(),
         ..consume(None, false)
     };
     // The first ten are granted, and wait on this node.
-    let mut consumer = node.broker.consume(request, soon()).await.unwrap();
+    let mut consumer = attach(&node.broker, request, soon()).await.unwrap();
     let to = Place::At(StreamPosition::Offset(Offset(12)));
     let sought = node.broker.seek_group("", "q", "a", to, false, soon());
     assert_eq!(sought.await.unwrap().value.skipped, 12);
@@ -192,17 +187,13 @@ async fn a_consumer_gets_nothing_that_a_seek_has_taken_from_it() {
 async fn leased_messages_are_delivered_after_their_cut() {
     let node = Node::with_stream().await;
     node.publish(10).await;
-    let request = ConsumeRequest {
-        queue: join_group("q", "a"),
+    let request = v1::ConsumeOpen {
+        group: "a".to_owned(),
         ..consume(None, false)
     };
-    let mut consumer = node.broker.consume(request, soon()).await.unwrap();
+    let mut consumer = attach(&node.broker, request, soon()).await.unwrap();
     node.publish(20).await;
-    let cut = ReadStream {
-        start: Place::At(StreamPosition::Offset(Offset(9))),
-        ..follow()
-    };
-    let cut = node.broker.read_stream(cut, soon()).await;
+    let cut = read_from(&node, Kind::Offset(9)).await;
     assert_eq!(cut.unwrap_err().reason(), Reason::PositionOutOfRange);
     assert_eq!(delivered(&mut consumer, 10).await, Vec::from_iter(0..10));
 }

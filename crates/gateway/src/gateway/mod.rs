@@ -5,6 +5,7 @@ mod client_list;
 mod cluster;
 mod gate;
 mod health;
+mod host;
 mod quorum_loss;
 mod stopping;
 

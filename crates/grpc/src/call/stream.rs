@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::{FutureExt, Stream, StreamExt, stream};
-use ticketrail_broker::WhenWoken;
+use ticketrail_broker::{Buffered, WhenWoken};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -70,24 +70,19 @@ impl<T: Send + 'static> Outbox<T> {
         self.waiting.back_mut()
     }
 
-    /// Whether no frame is waiting.
-    pub(crate) fn is_empty(&self) -> bool {
-        self.waiting.is_empty()
-    }
-
-    /// Whether the maximum number of frames is waiting.
-    pub(crate) fn is_full(&self) -> bool {
-        self.waiting.len() >= limits::FRAMES_WAITING_MAX
-    }
-
-    /// Moves on all frames that the channel takes now. That spares a stream a turn of its loop for each.
-    pub(crate) fn hand_over(&mut self) {
+    /// Moves on all frames that the channel takes now. That spares a stream a turn of its loop for each. Returns what is left.
+    pub(crate) fn hand_over(&mut self) -> Buffered {
         while !self.waiting.is_empty()
             && let Ok(permit) = self.sender.try_reserve()
             && let Some(frame) = self.waiting.pop_front()
         {
             self.waiting_since = None;
             permit.send(Ok(frame));
+        }
+        match self.waiting.len() {
+            0 => Buffered::Nothing,
+            1..limits::FRAMES_WAITING_MAX => Buffered::Some,
+            _ => Buffered::Full,
         }
     }
 
@@ -192,6 +187,12 @@ impl From<Gone> for End {
 /// The refusal of a stream that does not begin with `open`, or sends it again.
 pub(crate) fn first_frame_missing() -> Problem {
     Problem::invalid_field("open", "the first frame of the stream, and only the first")
+}
+
+/// The first frame of a client, which must come soon.
+pub(crate) async fn first_frame<T>(frames: &mut Streaming<T>) -> Result<T, Problem> {
+    let first = tokio::time::timeout(limits::OPEN_WAIT_MAX, next_frame(frames)).await;
+    first.unwrap_or(Ok(None))?.ok_or_else(first_frame_missing)
 }
 
 /// The next frame of a client; `None`: it closed its side. Cancel safe.

@@ -4,21 +4,15 @@
 //!
 //! Fields that belong to a later release are refused by name, never ignored.
 
-mod delivery;
 mod etag;
 mod exchange;
 mod job;
 mod labels;
 mod names;
-mod position;
 mod publish;
 mod settle;
-mod time;
 mod topology;
 
-pub(crate) use delivery::{
-    commit_position, corrected_from, death_reason, deaths, deliveries, key_prefetch, timestamp,
-};
 pub(crate) use etag::{etag, revision};
 pub(crate) use exchange::{
     binding, binding_to_proto, changed_alternate, exchange_settings, exchange_to_proto, headers,
@@ -28,16 +22,15 @@ pub(crate) use job::job;
 pub(crate) use labels::{WireLabels, labels, labels_to_proto, removed_labels};
 pub(crate) use names::{
     bad_token, filter_tag, id_to_proto, next_page_token, page_size, page_tag, page_token,
-    producer_id, queue_and_group, session_id,
+    queue_and_group,
 };
-pub(crate) use position::position;
 pub(crate) use publish::{
-    confirm, expectation, item_results, known_by, messages, named_producer, refuse, results, trace,
+    confirm, item_results, named_producer, paused, refuse, results, resumed, trace,
 };
-pub(crate) use settle::{
-    extension, failure_reason, items, kind, last_of, outcome, ranges, settled,
+pub(crate) use settle::settled;
+pub(crate) use ticketrail_proto::public::{
+    commit_position, death_reason, duration_to_proto, timestamp,
 };
-pub(crate) use time::{duration, duration_to_proto, millis};
 pub(crate) use topology::{setting_changes, topology, topology_change, topology_to_proto};
 
 use ticketrail_proto::error::Problem;

@@ -1,6 +1,6 @@
 use bytes::Bytes;
 use ticketrail_broker::{MessageFilter, check, namespace_or_default};
-use ticketrail_core::{ProducerId, SessionId, split_group};
+use ticketrail_core::split_group;
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::receipt::queue_tag;
 use xxhash_rust::xxh3::xxh3_64;
@@ -12,24 +12,6 @@ use crate::limits;
 pub(crate) fn queue_and_group(name: &str) -> (String, String) {
     let (queue, group) = split_group(name);
     (queue.to_owned(), group.unwrap_or_default().to_owned())
-}
-
-/// A producer's id.
-pub(crate) fn producer_id(bytes: &[u8], field: &str) -> Checked<ProducerId> {
-    id(bytes, field, "OpenProducer").map(ProducerId)
-}
-
-/// A session's id.
-pub(crate) fn session_id(bytes: &[u8], field: &str) -> Checked<SessionId> {
-    id(bytes, field, "`opened.session_id`").map(SessionId)
-}
-
-fn id(bytes: &[u8], field: &str, origin: &str) -> Checked<u128> {
-    let bytes = <[u8; 16]>::try_from(bytes).map_err(|_| {
-        let found = bytes.len();
-        Problem::invalid_field(field, format!("the 16 bytes of {origin}, it has {found}"))
-    })?;
-    Ok(u128::from_be_bytes(bytes))
 }
 
 /// An id of ours on the wire.
@@ -87,14 +69,6 @@ const AFTER: &str = "after:";
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn ids_have_16_bytes() {
-        let id = id_to_proto(7);
-        assert_eq!(producer_id(&id, "producer_id"), Ok(ProducerId(7)));
-        assert!(producer_id(&id[..15], "producer_id").is_err());
-        assert!(session_id(b"", "session_id").is_err());
-    }
 
     #[test]
     fn pages_have_bounds_and_tokens_come_back() {

@@ -1,7 +1,7 @@
 use prost::Message as _;
 use ticketrail_broker::check::new_name;
 use ticketrail_broker::{
-    ChangeKind, DeclaredGroup, DeclaredTopology, SettingChange, Subject, TopologyChange,
+    ChangeKind, DeclaredGroup, DeclaredTopology, Place, SettingChange, Subject, TopologyChange,
     queue_settings,
 };
 use ticketrail_core::{Labels, QueueKind, QueueSettings};
@@ -10,8 +10,7 @@ use ticketrail_proto::{public, v1};
 
 use super::exchange::exchange_settings_to_proto;
 use super::{
-    Checked, binding, binding_to_proto, exchange_settings, labels, labels_to_proto, position,
-    queue_and_group,
+    Checked, binding, binding_to_proto, exchange_settings, labels, labels_to_proto, queue_and_group,
 };
 use crate::limits;
 
@@ -98,7 +97,7 @@ fn group(wire: &v1::DeclaredGroup) -> Checked<DeclaredGroup> {
     new_name(&wire.name, "name")?;
     Ok(DeclaredGroup {
         name: wire.name.clone(),
-        start: position(wire.start, "start")?,
+        start: Place::new(wire.start, "start")?,
         settings: queue_settings::of_group(wire.settings.as_ref())?,
     })
 }

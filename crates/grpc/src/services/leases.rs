@@ -86,7 +86,7 @@ pub(super) async fn end(
 fn chosen(wire: Option<end_leases_request::Holder>) -> Checked<Option<Holder>> {
     match wire {
         Some(end_leases_request::Holder::SessionId(id)) => {
-            let session = convert::session_id(&id, "session_id")?;
+            let session = check::session_id(&id, "session_id")?;
             Ok(Some(Holder::Session(session)))
         }
         Some(end_leases_request::Holder::ReceiveAttemptId(id)) => {

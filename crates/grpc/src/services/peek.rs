@@ -3,7 +3,8 @@ use std::time::Duration;
 use prost::Message as _;
 use ticketrail_broker::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES};
 use ticketrail_broker::{
-    MessageFilter, On, PeekFilter, PeekedMessage, PeekedPart, check, read_message,
+    MessageFilter, On, PeekFilter, PeekedMessage, PeekedPart, check, corrected_from, death_records,
+    read_message,
 };
 use ticketrail_core::view::{MessageState, Peeked};
 use ticketrail_core::{LeaseTime, Offset, QueueId, Right, State};
@@ -193,7 +194,7 @@ pub(super) fn peeked_to_proto(
         routing_key,
         message,
     } = found;
-    let corrected_from = convert::corrected_from(&message);
+    let corrected_from = corrected_from(&message);
     let message = read_message(message)?;
     let body_bytes = message.body.len();
     let state = match peeked.state {
@@ -204,7 +205,7 @@ pub(super) fn peeked_to_proto(
         MessageState::Kept => v1::MessageState::Kept,
     };
     let remaining = |due: LeaseTime| Duration::from_millis(due.0.saturating_sub(lease_now.0));
-    let deaths = convert::deaths(&peeked.deaths, &exchange, &routing_key);
+    let deaths = death_records(&peeked.deaths, &exchange, &routing_key);
     Ok(v1::PeekedMessage {
         state: state as i32,
         message_id: peeked.message_id.0,

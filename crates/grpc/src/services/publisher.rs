@@ -1,6 +1,6 @@
 use std::sync::Arc;
 
-use ticketrail_broker::{Bound, check};
+use ticketrail_broker::{Bound, PublishBatch, check};
 use ticketrail_core::MessageId;
 use ticketrail_core::limits::CANCELLED_PER_COMMAND_MAX;
 use ticketrail_gateway::Gateway;
@@ -53,20 +53,7 @@ impl PublisherService for Publisher {
         request: Request<v1::OpenProducerRequest>,
     ) -> Result<Response<v1::OpenProducerResponse>, Status> {
         let (request, deadline, broker) = admitted(&self.0, request)?;
-        let v1::OpenProducerRequest {
-            namespace,
-            name,
-            expected,
-        } = request;
-        check::namespace(&namespace)?;
-        let name = (!name.is_empty()).then_some(name);
-        if let Some(name) = &name {
-            check::new_name(name, "name")?;
-        }
-        let expected = convert::expectation(expected, name.is_some())?;
-        let written = broker
-            .open_producer(&namespace, name, expected, deadline)
-            .await?;
+        let written = broker.open_producer(request, deadline).await?;
         let (producer, last_sequence) = written.value;
         Ok(Response::new(v1::OpenProducerResponse {
             producer_id: convert::id_to_proto(producer.id.0),
@@ -103,8 +90,6 @@ impl PublisherService for Publisher {
     ) -> Result<Response<v1::DeleteProducerResponse>, Status> {
         let (request, deadline, broker) = admitted(&self.0, request)?;
         let v1::DeleteProducerRequest { namespace, name } = request;
-        check::namespace(&namespace)?;
-        check::name(&name, "name")?;
         let deleted = broker.delete_producer(&namespace, name, deadline);
         Ok(Response::new(v1::DeleteProducerResponse {
             position: deleted.await?.position.map(convert::commit_position),
@@ -151,19 +136,18 @@ impl Publisher {
     ) -> Checked<v1::PublishResponse> {
         let (client, trace) = (client_of(&request), convert::trace(&request));
         let (request, deadline, broker) = admitted(&self.0, request)?;
+        // The list of clients keeps the name.
         check::namespace(&request.namespace)?;
         if let Some(client) = client {
             client.sends(&request.namespace, &request.items);
         }
-        let known_by = convert::known_by(request.producer.as_ref(), &request.request_id)?;
         let mut publishing = self.0.spans.publishing(&request.items, &trace);
-        let limits = &self.0.limits;
-        let messages = limits.batch(convert::messages(request.items, limits, &trace))?;
-        let count = messages.len();
+        let (count, limits) = (request.items.len(), &self.0.limits);
+        let (producer, id) = (request.producer.as_ref(), &request.request_id);
+        let items = limits.messages(request.items, &trace);
+        let batch = PublishBatch::new(&request.namespace, producer, id, items, limits)?;
         publishing.handed_over();
-        let published = broker
-            .publish(&request.namespace, known_by, messages, deadline)
-            .await;
+        let published = broker.publish(batch, deadline).await;
         publishing.done(published.as_ref());
         let published = published?;
         let full_queues = &self.0.calls.full_queues;

@@ -3,8 +3,11 @@
 
 use std::time::Duration;
 
-use ticketrail_broker::{Attachment, AttachmentEvent, AttachmentHandle, ConsumeRequest, Delivery};
+use ticketrail_broker::internals::{
+    Attachment, AttachmentEvent, AttachmentHandle, Delivery, attach,
+};
 use ticketrail_core::SessionId;
+use ticketrail_proto::v1;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
@@ -64,27 +67,24 @@ impl Client {
             true => self.dice.below(5) as i32 - 2,
             false => 0,
         };
-        let request = ConsumeRequest {
-            namespace: String::new(),
+        let request = v1::ConsumeOpen {
             queue: queue.to_owned(),
-            prefetch: self.dice.between(1, 30) as u32,
+            prefetch: Some(self.dice.between(1, 30) as u32),
             prefetch_bytes: self.prefetch_bytes(),
-            priority,
-            lease: None,
-            session: match auto_ack {
+            consumer_priority: Some(priority),
+            session_id: match auto_ack {
                 true => Some(self.session_without_receipts()),
                 false => session,
-            },
+            }
+            .map(|id| id.0.to_be_bytes().to_vec().into())
+            .unwrap_or_default(),
             auto_ack,
-            client: None,
             consumer_name: format!("consumer {}", self.id),
-            program: String::new(),
-            key_prefetch: 1,
-            exclusive: false,
+            ..Default::default()
         };
         let told = self
             .call(|broker, deadline| async move {
-                let consumer = broker.consume(request, deadline).await?;
+                let consumer = attach(&broker, request, deadline).await?;
                 let handle = consumer.handle.clone();
                 Ok((consumer, handle))
             })

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use ticketrail_broker::{NewMessage, Trace};
+use ticketrail_broker::{MessageLimits, NewMessage, PublishBatch, Trace};
 use ticketrail_core::WallTime;
 use ticketrail_core::command::Timing;
 use ticketrail_core::limits::{PRIORITY_DEFAULT, PRIORITY_MAX};
-use ticketrail_proto::stored::encode_message;
+use ticketrail_proto::public::timestamp;
 use ticketrail_proto::v1;
 
 use super::super::network::Wall;
@@ -45,7 +45,7 @@ impl Client {
             priority: (priority != PRIORITY_DEFAULT).then_some(priority.into()),
             ttl: timing.ttl_ms.map(span),
             delay: (timing.delay_ms > 0).then(|| span(timing.delay_ms)),
-            deliver_at: timing.deliver_at.map(point),
+            deliver_at: timing.deliver_at.map(timestamp),
             ..v1::Properties::default()
         };
         let has_any = properties != v1::Properties::default();
@@ -58,18 +58,8 @@ impl Client {
             "" => WORK,
             _ => ROUTING_KEY,
         };
-        NewMessage {
-            exchange: exchange.to_owned(),
-            routing_key: routing_key.to_owned(),
-            mandatory: !CHANGING.contains(&exchange) || self.dice.percent(50),
-            priority,
-            timing,
-            message: encode_message(&message),
-            key: None,
-            deduplication_id: None,
-            given: None,
-            essence: None,
-        }
+        let mandatory = !CHANGING.contains(&exchange) || self.dice.percent(50);
+        checked(exchange, routing_key, mandatory, &message)
     }
 
     /// Some expire soon, some wait, and some do both.
@@ -94,19 +84,39 @@ impl Client {
 
 /// A message for a queue, made as a node does it.
 pub(super) fn to_queue(queue: &str, message: &v1::Message) -> NewMessage {
-    let (exchange, key) = (String::new(), queue.to_owned());
-    let new = NewMessage::new(exchange, key, true, message, &Trace::default(), usize::MAX);
+    checked("", queue, true, message)
+}
+
+pub(super) fn checked(
+    exchange: &str,
+    key: &str,
+    mandatory: bool,
+    message: &v1::Message,
+) -> NewMessage {
+    let (exchange, key) = (exchange.to_owned(), key.to_owned());
+    let new = NewMessage::new(
+        exchange,
+        key,
+        mandatory,
+        message,
+        &Trace::default(),
+        usize::MAX,
+    );
     new.expect("the simulator's messages are in their bounds")
+}
+
+pub(super) fn batch_of<'a>(
+    namespace: &'a str,
+    producer: Option<&v1::ProducerSequence>,
+    request_id: &'a str,
+    messages: Vec<NewMessage>,
+) -> PublishBatch<'a> {
+    let (items, limits) = (messages.into_iter().map(Ok), MessageLimits::default());
+    let batch = PublishBatch::new(namespace, producer, request_id, items, &limits);
+    batch.expect("the simulator's batches are in their bounds")
 }
 
 pub(super) fn span(ms: u64) -> prost_types::Duration {
     let span = prost_types::Duration::try_from(Duration::from_millis(ms));
     span.expect("seconds fit")
-}
-
-fn point(time: WallTime) -> prost_types::Timestamp {
-    prost_types::Timestamp {
-        seconds: (time.0 / 1_000) as i64,
-        nanos: (time.0 % 1_000 * 1_000_000) as i32,
-    }
 }

@@ -6,24 +6,21 @@
 
 use std::collections::BTreeSet;
 use std::future::Future;
-use std::time::Duration;
 
-use ticketrail_broker::{
-    Delivery, KnownBy, MessageFilter, NewMessage, OnBehalf, Problem, ReceiveRequest, Urgency,
-};
-use ticketrail_core::command::{SettleKind, SettleRange, Timing};
-use ticketrail_core::limits::PRIORITY_DEFAULT;
+use ticketrail_broker::internals::{self, Delivery, FailureReasons, settle_leases};
+use ticketrail_broker::{MessageFilter, NewMessage, OnBehalf, Problem, Urgency};
+use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_core::{
     Binding, BindingRule, DeadLetter, Destination, ExchangeSettings, ExchangeType, JobId, JobState,
     JobTask, MessageId, Offset, QueueSettings, Rate, State,
 };
 use ticketrail_proto::error::Reason;
-use ticketrail_proto::stored::encode_message;
 use ticketrail_proto::v1;
 use tokio::time::Instant;
 
 use super::super::history::ids;
 use super::super::invariants::Violation;
+use super::messages::{batch_of, checked, span};
 use super::routing::ROUTING_KEY;
 use super::{COPIES, Client, DEAD, Told, WORK, plain_settings};
 
@@ -168,8 +165,8 @@ impl Neighbour {
         let published = self.insist(|broker, by| {
             let (id, messages) = (id.clone(), messages.clone());
             async move {
-                let known_by = Some(KnownBy::Request(&id));
-                broker.publish(NAMESPACE, known_by, messages, by).await
+                let batch = batch_of(NAMESPACE, None, &id, messages);
+                broker.publish(batch, by).await
             }
         });
         let published = published.await?;
@@ -186,8 +183,12 @@ impl Neighbour {
     /// The name of the first publisher's producer has never published here.
     async fn open_producer(&mut self) -> Result<(), Violation> {
         let opened = self.insist(|broker, by| async move {
-            let name = Some("producer-1".to_owned());
-            broker.open_producer(NAMESPACE, name, None, by).await
+            let request = v1::OpenProducerRequest {
+                namespace: NAMESPACE.to_owned(),
+                name: "producer-1".to_owned(),
+                ..Default::default()
+            };
+            broker.open_producer(request, by).await
         });
         match opened.await?.value {
             (_, 0) => Ok(()),
@@ -205,22 +206,17 @@ impl Neighbour {
                 return Ok(());
             }
             self.client.made += 1;
-            let request = ReceiveRequest {
+            let request = v1::ReceiveRequest {
                 namespace: NAMESPACE.to_owned(),
                 queue: queue.to_owned(),
-                max_messages: 100,
-                wait: Duration::from_millis(400),
-                batch_wait: Duration::ZERO,
-                lease: None,
-                attempt: format!("2-{}", self.client.made).into_bytes(),
-                client: None,
-                consumer_name: String::new(),
-                program: String::new(),
-                key_prefetch: 1,
+                max_messages: Some(100),
+                wait: Some(span(400)),
+                receive_attempt_id: format!("2-{}", self.client.made),
+                ..Default::default()
             };
             let received = self.insist(|broker, by| {
                 let request = request.clone();
-                async move { broker.receive(request, by).await }
+                async move { internals::lease(&broker, request, by).await }
             });
             let (deliveries, _) = received.await?.1.into_parts();
             if let Some(other) = deliveries
@@ -232,7 +228,14 @@ impl Neighbour {
             let ranges: Vec<_> = deliveries.iter().map(|got| range(got, kind)).collect();
             if !ranges.is_empty() {
                 let settle = |broker: OnBehalf, by| async move {
-                    broker.settle(ranges, Urgency::Now, by).await
+                    settle_leases(
+                        &broker,
+                        ranges,
+                        &FailureReasons::default(),
+                        Urgency::Now,
+                        by,
+                    )
+                    .await
                 };
                 // The next look tells what came of it.
                 self.client.call(settle).await;
@@ -337,21 +340,11 @@ impl Neighbour {
 }
 
 fn message(body: String) -> NewMessage {
-    NewMessage {
-        exchange: EXCHANGE.to_owned(),
-        routing_key: ROUTING_KEY.to_owned(),
-        mandatory: true,
-        priority: PRIORITY_DEFAULT,
-        timing: Timing::default(),
-        message: encode_message(&v1::Message {
-            body: body.into(),
-            ..v1::Message::default()
-        }),
-        key: None,
-        deduplication_id: None,
-        given: None,
-        essence: None,
-    }
+    let message = v1::Message {
+        body: body.into(),
+        ..v1::Message::default()
+    };
+    checked(EXCHANGE, ROUTING_KEY, true, &message)
 }
 
 fn range(delivery: &Delivery, kind: SettleKind) -> SettleRange {

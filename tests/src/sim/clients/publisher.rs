@@ -1,12 +1,15 @@
 //! Publishes: with sequences, repeated until the outcome is known, by calls and streams; now and
 //! then without.
 
-use ticketrail_broker::{Confirm, KnownBy, NewMessage, OnBehalf, Problem, Producer, Published};
-use ticketrail_core::limits::{DEFAULT_NAMESPACE, PRIORITY_DEFAULT};
+use ticketrail_broker::internals::Pipeline;
+use ticketrail_broker::{NewMessage, OnBehalf, Problem, Producer, Published, read_message};
+use ticketrail_core::limits::DEFAULT_NAMESPACE;
 use ticketrail_core::outcome::RefusedItem;
 use ticketrail_core::{MessageId, Rejection, State};
 use ticketrail_proto::error::Reason;
+use ticketrail_proto::v1;
 
+use super::messages::batch_of;
 use super::routing::{CHANGING, STEADY, SteadyExchange};
 use super::{Client, DEAD, Told, WORK};
 
@@ -109,7 +112,9 @@ impl Publisher {
         let new = messages.clone();
         let told = self
             .client
-            .call(|broker, deadline| async move { broker.publish("", None, new, deadline).await })
+            .call(|broker, deadline| async move {
+                broker.publish(batch_of("", None, "", new), deadline).await
+            })
             .await;
         match told {
             Told::Done(published) if is_refused(&published, &messages) => {
@@ -133,12 +138,15 @@ impl Publisher {
                 continue;
             };
             let new = messages.clone();
-            let sequence = Some(KnownBy::Sequence(producer, self.next_sequence));
+            let sequence = v1::ProducerSequence {
+                producer_id: producer.id.0.to_be_bytes().to_vec().into(),
+                epoch: producer.epoch,
+                first_sequence: self.next_sequence,
+            };
+            let batch = batch_of("", Some(&sequence), "", new);
             let told = self
                 .client
-                .call(|broker, deadline| async move {
-                    broker.publish("", sequence, new, deadline).await
-                })
+                .call(|broker, deadline| async move { broker.publish(batch, deadline).await })
                 .await;
             match told {
                 Told::Done(published) => {
@@ -165,8 +173,8 @@ impl Publisher {
             let told = self
                 .client
                 .call(|broker, deadline| async move {
-                    let name = Some(KnownBy::Request(&id));
-                    broker.publish("", name, new, deadline).await
+                    let batch = batch_of("", None, &id, new);
+                    broker.publish(batch, deadline).await
                 })
                 .await;
             match told {
@@ -205,8 +213,7 @@ impl Publisher {
                 .await;
             match told {
                 Told::Done(confirms) if confirms.len() == frames.len() => {
-                    let all: Result<Vec<Published>, Problem> =
-                        confirms.into_iter().map(|confirm| confirm.result).collect();
+                    let all: Result<Vec<Published>, Problem> = confirms.into_iter().collect();
                     match all {
                         Ok(all) => {
                             let told = all.iter().zip(&frames);
@@ -232,13 +239,14 @@ impl Publisher {
         if self.producer.is_some() {
             return self.producer;
         }
-        let name = self.name.clone();
-        let told =
-            self.client
-                .call(|broker, deadline| async move {
-                    broker.open_producer("", name, None, deadline).await
-                })
-                .await;
+        let request = v1::OpenProducerRequest {
+            name: self.name.clone().unwrap_or_default(),
+            ..Default::default()
+        };
+        let told = self
+            .client
+            .call(|broker, deadline| async move { broker.open_producer(request, deadline).await })
+            .await;
         let Told::Done(opened) = told else {
             self.client.pause(5, 50).await;
             return None;
@@ -317,13 +325,15 @@ impl Publisher {
             let items = messages.iter().skip(range.first_item as usize);
             let ids = super::super::history::ids(range.first_message_id, range.count);
             for (id, new) in ids.zip(items) {
-                let is_prioritized = u64::from(new.priority != PRIORITY_DEFAULT);
-                if new.timing.delay_ms > 0 || new.timing.deliver_at.is_some() {
+                let message = read_message(new.encoded().clone()).expect("it was just encoded");
+                let properties = message.properties.unwrap_or_default();
+                let is_prioritized = u64::from(properties.priority.is_some());
+                if properties.delay.is_some() || properties.deliver_at.is_some() {
                     self.waiting.push(id);
                 }
                 let history = &self.client.history;
                 history.count(|counts| counts.prioritized += is_prioritized);
-                history.published(id, new.message.clone());
+                history.published(id, new.encoded().clone());
             }
         }
         whole
@@ -338,7 +348,7 @@ fn is_full(item: &RefusedItem) -> bool {
 fn is_refused(published: &Published, messages: &[NewMessage]) -> bool {
     let goes_there = |item: &RefusedItem| {
         let message = messages.get(item.item as usize);
-        message.is_some_and(|message| CHANGING.contains(&message.exchange.as_str()))
+        message.is_some_and(|message| CHANGING.contains(&message.exchange()))
     };
     let is_expected = |item: &RefusedItem| match item.rejection {
         Rejection::ExchangeNotFound { .. } | Rejection::Unroutable { .. } => goes_there(item),
@@ -354,12 +364,12 @@ async fn send_all(
     producer: Producer,
     mut sequence: u64,
     frames: Vec<Vec<NewMessage>>,
-) -> Result<Vec<Confirm>, Problem> {
-    let mut stream = broker.publish_stream("", Some(producer)).await?;
+) -> Result<Vec<Result<Published, Problem>>, Problem> {
+    let mut stream = Pipeline::open(&broker, "", Some(producer)).await?;
     for frame in frames {
         let count = frame.len() as u64;
         // As a server does with what comes on a stream.
-        let understood = frame.into_iter().map(|new| broker.understood(new));
+        let understood = frame.into_iter().map(|new| stream.understood(new));
         let understood: Result<Vec<NewMessage>, Problem> = understood.collect();
         stream.send(sequence, understood?);
         sequence += count;

@@ -1,9 +1,9 @@
 //! Receives by long polls, with attempt ids that are repeated on another node, and settles.
 
-use std::time::Duration;
+use ticketrail_broker::internals;
+use ticketrail_proto::v1;
 
-use ticketrail_broker::ReceiveRequest;
-
+use super::messages::span;
 use super::settling::Held;
 use super::{Client, DEAD, Told};
 
@@ -28,24 +28,21 @@ pub(super) async fn run(mut client: Client) {
 impl Client {
     async fn receive(&mut self, held: &mut Held, queue: &str, max_messages: u32) {
         self.made += 1;
-        let request = ReceiveRequest {
-            namespace: String::new(),
+        let request = v1::ReceiveRequest {
             queue: queue.to_owned(),
-            max_messages,
-            wait: Duration::from_millis(self.dice.below(400)),
-            batch_wait: Duration::ZERO,
-            lease: (self.dice.percent(20))
-                .then(|| Duration::from_millis(self.dice.between(200, 5_000))),
-            attempt: format!("{}-{}", self.id, self.made).into_bytes(),
-            client: None,
+            max_messages: Some(max_messages),
+            wait: Some(span(self.dice.below(400))),
+            lease_duration: (self.dice.percent(20)).then(|| span(self.dice.between(200, 5_000))),
+            receive_attempt_id: format!("{}-{}", self.id, self.made),
             consumer_name: format!("receiver {}", self.id),
-            program: String::new(),
-            key_prefetch: 1,
+            ..Default::default()
         };
         for _ in 0..3 {
             let again = request.clone();
-            let told = self
-                .call(|broker, deadline| async move { broker.receive(again, deadline).await })
+            let told =
+                self.call(|broker, deadline| async move {
+                    internals::lease(&broker, again, deadline).await
+                })
                 .await;
             if let Told::Done((position, deliveries)) = told {
                 if let Some(position) = position {

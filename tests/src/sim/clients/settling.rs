@@ -1,6 +1,7 @@
 //! What a client does with what it holds.
 
-use ticketrail_broker::{Delivery, FailureReasons, OnBehalf, Problem, Settled, Urgency};
+use ticketrail_broker::internals::{Delivery, FailureReasons, Settled, settle_leases};
+use ticketrail_broker::{OnBehalf, Problem, Urgency};
 use ticketrail_core::command::{SettleKind, SettleRange};
 use tokio::time::Instant;
 
@@ -155,7 +156,5 @@ async fn settle(
             });
         }
     }
-    broker
-        .settle_with_reasons(ranges, &reasons, urgency, deadline)
-        .await
+    settle_leases(&broker, ranges, &reasons, urgency, deadline).await
 }

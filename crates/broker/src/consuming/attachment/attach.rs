@@ -1,9 +1,7 @@
 //! A consumer attaches to a queue, with a new session or with one that it comes back to.
 
 use std::collections::VecDeque;
-use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use ticketrail_core::command::AttachConsumer;
 use ticketrail_core::limits::PREFETCH_MAX;
@@ -16,6 +14,7 @@ use super::detach::{Detach, detach_in_background};
 use super::{Attachment, AttachmentHandle, last_fence};
 use crate::consuming::Deliverer;
 use crate::consuming::deliver::Seen;
+use crate::consuming::requests::ConsumeRequest;
 use crate::consuming::right::ConsumerRight;
 use crate::consuming::workers::Worker;
 use crate::consuming::workers::entered::EnteredStream;
@@ -25,40 +24,9 @@ use crate::log::submit::unexpected;
 /// Events that may wait for a session beyond what its prefetch explains.
 const EVENTS_SPARE: usize = 1_024;
 
-/// Opens a consumer.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ConsumeRequest {
-    /// The queue's namespace; empty: the default one.
-    pub namespace: String,
-    /// The queue's name; the joined name for a consumer group. Empty for a new `exclusive` one: the broker chooses a name.
-    pub queue: String,
-    /// Most unsettled deliveries.
-    pub prefetch: u32,
-    /// The maximum bytes of unsettled deliveries; `None`: no limit.
-    pub prefetch_bytes: Option<u64>,
-    /// Most unsettled deliveries of one key; at least 1.
-    pub key_prefetch: u32,
-    /// Consumers with a higher priority are served first while they have credit.
-    pub priority: i32,
-    /// The lease duration; `None`: the queue's.
-    pub lease: Option<Duration>,
-    /// A session to come back to, or none for a new one.
-    pub session: Option<SessionId>,
-    /// Acknowledge before delivering: at most once.
-    pub auto_ack: bool,
-    /// Where the client connects from, for operators.
-    pub client: Option<SocketAddr>,
-    /// The name that the client gives itself, for operators; may be empty.
-    pub consumer_name: String,
-    /// The client's program, as its protocol reports it; may be empty.
-    pub program: String,
-    /// Make the queue for this consumer alone.
-    pub exclusive: bool,
-}
-
 impl Deliverer {
     /// Attaches a consumer that has this right.
-    pub(crate) async fn consume(
+    pub(crate) async fn attach(
         self: &Arc<Self>,
         request: ConsumeRequest,
         right: ConsumerRight,
@@ -69,22 +37,24 @@ impl Deliverer {
         let owner = deliverer.connect();
         let worker = Worker {
             session: Some(session),
-            prefetch: request.prefetch,
-            ..deliverer.new_worker(&request.consumer_name, &request.program, request.client)
+            prefetch: request.credit.messages,
+            ..deliverer.new_worker(
+                &request.consumer_name,
+                &request.client.program,
+                request.client.address,
+            )
         };
         let attach = AttachConsumer {
             namespace: namespace_or_default(&request.namespace).to_owned(),
             queue: request.queue,
             session,
             owner,
-            prefetch: request.prefetch,
-            prefetch_bytes: request.prefetch_bytes,
+            prefetch: request.credit.messages,
+            prefetch_bytes: request.credit.bytes,
             key_prefetch: request.key_prefetch,
-            lease_ms: request
-                .lease
-                .map(|lease| u64::try_from(lease.as_millis()).unwrap_or(u64::MAX)),
+            lease_ms: request.lease_ms,
             priority: request.priority,
-            client: request.client,
+            client: request.client.address,
             exclusive: request.exclusive,
             consumer_name: request.consumer_name,
             user: right.caller.user(),

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use ticketrail_core::Grant;
-use ticketrail_core::limits::SETTLE_RANGES_MAX;
 use ticketrail_proto::error::Problem;
 use tokio::time::{Instant, sleep_until};
 
@@ -17,7 +16,6 @@ use crate::bodies::{Entry, NotRead};
 use crate::consuming::Deliverer;
 use crate::consuming::deliver::Seen;
 use crate::consuming::unseen::GIVE_BACK_MAX;
-use crate::log::route::Urgency;
 
 /// Kept in the consumer, so that it goes on when the call that began it is dropped.
 pub(super) type Wait = BoxFuture<'static, Waited>;
@@ -87,15 +85,7 @@ impl Attachment {
     }
 
     fn give_back(&mut self) -> Wait {
-        let (handle, deadline) = (self.handle.clone(), Instant::now() + GIVE_BACK_MAX);
-        let unstarted = self.take_unstarted();
-        Box::pin(async move {
-            for ranges in unstarted.chunks(SETTLE_RANGES_MAX) {
-                if let Err(problem) = handle.settle(ranges.to_vec(), Urgency::Now, deadline).await {
-                    tracing::debug!(%problem, "messages that were not read are left to their session");
-                }
-            }
-            Waited::GivenBack
-        })
+        let released = self.release_unstarted(GIVE_BACK_MAX);
+        released.map(|()| Waited::GivenBack).boxed()
     }
 }

@@ -34,14 +34,12 @@ impl AttachmentHandle {
     }
 
     /// The queue's incarnation.
-    #[must_use]
-    pub fn queue(&self) -> QueueId {
+    pub(crate) fn queue(&self) -> QueueId {
         self.queue
     }
 
     /// Whether the session holds anything, also what was settled on other ways.
-    #[must_use]
-    pub fn holds_any(&self) -> bool {
+    pub(crate) fn holds_any(&self) -> bool {
         let session = self.session;
         let held = |state: &State| state.session(session).is_some_and(|view| view.held > 0);
         self.deliverer.log.replica.with_state(held)
@@ -62,10 +60,7 @@ impl AttachmentHandle {
     }
 
     /// Like [`Self::settle`], for ranges that carry failure reasons.
-    ///
-    /// # Errors
-    /// As `OnBehalf::settle`.
-    pub async fn settle_with_reasons(
+    pub(crate) async fn settle_with_reasons(
         &self,
         ranges: Vec<SettleRange>,
         reasons: &FailureReasons,

@@ -13,15 +13,17 @@ mod resync;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_core::event::SessionEnd;
+use ticketrail_core::limits::SETTLE_RANGES_MAX;
 use ticketrail_core::{Fence, Grant, Offset, Position, QueueId};
 use ticketrail_proto::error::Problem;
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 
-pub use self::attach::ConsumeRequest;
 use self::auto_ack::acknowledge;
 use self::detach::{Detach, detach_in_background};
 pub use self::handle::AttachmentHandle;
@@ -30,6 +32,7 @@ use super::right::ConsumerRight;
 use super::workers::entered::EnteredStream;
 use crate::bodies::Entry;
 use crate::hub::sessions::SessionEvent;
+use crate::log::route::Urgency;
 
 /// What a consumer gets.
 #[derive(Debug)]
@@ -151,10 +154,9 @@ impl Attachment {
         Ok(())
     }
 
-    /// The name of its queue; the joined name for a consumer group.
-    #[must_use]
-    pub fn queue_name(&self) -> &str {
-        &self.right.queue
+    /// The namespace and the name of its queue; the joined name for a consumer group.
+    pub(crate) fn names(&self) -> (&str, &str) {
+        (&self.right.namespace, &self.right.queue)
     }
 
     /// Resolves when its user has lost the right to it. Then it is to be closed, so that what it holds goes back uncounted.
@@ -164,10 +166,7 @@ impl Attachment {
 
     /// The batch that is being acknowledged, if there is one; no other is begun. It is in no queue any more, so it must be delivered
     /// though the stream ends. Cancel safe.
-    ///
-    /// # Errors
-    /// The acknowledgement failed.
-    pub async fn acknowledged(&mut self) -> Result<Vec<Delivery>, Problem> {
+    pub(crate) async fn acknowledged(&mut self) -> Result<Vec<Delivery>, Problem> {
         let Some(acknowledging) = &mut self.acknowledging else {
             return Ok(Vec::new());
         };
@@ -177,19 +176,17 @@ impl Attachment {
     }
 
     /// The client ended the connection itself: what it had not begun is not blamed on it.
-    pub fn leave_in_order(&mut self) {
+    pub(crate) fn leave_in_order(&mut self) {
         self.left_in_order = true;
     }
 
     /// A batch is being acknowledged and will be delivered by [`Self::next`].
-    #[must_use]
-    pub fn is_acknowledging(&self) -> bool {
+    pub(crate) fn is_acknowledging(&self) -> bool {
         self.acknowledging.is_some()
     }
 
     /// [`Self::next`] waits for something else than grants: there may be more to deliver of those that were made.
-    #[must_use]
-    pub fn is_preparing(&self) -> bool {
+    pub(crate) fn is_preparing(&self) -> bool {
         self.is_acknowledging() || self.wait.is_some()
     }
 
@@ -214,6 +211,22 @@ impl Attachment {
         };
         let unstarted: VecDeque<(Grant, Seen, bool)> = unstarted;
         unstarted.into_iter().map(range).collect()
+    }
+
+    /// Releases the leases of [`Self::take_unstarted`], uncounted.
+    pub(crate) fn release_unstarted(
+        &mut self,
+        wait_max: Duration,
+    ) -> impl Future<Output = ()> + use<> {
+        let (handle, deadline) = (self.handle.clone(), Instant::now() + wait_max);
+        let unstarted = self.take_unstarted();
+        async move {
+            for ranges in unstarted.chunks(SETTLE_RANGES_MAX) {
+                if let Err(problem) = handle.settle(ranges.to_vec(), Urgency::Now, deadline).await {
+                    tracing::debug!(%problem, "unstarted deliveries are left to their session");
+                }
+            }
+        }
     }
 
     /// Takes what else is there already, so that one batch carries it.

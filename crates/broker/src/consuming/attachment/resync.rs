@@ -55,8 +55,7 @@ impl Attachment {
     }
 
     /// The fences of the leases that the session has now, ascending. None while events wait here: these may tell how others ended.
-    #[must_use]
-    pub fn leased(&self) -> Option<Vec<RangeInclusive<Fence>>> {
+    pub(crate) fn leased(&self) -> Option<Vec<RangeInclusive<Fence>>> {
         let AttachmentHandle { session, .. } = self.handle;
         let replica = &self.handle.deliverer.log.replica;
         let is_told = || self.events.is_empty() && self.later.is_empty();

@@ -8,28 +8,28 @@ use ticketrail_proto::receipt::Receipt;
 
 /// Deliveries that are settled in the same way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct DeliveryRange<'a> {
+pub(crate) struct DeliveryRange<'a> {
     /// The id of the first delivery.
-    pub first_delivery_id: u64,
+    pub(crate) first_delivery_id: u64,
     /// The id of the last delivery; equal to the first for a single one.
-    pub last_delivery_id: u64,
+    pub(crate) last_delivery_id: u64,
     /// How their leases end or go on.
-    pub kind: SettleKind,
+    pub(crate) kind: SettleKind,
     /// Why the work failed; empty for no reason.
-    pub reason: &'a str,
+    pub(crate) reason: &'a str,
 }
 
 /// A delivery that is settled by its receipt.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ReceiptItem<'a> {
+pub(crate) struct ReceiptItem<'a> {
     /// The receipt, as its client gave it.
-    pub receipt: Bytes,
+    pub(crate) receipt: Bytes,
     /// The decoded receipt.
-    pub lease: Receipt,
+    pub(crate) lease: Receipt,
     /// How the lease ends or goes on.
-    pub kind: SettleKind,
+    pub(crate) kind: SettleKind,
     /// Why the work failed; empty for no reason.
-    pub reason: &'a str,
+    pub(crate) reason: &'a str,
 }
 
 /// How a client identifies deliveries.
@@ -42,7 +42,7 @@ pub enum Named {
 }
 
 /// A part of a settlement that is wrong in itself, and why.
-pub type Wrong = (Named, Problem);
+pub(crate) type Wrong = (Named, Problem);
 
 /// What became of the settlements of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -13,20 +13,20 @@ use crate::input::limits;
 
 /// Settlements that go to the log together.
 #[derive(Debug, Default)]
-pub struct Gathered {
+pub(crate) struct Gathered {
     pub(super) settlements: usize,
     pub(super) ranges: Vec<SettleRange>,
     /// The reasons that the ranges name.
     pub(super) reasons: FailureReasons,
     /// Messages in the ranges.
-    pub(super) messages: u64,
+    pub(crate) messages: u64,
     pub(super) redelivered: bool,
     pub(super) batch: Batch,
 }
 
 /// What is needed to answer the settlements of one command.
 #[derive(Debug, Default)]
-pub struct Batch {
+pub(crate) struct Batch {
     /// The last settlement that this command completes; 0 if another command must follow.
     pub(super) through: u64,
     /// What is known without the log.
@@ -52,9 +52,13 @@ pub(super) enum PartNamed {
 }
 
 impl Gathered {
+    #[inline]
+    pub(crate) fn is_empty(&self) -> bool {
+        self.settlements == 0
+    }
+
     /// No more settlements are to be added.
-    #[must_use]
-    pub fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.settlements >= limits::SETTLEMENTS_TOGETHER_MAX
             || self.ranges.len() >= core::SETTLE_RANGES_MAX
             // The answer names each of them.
@@ -69,20 +73,18 @@ impl Gathered {
     }
 
     /// Whether they name a message that was delivered before, to whomever.
-    #[must_use]
-    pub fn has_redelivered(&self) -> bool {
+    pub(crate) fn has_redelivered(&self) -> bool {
         self.redelivered
     }
 
     /// The reasons that the ranges of all commands name. To be taken when no more settlements are added.
-    pub fn take_reasons(&mut self) -> FailureReasons {
+    pub(crate) fn take_reasons(&mut self) -> FailureReasons {
         mem::take(&mut self.reasons)
     }
 
     /// Splits the settlements into commands of the permitted size; none if nothing was gathered. A command without ranges
     /// need not go to the log.
-    #[must_use]
-    pub fn into_commands(self) -> Vec<(Batch, Vec<SettleRange>)> {
+    pub(crate) fn into_commands(self) -> Vec<(Batch, Vec<SettleRange>)> {
         let Self {
             settlements,
             mut ranges,

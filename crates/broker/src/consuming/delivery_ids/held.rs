@@ -8,17 +8,17 @@ use crate::input::limits;
 /// Neighbouring deliveries of one stream: delivery `first_id + k` is the lease of `first_offset + k`
 /// under `first_fence + k`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct DeliveryRun {
+pub(crate) struct DeliveryRun {
     /// Delivery id of the first.
-    pub first_id: u64,
+    pub(crate) first_id: u64,
     /// The number of deliveries.
-    pub count: u64,
+    pub(crate) count: u64,
     /// The offset of the first.
-    pub first_offset: Offset,
+    pub(crate) first_offset: Offset,
     /// The fence of the first.
-    pub first_fence: Fence,
+    pub(crate) first_fence: Fence,
     /// They were delivered before, to whomever.
-    pub redelivered: bool,
+    pub(crate) redelivered: bool,
 }
 
 impl DeliveryRun {
@@ -43,7 +43,7 @@ impl DeliveryRun {
 /// What a consume stream has sent: which lease each delivery id means. Unsettled deliveries are all
 /// known; of settled ones a bounded number, so that a repeated settlement gets its exact answer.
 #[derive(Debug, Default)]
-pub struct Held {
+pub(crate) struct Held {
     last_id: u64,
     unsettled: BTreeMap<u64, DeliveryRun>,
     /// The number of deliveries in the unsettled runs.
@@ -55,19 +55,17 @@ pub struct Held {
 
 impl Held {
     /// The id of the next delivery.
-    #[must_use]
-    pub fn next_id(&self) -> u64 {
+    pub(crate) fn next_id(&self) -> u64 {
         self.last_id + 1
     }
 
     /// How many deliveries are unsettled.
-    #[must_use]
-    pub fn unsettled(&self) -> u64 {
+    pub(crate) fn unsettled(&self) -> u64 {
         self.unsettled_count
     }
 
     /// Records the next delivery and returns its id. `delivery_count`: how often its message was granted, this time included.
-    pub fn sent(&mut self, offset: Offset, fence: Fence, delivery_count: u32) -> u64 {
+    pub(crate) fn sent(&mut self, offset: Offset, fence: Fence, delivery_count: u32) -> u64 {
         let redelivered = delivery_count > 1;
         self.last_id += 1;
         self.unsettled_count += 1;
@@ -105,7 +103,12 @@ impl Held {
     /// The leases of the deliveries `first..=last`, in the order of their ids; `None` when one was
     /// never sent. Ids that were settled too long ago to be remembered are left out. `settle`: the
     /// unsettled ones are settled from now on.
-    pub fn leases(&mut self, first: u64, last: u64, settle: bool) -> Option<Vec<DeliveryRun>> {
+    pub(crate) fn leases(
+        &mut self,
+        first: u64,
+        last: u64,
+        settle: bool,
+    ) -> Option<Vec<DeliveryRun>> {
         if first == 0 || last < first || last > self.last_id {
             return None;
         }
@@ -128,7 +131,7 @@ impl Held {
     }
 
     /// A delivery of this stream that is settled by its receipt: it is settled from now on. `None` where it is not unsettled here.
-    pub fn settled_by_receipt(&mut self, fence: Fence) -> Option<DeliveryRun> {
+    pub(crate) fn settled_by_receipt(&mut self, fence: Fence) -> Option<DeliveryRun> {
         let runs = &self.unsettled;
         let by_fence = self.by_fence.get_or_insert_with(|| {
             let runs = runs.values();
@@ -145,7 +148,7 @@ impl Held {
 
     /// Marks as settled all deliveries whose fences are not in `leased` (ascending), and returns their ids. A stream is not told of
     /// what a transaction or another call settles.
-    pub fn settled_elsewhere(&mut self, leased: &[RangeInclusive<Fence>]) -> Vec<u64> {
+    pub(crate) fn settled_elsewhere(&mut self, leased: &[RangeInclusive<Fence>]) -> Vec<u64> {
         let is_leased = |fence: Fence| {
             let place = leased.partition_point(|fences| *fences.end() < fence);
             leased
@@ -184,7 +187,7 @@ impl Held {
     }
 
     /// Records that leases ended without a settlement, and returns the ids of their deliveries.
-    pub fn lost(&mut self, first_offset: Offset, count: u32) -> Vec<u64> {
+    pub(crate) fn lost(&mut self, first_offset: Offset, count: u32) -> Vec<u64> {
         let end = first_offset.plus(u64::from(count));
         let mut ids = Vec::new();
         for run in self.unsettled.values() {

@@ -13,10 +13,10 @@ use crate::input::limits;
 
 /// What a stream has sent, and how far its settlements are.
 #[derive(Debug)]
-pub struct Settlements {
+pub(crate) struct Settlements {
     queue: QueueId,
     /// The deliveries.
-    pub held: Held,
+    pub(crate) held: Held,
     /// The number of settlements received.
     came: u64,
     /// The number of settlements answered.
@@ -25,8 +25,7 @@ pub struct Settlements {
 
 impl Settlements {
     /// Creates the empty record of a stream on this queue.
-    #[must_use]
-    pub fn new(queue: QueueId) -> Self {
+    pub(crate) fn new(queue: QueueId) -> Self {
         Self {
             queue,
             held: Held::default(),
@@ -37,7 +36,7 @@ impl Settlements {
 
     /// Adds a settlement of ranges and receipts, which are read one after the other; their protocol calls it `field`. What is wrong is told in the
     /// answer, and the rest is done.
-    pub fn gather<'a>(
+    pub(crate) fn gather<'a>(
         &mut self,
         ranges: impl ExactSizeIterator<Item = Result<DeliveryRange<'a>, Wrong>>,
         items: impl ExactSizeIterator<Item = Result<ReceiptItem<'a>, Wrong>>,
@@ -180,7 +179,7 @@ impl Settlements {
     }
 
     /// The answer to the settlements of a command; `settled` is `None` where it had nothing to ask.
-    pub fn answer(&mut self, batch: &Batch, settled: Option<&Settled>) -> Answer {
+    pub(crate) fn answer(&mut self, batch: &Batch, settled: Option<&Settled>) -> Answer {
         self.through = self.through.max(batch.through);
         let refused = settled.into_iter().flat_map(|settled| &settled.exceptions);
         let refused = refused.flat_map(|exception| batch.refused(exception));

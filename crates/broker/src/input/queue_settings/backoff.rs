@@ -14,15 +14,11 @@ const BACKOFF_MS_MAX_DEFAULT: u64 = 12 * 3_600_000;
 pub(super) fn backoff(wire: &v1::RetryBackoff) -> Checked<RetryBackoff> {
     let longest = core::DELAY_MS_MAX;
     let field = "settings.retry_backoff.base";
-    let Some(base) = wire.base else {
-        return Err(Problem::invalid_field(field, "given"));
-    };
-    let base_ms = millis((base.seconds, base.nanos), 0..=longest, field)?;
+    let base_ms = millis(wire.base.as_ref(), 0..=longest, field)?;
+    let base_ms = base_ms.ok_or_else(|| Problem::invalid_field(field, "given"))?;
     let field = "settings.retry_backoff.max";
-    let max_ms = match wire.max {
-        Some(max) => millis((max.seconds, max.nanos), base_ms..=longest, field)?,
-        None => BACKOFF_MS_MAX_DEFAULT.max(base_ms),
-    };
+    let max_ms = millis(wire.max.as_ref(), base_ms..=longest, field)?;
+    let max_ms = max_ms.unwrap_or(BACKOFF_MS_MAX_DEFAULT.max(base_ms));
     let jitter_percent = wire.jitter_percent.unwrap_or(JITTER_PERCENT_DEFAULT);
     if jitter_percent > 100 {
         let must = format!("0..100, it is {jitter_percent}");

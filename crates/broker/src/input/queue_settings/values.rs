@@ -46,9 +46,7 @@ fn number(wire: &v1::QueueSettings, setting: Setting) -> Checked<Option<u64>> {
         return Ok(None);
     };
     match given {
-        Scalar::Duration(span) => {
-            millis((span.seconds, span.nanos), bounds.range(), row.public_path).map(Some)
-        }
+        Scalar::Duration(span) => millis(Some(&span), bounds.range(), row.public_path),
         Scalar::Number(number) if bounds.range().contains(&number) => Ok(Some(number)),
         Scalar::Number(_) => {
             let must = match bounds.max {

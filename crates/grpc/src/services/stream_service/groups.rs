@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use prost::Message as _;
 use ticketrail_broker::limits::ANSWER_BYTES_MAX;
-use ticketrail_broker::{Broker, OnBehalf, Sight, check, namespace_or_default, queue_settings};
+use ticketrail_broker::{
+    Broker, OnBehalf, Place, Sight, check, namespace_or_default, queue_settings,
+};
 use ticketrail_core::{QueueSettings, QueueView, Right, State, WallTime, join_group};
 use ticketrail_gateway::Gateway;
 use ticketrail_gateway::clients::Removal;
@@ -35,7 +37,7 @@ pub(super) async fn create(
     } = request;
     let joined = check::group(&namespace, &stream, &name)?;
     check::new_name(&name, "name")?;
-    let start = convert::position(start, "start")?;
+    let start = Place::new(start, "start")?;
     let settings = queue_settings::of_group(settings.as_ref())?;
     let written = broker
         .create_group(
@@ -134,7 +136,7 @@ pub(super) async fn seek(
         validate_only,
     } = request;
     check::group(&namespace, &stream, &name)?;
-    let to = convert::position(to, "to")?;
+    let to = Place::new(to, "to")?;
     let seeking = broker.seek_group(&namespace, &stream, &name, to, validate_only, deadline);
     let written = if validate_only {
         seeking.await?

@@ -56,7 +56,7 @@ pub(super) fn permission(given: v1::Permission, field: &str) -> Checked<Permissi
 
 pub(super) fn secret(given: v1::NewSecret) -> Checked<SecretRequest> {
     let valid_for = given.valid_for.as_ref();
-    let valid_for_ms = convert::millis(valid_for, 1..=SECRET_MS_MAX, "secret.valid_for")?;
+    let valid_for_ms = check::millis(valid_for, 1..=SECRET_MS_MAX, "secret.valid_for")?;
     let kind = match given.kind {
         Some(Kind::Token(true)) => WantedSecret::Token,
         Some(Kind::Password(password)) => WantedSecret::Password(password),
@@ -71,7 +71,7 @@ pub(super) fn secret(given: v1::NewSecret) -> Checked<SecretRequest> {
 
 /// The time until a secret expires.
 pub(super) fn delay(span: Option<&prost_types::Duration>, field: &str) -> Checked<Option<u64>> {
-    convert::millis(span, 0..=SECRET_MS_MAX, field)
+    check::millis(span, 0..=SECRET_MS_MAX, field)
 }
 
 pub(super) fn audit_query(request: v1::ListAuditEntriesRequest) -> Checked<AuditQuery> {

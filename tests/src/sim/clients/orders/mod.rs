@@ -20,7 +20,7 @@ use tokio::time::Instant;
 
 use super::super::history::ids;
 use super::super::invariants::{Order, Violation, invoiced_once_in_order};
-use super::messages::to_queue;
+use super::messages::{batch_of, to_queue};
 use super::{Client, Told, plain_settings};
 
 /// Theirs alone.
@@ -126,7 +126,11 @@ impl Client {
     ) -> Result<Vec<MessageId>, Violation> {
         let published = self.until_answered(|broker, by| {
             let messages = messages.to_vec();
-            async move { broker.publish(NAMESPACE, None, messages, by).await }
+            async move {
+                broker
+                    .publish(batch_of(NAMESPACE, None, "", messages), by)
+                    .await
+            }
         });
         let published = published.await;
         if !published.refused.is_empty() {
@@ -137,7 +141,7 @@ impl Client {
         let stored = accepted.flat_map(|range| ids(range.first_message_id, range.count));
         let stored: Vec<MessageId> = stored.collect();
         for (id, new) in stored.iter().zip(messages) {
-            self.history.check_bytes(*id, &new.message);
+            self.history.check_bytes(*id, new.encoded());
         }
         Ok(stored)
     }

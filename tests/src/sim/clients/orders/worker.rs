@@ -6,11 +6,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use ticketrail_broker::{ConsumeRequest, Delivery, ReceiveRequest, Transaction};
-use ticketrail_core::command::{SettleKind, SettleRange};
+use ticketrail_broker::internals::{self, Delivery, Receipts, attach};
+use ticketrail_broker::{MessageLimits, NewMessage, OnBehalf, Problem, Transacted, Transaction};
+use ticketrail_proto::v1;
+use ticketrail_proto::v1::SettleKind;
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 
 use super::super::consumer::{News, ON_THE_WAY_MAX, pump};
+use super::super::messages::span;
 use super::{Client, INVOICES, NAMESPACE, ORDERS, Order, Told, message, order_in};
 
 pub(super) async fn run(mut client: Client, is_over: Arc<AtomicBool>) {
@@ -26,20 +30,17 @@ pub(super) async fn run(mut client: Client, is_over: Arc<AtomicBool>) {
 impl Client {
     async fn receive_orders(&mut self) {
         self.made += 1;
-        let request = ReceiveRequest {
+        let request = v1::ReceiveRequest {
             namespace: NAMESPACE.to_owned(),
             queue: ORDERS.to_owned(),
-            max_messages: self.dice.between(1, 6) as u32,
-            key_prefetch: self.dice.between(1, 3) as u32,
-            wait: Duration::from_millis(self.dice.below(800)),
-            batch_wait: Duration::ZERO,
-            lease: None,
-            attempt: format!("{}-{}", self.id, self.made).into_bytes(),
-            client: None,
-            consumer_name: String::new(),
-            program: String::new(),
+            max_messages: Some(self.dice.between(1, 6) as u32),
+            key_prefetch: Some(self.dice.between(1, 3) as u32),
+            wait: Some(span(self.dice.below(800))),
+            receive_attempt_id: format!("{}-{}", self.id, self.made),
+            ..Default::default()
         };
-        let received = self.call(|broker, by| async move { broker.receive(request, by).await });
+        let received =
+            self.call(|broker, by| async move { internals::lease(&broker, request, by).await });
         if let Told::Done((_, deliveries)) = received.await {
             self.invoice_all(&deliveries).await;
         }
@@ -48,22 +49,14 @@ impl Client {
     /// One session. It goes without a word when nothing has come for a while, and as soon as an order is not done: the later ones of
     /// that customer may be on their way already.
     async fn consume_orders(&mut self) {
-        let request = ConsumeRequest {
+        let request = v1::ConsumeOpen {
             namespace: NAMESPACE.to_owned(),
             queue: ORDERS.to_owned(),
-            prefetch: self.dice.between(1, 6) as u32,
-            key_prefetch: self.dice.between(1, 3) as u32,
-            prefetch_bytes: None,
-            priority: 0,
-            lease: None,
-            session: None,
-            auto_ack: false,
-            client: None,
-            consumer_name: String::new(),
-            program: String::new(),
-            exclusive: false,
+            prefetch: Some(self.dice.between(1, 6) as u32),
+            key_prefetch: Some(self.dice.between(1, 3) as u32),
+            ..Default::default()
         };
-        let consumer = self.call(|broker, by| async move { broker.consume(request, by).await });
+        let consumer = self.call(|broker, by| async move { attach(&broker, request, by).await });
         let consumer = consumer.await;
         let node = self.node.and_then(|id| self.network.node(id));
         let (Told::Done(consumer), Some(node)) = (consumer, node) else {
@@ -100,7 +93,7 @@ impl Client {
     /// Whether the order is done.
     async fn invoice(&mut self, delivery: &Delivery, order: Order) -> bool {
         self.pause(0, 100).await;
-        let delay_ms = Some(self.dice.below(300));
+        let delay = span(self.dice.below(300));
         let kind = match self.dice.below(100) {
             _ if self.stopped() => SettleKind::Ack,
             0..=2 => return false,
@@ -109,24 +102,21 @@ impl Client {
                 self.pause(1_400, 2_500).await;
                 SettleKind::Ack
             }
-            7..=14 => SettleKind::Nack { delay_ms },
+            7..=14 => SettleKind::Nack,
             15..=22 => SettleKind::Reject,
             _ => SettleKind::Ack,
         };
         self.made += 1;
         let is_ack = kind == SettleKind::Ack;
-        let transaction = Transaction {
+        let transaction = Work {
             request_id: format!("{}-{}", self.id, self.made),
-            settlements: vec![SettleRange {
-                queue: delivery.queue,
-                first_offset: delivery.offset,
-                count: 1,
-                first_fence: delivery.fence,
-                kind,
-                reason: None,
-            }],
+            delivery: delivery.clone(),
+            settlement: v1::SettleItem {
+                kind: kind as i32,
+                delay: (kind == SettleKind::Nack).then_some(delay),
+                ..Default::default()
+            },
             messages: Vec::from_iter(is_ack.then(|| message(INVOICES, order))),
-            ..Transaction::default()
         };
         let is_done = self.commit(&transaction).await;
         // As if the answer was lost.
@@ -138,17 +128,14 @@ impl Client {
     }
 
     /// Until it is known whether the transaction took effect.
-    async fn commit(&mut self, transaction: &Transaction) -> bool {
+    async fn commit(&mut self, transaction: &Work) -> bool {
         self.history.publish_tried(&transaction.messages);
-        let transacted = self.until_answered(|broker, by| {
-            let transaction = transaction.clone();
-            async move { broker.transact(NAMESPACE, transaction, by).await }
-        });
+        let transacted = self.until_answered(|broker, by| transaction.clone().transact(broker, by));
         let transacted = transacted.await;
         let (history, published) = (&self.history, &transacted.published);
         history.confirmed_entry(published.position.index);
         for (range, new) in published.accepted.iter().zip(&transaction.messages) {
-            history.check_bytes(range.first_message_id, &new.message);
+            history.check_bytes(range.first_message_id, new.encoded());
         }
         history.count(|counts| match transacted.is_refused() {
             true => counts.transactions_refused += 1,
@@ -156,5 +143,30 @@ impl Client {
             false => counts.transactions += 1,
         });
         !transacted.is_refused()
+    }
+}
+
+/// A transaction as the worker keeps it, to repeat it on any node.
+#[derive(Clone, Debug)]
+struct Work {
+    request_id: String,
+    delivery: Delivery,
+    settlement: v1::SettleItem,
+    messages: Vec<NewMessage>,
+}
+
+impl Work {
+    async fn transact(self, broker: OnBehalf, by: Instant) -> Result<Transacted, Problem> {
+        let cluster_id = broker.broker().cluster().cluster_id;
+        let receipts = Receipts::new(cluster_id, broker.caller().key(), NAMESPACE, ORDERS);
+        let (_, receipt) = receipts.of(vec![self.delivery]).next().expect("it has one");
+        let settlements = [v1::SettleItem {
+            receipt,
+            ..self.settlement
+        }];
+        let (items, limits) = (self.messages.into_iter().map(Ok), MessageLimits::default());
+        let id = &self.request_id;
+        let transaction = Transaction::new(&broker, NAMESPACE, id, &settlements, items, &limits);
+        broker.transact(transaction.await?, by).await
     }
 }

@@ -4,7 +4,7 @@ use ticketrail_broker::NewMessage;
 use ticketrail_proto::v1;
 
 use super::super::super::history::ids;
-use super::super::messages::{span, to_queue};
+use super::super::messages::{batch_of, span, to_queue};
 use super::{Client, NAMESPACE, STREAM};
 
 pub(super) async fn run(mut client: Client) {
@@ -14,7 +14,11 @@ pub(super) async fn run(mut client: Client) {
         let messages: Vec<NewMessage> = (0..count).map(|_| client.event()).collect();
         client.history.publish_tried(&messages);
         let published = client.ask(
-            |broker, by| async move { broker.publish(NAMESPACE, None, messages, by).await },
+            |broker, by| async move {
+                broker
+                    .publish(batch_of(NAMESPACE, None, "", messages), by)
+                    .await
+            },
             &[],
         );
         let Some(published) = published.await else {

@@ -1,11 +1,13 @@
 //! Follows the stream without a group, on any node, and now and then begins elsewhere.
 
-use std::time::Duration;
-
 use ticketrail_broker::{Place, ReadStream, StreamPage};
 use ticketrail_core::{Offset, StreamPosition};
 use ticketrail_proto::error::Reason;
+use ticketrail_proto::public::timestamp;
+use ticketrail_proto::v1;
+use ticketrail_proto::v1::stream_position::Kind;
 
+use super::super::messages::span;
 use super::{Client, NAMESPACE, STREAM};
 
 pub(super) async fn run(mut client: Client) {
@@ -13,23 +15,29 @@ pub(super) async fn run(mut client: Client) {
     while !client.stopped() {
         client.pause(50, 500).await;
         let from = next.filter(|_| client.dice.percent(80));
-        let request = ReadStream {
-            namespace: NAMESPACE,
-            stream: STREAM,
-            incarnation: None,
-            stream_id: None,
-            start: match from {
-                Some(offset) => Place::At(StreamPosition::Offset(offset)),
-                None => client.some_place(),
-            },
-            max_messages: client.dice.between(1, 30) as usize,
-            wait: Duration::from_millis(client.dice.below(300)),
+        let start = match from {
+            Some(offset) => Place::At(StreamPosition::Offset(offset)),
+            None => client.some_place(),
+        };
+        let kind = Some(match start {
+            Place::At(StreamPosition::Earliest) => Kind::Earliest(true),
+            Place::At(StreamPosition::Latest) => Kind::Latest(true),
+            Place::At(StreamPosition::Offset(offset)) => Kind::Offset(offset.0),
+            Place::Time(time) => Kind::Time(timestamp(time)),
+        });
+        let request = v1::ReadStreamRequest {
+            namespace: NAMESPACE.to_owned(),
+            stream: STREAM.to_owned(),
+            start: Some(v1::StreamPosition { kind }),
+            max_messages: Some(client.dice.between(1, 30) as u32),
+            wait: Some(span(client.dice.below(300))),
+            ..Default::default()
         };
         let must_see = client
             .history
             .stream(|stream| stream.offsets.confirmed_end());
         let page = client.ask(
-            |broker, by| async move { broker.read_stream(request, by).await },
+            |broker, by| async move { broker.read_stream(ReadStream::new(&request)?, by).await },
             &[Reason::PositionOutOfRange],
         );
         next = page

@@ -2,25 +2,27 @@
 
 use std::time::Duration;
 
-use ticketrail_broker::{ConsumeRequest, Delivery, ReceiveRequest, Urgency};
+use ticketrail_broker::Urgency;
+use ticketrail_broker::internals::{self, Delivery, FailureReasons, attach, settle_leases};
 use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_core::join_group;
+use ticketrail_proto::v1;
 use tokio::sync::mpsc;
 
 use super::super::consumer::{News, ON_THE_WAY_MAX, pump};
+use super::super::messages::span;
 use super::{Client, NAMESPACE, STREAM};
 
 pub(super) async fn run(mut client: Client, group: &str) {
-    let group = join_group(STREAM, group);
     while !client.stopped() {
         client.pause(10, 300).await;
         match client.dice.percent(25) {
-            true => client.consume_in(&group).await,
-            false => client.receive_in(&group).await,
+            true => client.consume_in(group).await,
+            false => client.receive_in(group).await,
         }
     }
-    while client.lag_of(&group).await != Some(0) {
-        client.receive_in(&group).await;
+    while client.lag_of(group).await != Some(0) {
+        client.receive_in(group).await;
         client.pause(10, 50).await;
     }
 }
@@ -28,21 +30,18 @@ pub(super) async fn run(mut client: Client, group: &str) {
 impl Client {
     async fn receive_in(&mut self, group: &str) {
         self.made += 1;
-        let request = ReceiveRequest {
+        let request = v1::ReceiveRequest {
             namespace: NAMESPACE.to_owned(),
-            queue: group.to_owned(),
-            max_messages: self.dice.between(1, 30) as u32,
-            wait: Duration::from_millis(self.dice.below(400)),
-            batch_wait: Duration::ZERO,
-            lease: None,
-            attempt: format!("{}-{}", self.id, self.made).into_bytes(),
-            client: None,
-            consumer_name: String::new(),
-            program: String::new(),
-            key_prefetch: self.dice.between(1, 4) as u32,
+            queue: STREAM.to_owned(),
+            group: group.to_owned(),
+            max_messages: Some(self.dice.between(1, 30) as u32),
+            wait: Some(span(self.dice.below(400))),
+            receive_attempt_id: format!("{}-{}", self.id, self.made),
+            key_prefetch: Some(self.dice.between(1, 4) as u32),
+            ..Default::default()
         };
         let received = self.ask(
-            |broker, by| async move { broker.receive(request, by).await },
+            |broker, by| async move { internals::lease(&broker, request, by).await },
             &[],
         );
         if let Some((_, deliveries)) = received.await {
@@ -52,23 +51,16 @@ impl Client {
 
     /// One session, which goes without a word when nothing has come for a while, and now and then before.
     async fn consume_in(&mut self, group: &str) {
-        let request = ConsumeRequest {
+        let request = v1::ConsumeOpen {
             namespace: NAMESPACE.to_owned(),
-            queue: group.to_owned(),
-            prefetch: self.dice.between(1, 20) as u32,
-            prefetch_bytes: None,
-            priority: 0,
-            lease: None,
-            session: None,
-            auto_ack: false,
-            client: None,
-            consumer_name: String::new(),
-            program: String::new(),
-            key_prefetch: self.dice.between(1, 4) as u32,
-            exclusive: false,
+            queue: STREAM.to_owned(),
+            group: group.to_owned(),
+            prefetch: Some(self.dice.between(1, 20) as u32),
+            key_prefetch: Some(self.dice.between(1, 4) as u32),
+            ..Default::default()
         };
         let consumer = self.ask(
-            |broker, by| async move { broker.consume(request, by).await },
+            |broker, by| async move { attach(&broker, request, by).await },
             &[],
         );
         let consumer = consumer.await;
@@ -103,7 +95,16 @@ impl Client {
         self.pause(0, 200).await;
         if !ranges.is_empty() {
             self.ask(
-                |broker, by| async move { broker.settle(ranges, Urgency::Now, by).await },
+                |broker, by| async move {
+                    settle_leases(
+                        &broker,
+                        ranges,
+                        &FailureReasons::default(),
+                        Urgency::Now,
+                        by,
+                    )
+                    .await
+                },
                 &[],
             )
             .await;
@@ -123,7 +124,7 @@ impl Client {
     }
 
     async fn lag_of(&mut self, group: &str) -> Option<u64> {
-        let name = group.to_owned();
+        let name = join_group(STREAM, group);
         let view = self.ask(
             |broker, by| async move {
                 let group = broker.read_queue(NAMESPACE, &name, by, |_, view| view.group);

@@ -5,21 +5,26 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ticketrail_broker::WhenWoken;
-use ticketrail_broker::{Admission, Blocked, BudgetSource};
-use ticketrail_proto::error::Reason;
-use ticketrail_proto::v1;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::call::MessageShares;
-use crate::convert::duration_to_proto;
-use crate::limits;
+use crate::input::limits;
+use crate::overload::{Admission, Blocked, BudgetSource};
+use crate::runtime::when_woken::WhenWoken;
 
 /// Other publishes take the whole budget for those under way.
 const BUSY: &str = "this node has as many publishes under way as it may (`limits.publish_bytes_max`, `limits.connection_bytes_max`)";
 
 type Change = WhenWoken<Pin<Box<dyn Future<Output = ()> + Send + Sync>>>;
+
+/// Why a client must pause publishing.
+#[derive(Debug)]
+pub struct Pause {
+    /// How long the pause is expected to last.
+    pub retry_after: Duration,
+    /// Which resource is exhausted.
+    pub message: String,
+}
 
 /// What a stream may do, and what its client was told.
 pub(super) struct Flow {
@@ -35,9 +40,12 @@ pub(super) struct Flow {
 }
 
 impl Flow {
-    /// Creates the flow control of a stream whose messages are counted in `shares`.
-    pub(super) fn new(admission: &Arc<Admission>, shares: &MessageShares) -> Self {
-        let (blocked, waiting) = (admission.blocked(), shares.waiting());
+    pub(super) fn new(
+        admission: &Arc<Admission>,
+        waiting: Option<watch::Receiver<Option<Instant>>>,
+    ) -> Self {
+        let blocked = admission.blocked();
+        let waiting = waiting.unwrap_or_else(|| watch::channel(None).1);
         Self {
             admission: Arc::clone(admission),
             changed: next_change(&blocked, &waiting),
@@ -53,18 +61,21 @@ impl Flow {
         self.blocked.borrow().is_some()
     }
 
-    /// Returns the next flow frame for the client, when one is due. Cancel safe.
-    pub(super) async fn next(&mut self) -> v1::PublishFlow {
+    /// Returns the next notice when it is due: a pause, or `None` for its end. Cancel safe.
+    pub(super) async fn next(&mut self) -> Option<Pause> {
         loop {
             let now = Instant::now();
             let due = match (self.pause(now), self.again_at) {
                 (Some(retry_after), again_at) if again_at.is_none_or(|at| at <= now) => {
                     self.again_at = Some(now + limits::FLOW_AGAIN);
-                    return paused(retry_after, self.why());
+                    return Some(Pause {
+                        retry_after,
+                        message: self.why(),
+                    });
                 }
                 (None, Some(_)) => {
                     self.again_at = None;
-                    return open();
+                    return None;
                 }
                 (Some(_), again_at) => again_at,
                 (None, None) => self.waiting_told_at(),
@@ -128,31 +139,12 @@ fn next_change(
     }))
 }
 
-fn paused(retry_after: Duration, message: String) -> v1::PublishFlow {
-    v1::PublishFlow {
-        credit_messages: 0,
-        credit_bytes: 0,
-        blocked: true,
-        reason: Reason::Overloaded.as_str().to_owned(),
-        retry_after: Some(duration_to_proto(retry_after)),
-        message,
-    }
-}
-
-fn open() -> v1::PublishFlow {
-    v1::PublishFlow {
-        credit_messages: limits::STREAM_CREDIT_MESSAGES,
-        credit_bytes: limits::STREAM_CREDIT_BYTES,
-        ..Default::default()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use futures::FutureExt;
-    use ticketrail_broker::AdmissionConfig;
 
     use super::*;
+    use crate::overload::AdmissionConfig;
 
     #[tokio::test(start_paused = true)]
     async fn a_pause_is_told_again_and_again_and_its_end_once() {
@@ -161,23 +153,19 @@ mod tests {
             disk_free_percent_min: 0,
             ..AdmissionConfig::default()
         }));
-        let request = tonic::Request::new(());
-        let shares = MessageShares::of(&request);
-        let mut flow = Flow::new(&admission, &shares);
+        let mut flow = Flow::new(&admission, None);
         assert!(flow.next().now_or_never().is_none());
         admission.disk_measured(99, 1_000);
         assert!(flow.is_blocked());
-        let told = flow.next().now_or_never().unwrap();
-        assert!(told.blocked && told.credit_messages == 0 && told.retry_after.is_some());
-        assert_eq!(told.reason, "OVERLOADED");
+        let told = flow.next().now_or_never().unwrap().unwrap();
         assert!(told.message.contains("disk space"), "{told:?}");
         assert!(flow.next().now_or_never().is_none());
         let before = Instant::now();
-        assert!(flow.next().await.blocked);
+        assert!(flow.next().await.is_some());
         assert_eq!(before.elapsed(), limits::FLOW_AGAIN);
         admission.disk_measured(900, 1_000);
         let told = flow.next().now_or_never().unwrap();
-        assert!(!told.blocked && told.credit_messages == limits::STREAM_CREDIT_MESSAGES);
+        assert!(told.is_none());
         assert!(flow.next().now_or_never().is_none());
     }
 }

@@ -1,36 +1,35 @@
+//! A delivery as its client gets it, with its receipt and its history.
+
 use bytes::Bytes;
-use ticketrail_broker::{Delivery, Receipts, read_message};
-use ticketrail_core::limits::{DEATHS_MAX, KEY_PREFETCH_MAX};
-use ticketrail_core::{Death, DeathReason, Position, WallTime};
+use ticketrail_core::limits::DEATHS_MAX;
+use ticketrail_core::{Death, split_group};
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::public::{self, commit_position, death_reason, duration_to_proto, timestamp};
 use ticketrail_proto::stored::correction_of;
-use ticketrail_proto::{public, v1};
+use ticketrail_proto::v1;
 
-use super::{Checked, duration_to_proto, queue_and_group};
+use super::deliver::Delivery;
+use super::receipts::Receipts;
+use crate::input::message::read_message;
 
-/// Deliveries as a client gets them; `delivery_id` is that of the first, 0 for none.
-pub(crate) fn deliveries(
-    receipts: &Receipts,
-    deliveries: Vec<Delivery>,
-    delivery_id: u64,
-) -> Checked<Vec<v1::Delivery>> {
-    let ids = (0..).map(|place| {
-        if delivery_id == 0 {
-            0
-        } else {
-            delivery_id + place
+impl Receipts {
+    /// Decodes deliveries, and gives each its receipt and the next of `ids`.
+    pub(crate) fn deliveries(
+        &self,
+        deliveries: Vec<Delivery>,
+        ids: impl Iterator<Item = u64>,
+    ) -> Result<Vec<v1::Delivery>, Problem> {
+        // Not collected: a list of results would grow step by step, and each delivery is large.
+        let mut converted = Vec::with_capacity(deliveries.len());
+        for ((delivery, receipt), id) in self.of(deliveries).zip(ids) {
+            converted.push(one(delivery, receipt, id)?);
         }
-    });
-    // Not collected: a list of results would grow step by step, and each delivery is large.
-    let mut converted = Vec::with_capacity(deliveries.len());
-    for ((delivery, receipt), id) in receipts.of(deliveries).zip(ids) {
-        converted.push(one(delivery, receipt, id)?);
+        Ok(converted)
     }
-    Ok(converted)
 }
 
-fn one(delivery: Delivery, receipt: Bytes, id: u64) -> Checked<v1::Delivery> {
-    let deaths = deaths(&delivery.deaths, &delivery.exchange, &delivery.routing_key);
+fn one(delivery: Delivery, receipt: Bytes, id: u64) -> Result<v1::Delivery, Problem> {
+    let deaths = death_records(&delivery.deaths, &delivery.exchange, &delivery.routing_key);
     Ok(v1::Delivery {
         delivery_id: id,
         receipt,
@@ -53,32 +52,18 @@ fn one(delivery: Delivery, receipt: Bytes, id: u64) -> Checked<v1::Delivery> {
 }
 
 /// The dead letter that a stored message replaced, if any.
-pub(crate) fn corrected_from(stored: &[u8]) -> Option<v1::CorrectedFrom> {
+#[must_use]
+pub fn corrected_from(stored: &[u8]) -> Option<v1::CorrectedFrom> {
     correction_of(stored).map(|correction| v1::CorrectedFrom {
-        queue: queue_and_group(&correction.queue).0,
+        queue: split_group(&correction.queue).0.to_owned(),
         offset: correction.offset,
         message_id: correction.message_id,
     })
 }
 
-/// A place in the log.
-pub(crate) fn commit_position(position: Position) -> v1::CommitPosition {
-    v1::CommitPosition {
-        index: position.index,
-        place: position.place,
-    }
-}
-
-/// A replicated time.
-pub(crate) fn timestamp(time: WallTime) -> prost_types::Timestamp {
-    prost_types::Timestamp {
-        seconds: i64::try_from(time.0 / 1_000).unwrap_or(i64::MAX),
-        nanos: i32::try_from(time.0 % 1_000 * 1_000_000).unwrap_or(0),
-    }
-}
-
 /// The death history of a message that was published with this exchange and key, and had these until it left its first queue.
-pub(crate) fn deaths(deaths: &[Death], exchange: &str, routing_key: &str) -> Vec<v1::DeathRecord> {
+#[must_use]
+pub fn death_records(deaths: &[Death], exchange: &str, routing_key: &str) -> Vec<v1::DeathRecord> {
     // The last death is in the last record, so the first death may be in any. A full history has lost it.
     let first = deaths.iter().min_by_key(|death| death.first_time);
     let first = first.filter(|_| deaths.len() < DEATHS_MAX);
@@ -89,10 +74,10 @@ pub(crate) fn deaths(deaths: &[Death], exchange: &str, routing_key: &str) -> Vec
             Some(first) if first.queue == death.queue => (exchange, routing_key),
             _ => ("", death.routing_key.as_str()),
         };
-        let (queue, group) = queue_and_group(&death.queue);
+        let (queue, group) = split_group(&death.queue);
         v1::DeathRecord {
-            queue,
-            group,
+            queue: queue.to_owned(),
+            group: group.unwrap_or_default().to_owned(),
             reason: death_reason(death.reason) as i32,
             count: death.count,
             first_time: Some(timestamp(death.first_time)),
@@ -105,36 +90,18 @@ pub(crate) fn deaths(deaths: &[Death], exchange: &str, routing_key: &str) -> Vec
     deaths.iter().map(record).collect()
 }
 
-/// Why a queue gave a message up.
-pub(crate) fn death_reason(reason: DeathReason) -> v1::DeathReason {
-    match reason {
-        DeathReason::Rejected => v1::DeathReason::Rejected,
-        DeathReason::MaxDeliveries => v1::DeathReason::MaxDeliveries,
-        DeathReason::Expired => v1::DeathReason::Expired,
-        DeathReason::MaxLength => v1::DeathReason::MaxLength,
-    }
-}
-
-/// How many messages of one key a consumer asks for.
-pub(crate) fn key_prefetch(asked: Option<u32>) -> Checked<u32> {
-    let asked = asked.unwrap_or(1);
-    if !(1..=KEY_PREFETCH_MAX).contains(&asked) {
-        let must = format!("1..{KEY_PREFETCH_MAX}, it is {asked}");
-        return Err(Problem::invalid_field("key_prefetch", must));
-    }
-    Ok(asked)
-}
-
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
 
     use prost::Message as _;
-    use ticketrail_broker::limits::ANSWER_SPARE_BYTES;
-    use ticketrail_core::{FailureKind, Failures, Fence, MessageId, Offset, QueueId};
+    use ticketrail_core::{
+        DeathReason, FailureKind, Failures, Fence, MessageId, Offset, Position, QueueId, WallTime,
+    };
     use ticketrail_proto::stored::encode_message;
 
     use super::*;
+    use crate::input::limits::ANSWER_SPARE_BYTES;
 
     /// With the largest value in each field.
     fn large() -> Delivery {
@@ -185,7 +152,7 @@ mod tests {
         let position = commit_position(all[0].position);
         let receipts = Receipts::new(u128::MAX, Some(1), "default", "orders");
         let answer = v1::ReceiveResponse {
-            deliveries: deliveries(&receipts, all, u64::MAX - 3).unwrap(),
+            deliveries: receipts.deliveries(all, u64::MAX - 3..u64::MAX).unwrap(),
             receive_attempt_id: "x".repeat(128),
             position: Some(position),
         };
@@ -204,7 +171,7 @@ mod tests {
         };
         // It died in `errors` again after it was in `dead`.
         let history = [death("dead", 2), death("errors", 1)];
-        let told = deaths(&history, "logs", "kern.error");
+        let told = death_records(&history, "logs", "kern.error");
         let told: Vec<_> = told
             .iter()
             .map(|death| (&*death.original_exchange, &*death.original_routing_key))

@@ -1,0 +1,189 @@
+//! Settling by receipt, on any node and without a consumer.
+
+use std::time::Duration;
+
+use ticketrail_core::State;
+use ticketrail_core::command::{SettleKind, SettleRange};
+use ticketrail_core::outcome::SettleException;
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::receipt::Receipt;
+use ticketrail_proto::{public, v1};
+use tokio::time::Instant;
+
+use super::on_behalf::OnBehalf;
+use crate::consuming::reasons::FailureReasons;
+use crate::consuming::settle::Settled;
+use crate::input::check;
+use crate::input::limits::SETTLE_ITEMS_MAX;
+use crate::input::namespace::namespace_or_default;
+use crate::input::settlement::kind_of_item;
+use crate::log::route::Urgency;
+
+impl OnBehalf {
+    /// Settles deliveries by their receipts, each on its own.
+    ///
+    /// # Errors
+    /// A field or receipt is invalid; the caller may not consume one of the queues; no such queue; no leader in time; outcome unknown
+    /// (repeat it: what was settled by the same receipt says so).
+    pub async fn settle(
+        &self,
+        request: &v1::SettleRequest,
+        deadline: Instant,
+    ) -> Result<v1::SettleResponse, Problem> {
+        let (namespace, queue, items) = (&request.namespace, &request.queue, &request.items);
+        check::namespace(namespace)?;
+        let batch = if queue.is_empty() {
+            let batch = SettleBatch::new(items, |receipt| self.read_receipt(receipt));
+            if batch.is_err() && !items.is_empty() {
+                self.require_to_settle(namespace, "").await?;
+            }
+            let batch = batch?;
+            if !namespace.is_empty() {
+                self.check_namespace(namespace, &batch.ranges, "items")?;
+            }
+            batch
+        } else {
+            check::name(queue, "queue")?;
+            self.require_to_settle(namespace, queue).await?;
+            let receipts = self.receipts(namespace, queue);
+            let batch =
+                SettleBatch::new(items, |receipt| self.read_receipt_of(&receipts, receipt))?;
+            // The receipts identify the queue's incarnation, but the name must still exist.
+            let is_known = |state: &State| {
+                state
+                    .queue(namespace_or_default(namespace), queue)
+                    .is_some()
+            };
+            if !self.replica().with_state(is_known) {
+                self.read_queue(namespace, queue, deadline, |_, _| ())
+                    .await?;
+            }
+            batch
+        };
+        let settled =
+            self.settle_leases(batch.ranges.clone(), &batch.reasons, Urgency::Now, deadline);
+        let settled = settled.await?;
+        Ok(v1::SettleResponse {
+            results: batch.results(&settled.exceptions),
+            position: Some(public::commit_position(settled.position)),
+        })
+    }
+
+    /// Settles ranges of leases that come from the caller's receipts.
+    pub(crate) async fn settle_leases(
+        &self,
+        ranges: Vec<SettleRange>,
+        reasons: &FailureReasons,
+        urgency: Urgency,
+        deadline: Instant,
+    ) -> Result<Settled, Problem> {
+        self.require_leases(&ranges, deadline).await?;
+        let deliverer = &self.broker().parts.deliverer;
+        deliverer
+            .settle(None, ranges, reasons, urgency, deadline)
+            .await
+    }
+
+    /// Refuses the first receipt of another namespace. `ranges` has one lease for each item of the list `field`. A deleted queue passes.
+    pub(crate) fn check_namespace(
+        &self,
+        namespace: &str,
+        ranges: &[SettleRange],
+        field: &str,
+    ) -> Result<(), Problem> {
+        self.replica().with_state(|state| {
+            let mut place = 0;
+            for neighbours in ranges.chunk_by(|one, next| one.queue == next.queue) {
+                let queue = state.queue_by_id(neighbours[0].queue);
+                if queue.is_some_and(|queue| queue.namespace != namespace) {
+                    let field = format!("{field}[{place}].receipt");
+                    let must = "the receipt of a delivery of the named namespace, it is of another";
+                    return Err(Problem::invalid_field(field, must));
+                }
+                place += neighbours.iter().map(|range| range.count).sum::<u32>();
+            }
+            Ok(())
+        })
+    }
+}
+
+/// Checks an item, and returns the range of its one lease. Field paths are relative to the item.
+pub(crate) fn lease_of(
+    item: &v1::SettleItem,
+    read: impl Fn(&[u8]) -> Result<Receipt, Problem>,
+    reasons: &mut FailureReasons,
+) -> Result<SettleRange, Problem> {
+    let kind = kind_of_item(item)?;
+    let receipt = read(&item.receipt)?;
+    Ok(SettleRange {
+        queue: receipt.queue,
+        first_offset: receipt.offset,
+        count: 1,
+        first_fence: receipt.fence,
+        kind,
+        reason: reasons.add(&item.failure_reason),
+    })
+}
+
+/// The items of a request, with neighbours joined into ranges.
+#[derive(Default)]
+struct SettleBatch {
+    ranges: Vec<SettleRange>,
+    reasons: FailureReasons,
+    /// For each range, the index of its first item.
+    first_items: Vec<usize>,
+}
+
+impl SettleBatch {
+    fn new(
+        items: &[v1::SettleItem],
+        read: impl Fn(&[u8]) -> Result<Receipt, Problem>,
+    ) -> Result<Self, Problem> {
+        if items.is_empty() || items.len() > SETTLE_ITEMS_MAX {
+            let must = format!("1..{SETTLE_ITEMS_MAX} items, it has {}", items.len());
+            return Err(Problem::invalid_field("items", must));
+        }
+        let mut batch = Self::default();
+        for (place, item) in items.iter().enumerate() {
+            let next = lease_of(item, &read, &mut batch.reasons);
+            let next = next.map_err(|problem| problem.inside(&format!("items[{place}]")))?;
+            if let Some(last) = batch.ranges.last_mut()
+                && (last.queue, last.kind, last.reason) == (next.queue, next.kind, next.reason)
+                && last.first_offset.plus(last.count.into()) == next.first_offset
+                && last.first_fence.0.checked_add(last.count.into()) == Some(next.first_fence.0)
+            {
+                last.count += 1;
+            } else {
+                batch.first_items.push(place);
+                batch.ranges.push(next);
+            }
+        }
+        Ok(batch)
+    }
+
+    /// One result for each item.
+    fn results(&self, exceptions: &[SettleException]) -> Vec<v1::SettleResult> {
+        let result = |outcome: v1::SettleOutcome, lease: Option<Duration>| v1::SettleResult {
+            outcome: outcome as i32,
+            lease_remaining: lease.map(public::duration_to_proto),
+        };
+        let mut results = Vec::new();
+        for range in &self.ranges {
+            let lease = match range.kind {
+                SettleKind::Extend { lease_ms } => Some(Duration::from_millis(lease_ms)),
+                _ => None,
+            };
+            results.extend((0..range.count).map(|_| result(v1::SettleOutcome::Ok, lease)));
+        }
+        for exception in exceptions {
+            let place = exception.range as usize;
+            if let Some(range) = self.ranges.get(place) {
+                let skipped = (exception.first_offset.0 - range.first_offset.0) as usize;
+                let first = self.first_items[place] + skipped;
+                let refused = result(public::settle_outcome(exception.status), None);
+                results[first..first + exception.count as usize].fill(refused);
+            }
+        }
+        results
+    }
+}

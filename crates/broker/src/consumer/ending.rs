@@ -1,0 +1,167 @@
+//! How a consumer ends: at the node's stop, at its goodbye, with its session, with its right, or with its connection.
+
+use futures::FutureExt;
+use futures::future::{BoxFuture, ready};
+use ticketrail_core::event::SessionEnd;
+use ticketrail_core::{Rejection, split_group};
+use ticketrail_proto::error::{Problem, Reason};
+use tokio::time::{Instant, timeout, timeout_at};
+
+use super::commands::{Commands, Done};
+use super::{Consumer, ConsumerEnd, ConsumerEvent, Phase};
+use crate::consuming::attachment::AttachmentEnd;
+use crate::input::limits;
+use crate::log::submit::RETRY_AFTER;
+
+/// The state of a consumer that takes no more input.
+pub(super) enum Ending {
+    /// The user has lost the right. Input that was taken is answered until the deadline, and then the session is closed. So no message is
+    /// lost, and no delivery counts as failed.
+    Revoked(Problem, Instant),
+    /// The end is reported once this future has resolved.
+    Closing(BoxFuture<'static, ConsumerEnd>),
+}
+
+impl Consumer {
+    /// Commits the last settlements of a client that is gone. Call [`Self::close`] first if it said goodbye.
+    pub async fn disconnect(mut self) {
+        self.flush();
+        let finished = timeout(limits::FAREWELL_MAX, self.commands.finish()).await;
+        if finished.is_err() {
+            tracing::debug!("the last settlements of a client that went away did not get through");
+        }
+    }
+
+    /// Stops further grants, so that the messages not delivered by then can be released.
+    pub(super) fn leave_node(&mut self) {
+        self.phase = Phase::Leaving;
+        let handle = self.attachment.handle.clone();
+        let deadline = Instant::now() + limits::LEAVE_WAIT_MAX;
+        self.commands.push(Box::pin(async move {
+            let is_ours = handle.set_prefetch(0, None, deadline).await.is_ok();
+            Ok(Done::Leaving { is_ours })
+        }));
+    }
+
+    /// After the last grant, releases the messages that the client has not seen, uncounted, before it hears of the stop.
+    pub(super) fn release_unstarted(&mut self) {
+        let released = self.attachment.release_unstarted(limits::LEAVE_WAIT_MAX);
+        self.commands
+            .push(released.map(|()| Ok(Done::Left)).boxed());
+    }
+
+    /// Ends the consumer if its client has nothing left to do here. All events must have been written.
+    pub(super) fn end_if_finished(&mut self) {
+        if self.ending.is_some() || !self.commands.is_empty() {
+            return;
+        }
+        let holds_any =
+            || self.settlements.held.unsettled() > 0 && self.attachment.handle.holds_any();
+        if self.is_client_done() {
+            // A session that holds nothing ends at once; any other has its grace period.
+            match self.phase == (Phase::Drained { released: true }) || holds_any() {
+                true => self.end(ConsumerEnd::Closed),
+                false => {
+                    self.end_session(ConsumerEnd::Closed, Instant::now() + limits::FAREWELL_MAX)
+                }
+            }
+        } else if self.phase == Phase::Left && !holds_any() && !self.attachment.is_acknowledging() {
+            self.end(ConsumerEnd::Failed(self.host.drained()));
+        }
+    }
+
+    pub(super) fn end(&mut self, end: ConsumerEnd) {
+        self.ending = Some(Ending::Closing(ready(end).boxed()));
+    }
+
+    /// Gives back what the session holds before the client hears of the end.
+    fn end_session(&mut self, end: ConsumerEnd, deadline: Instant) {
+        let handle = self.attachment.handle.clone();
+        self.ending = Some(Ending::Closing(Box::pin(async move {
+            if let Err(problem) = handle.close(deadline).await {
+                // Dropping the attachment detaches it.
+                tracing::debug!(%problem, "the session of a consumer has not ended yet");
+            }
+            end
+        })));
+    }
+
+    pub(super) fn revoke(&mut self, problem: Problem) {
+        let deadline = Instant::now() + limits::LEAVE_WAIT_MAX;
+        self.ending = Some(Ending::Revoked(problem, deadline));
+    }
+
+    pub(super) fn cancel(&mut self, end: AttachmentEnd) {
+        let problem = match end {
+            AttachmentEnd::Session(SessionEnd::QueueDeleted) => {
+                let (namespace, name) = self.attachment.names();
+                match split_group(name) {
+                    (queue, None) => Problem::queue_not_found(namespace, queue),
+                    (stream, Some(group)) => {
+                        Problem::group_not_found(namespace, stream, group, None)
+                    }
+                }
+            }
+            AttachmentEnd::Session(SessionEnd::Closed | SessionEnd::GraceOver) => {
+                Problem::from(&Rejection::SessionNotFound)
+            }
+            AttachmentEnd::Moved => Problem::new(
+                Reason::SessionMoved,
+                "another stream took the session over; this one gets nothing more",
+            ),
+            AttachmentEnd::CutOff => Problem::new(
+                Reason::OutcomeUnknown,
+                "the stream was cut off: its deliveries were not read in time, or the cluster \
+                 considered this node lost; open it again with the session id",
+            )
+            .retry_after(RETRY_AFTER),
+            AttachmentEnd::Failed(problem) => problem,
+        };
+        match problem.reason() {
+            Reason::NotAllowed | Reason::NotLoggedIn => self.revoke(problem),
+            _ => self.end(ConsumerEnd::Cancelled(problem)),
+        }
+    }
+
+    /// The next event of a consumer that is ending. The last one repeats. Cancel safe.
+    pub(super) fn last_events(&mut self) -> BoxFuture<'_, ConsumerEvent> {
+        Box::pin(async move {
+            if let Some(Ending::Revoked(problem, deadline)) = &self.ending {
+                let (end, deadline) = (ConsumerEnd::Cancelled(problem.clone()), *deadline);
+                match timeout_at(deadline, self.next_in_flight()).await {
+                    Ok(Some(event)) => return event,
+                    Ok(None) => {}
+                    Err(_) => tracing::debug!(
+                        "the last settlements of a refused consumer are not answered"
+                    ),
+                }
+                self.end_session(end, deadline);
+            }
+            let Some(Ending::Closing(closing)) = &mut self.ending else {
+                unreachable!("the consumer is ending");
+            };
+            let end = closing.await;
+            self.end(end.clone());
+            ConsumerEvent::Ended(end)
+        })
+    }
+
+    /// What is on its way to the log must get there before the session ends, or an acknowledged message would come again.
+    async fn next_in_flight(&mut self) -> Option<ConsumerEvent> {
+        while let Some(Ok(done)) = self.commands.next().await {
+            if let Some(event) = self.on_done(done) {
+                return Some(event);
+            }
+        }
+        // An answer implies that all earlier commands succeeded, so none may follow a failure.
+        self.commands = Commands::default();
+        let delivered = match self.attachment.acknowledged().await {
+            Ok(batch) if batch.is_empty() => return None,
+            batch => batch.and_then(|batch| self.deliver(batch)),
+        };
+        if let Err(problem) = &delivered {
+            tracing::debug!(%problem, "the last batch of a refused consumer is not delivered");
+        }
+        delivered.ok()
+    }
+}

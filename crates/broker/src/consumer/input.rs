@@ -1,0 +1,204 @@
+//! What the client of a consumer sends: settlements, changes of credit, and its goodbye.
+
+use std::mem;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ticketrail_core::command::{SettleKind, SettleRange};
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
+use tokio::time::Instant;
+
+use super::commands::Done;
+use super::{Consumer, Phase};
+use crate::consuming::delivery_ids::{DeliveryRange, Named, ReceiptItem};
+use crate::consuming::requests::Credit;
+use crate::input::limits;
+use crate::input::settlement::{delivery_ids_of, kind_of_item, kind_of_range};
+use crate::log::route::Urgency;
+use crate::log::submit::RETRY_AFTER;
+use crate::overload::MessageShare;
+
+/// Maximum bytes of an invalid receipt that are echoed to the client.
+const WRONG_RECEIPT_BYTES_MAX: usize = 128;
+
+impl Consumer {
+    /// Whether to read from the client now; ask again after each event. Input that comes anyway keeps its order, but waits in memory.
+    #[must_use]
+    pub fn wants_input(&self) -> bool {
+        !self.is_closed && !self.gathered.is_full() && self.commands.has_room()
+    }
+
+    /// Takes one settlement, of deliveries by id and by receipt. [`super::ConsumerEvent::Settled`] answers it and names its invalid parts;
+    /// `share` is held until then. Returns whether a further settlement could go to the log in the same command.
+    pub fn settle(
+        &mut self,
+        ranges: &[v1::SettleRange],
+        items: &[v1::SettleItem],
+        share: Option<MessageShare>,
+    ) -> bool {
+        if self.ending.is_some() {
+            return false;
+        }
+        if self.gathered.is_full() {
+            self.flush();
+        }
+        self.shares.extend(share);
+        let (broker, receipts) = (&self.broker, &self.receipts);
+        let queue = self.attachment.handle.queue();
+        // A consumer does not wait for an upgrade of the cluster.
+        let understood = |kind| broker.log().check_settlement(kind).map(|()| kind);
+        let ranges = ranges.iter().enumerate().map(|(place, range)| {
+            let (first, last) = delivery_ids_of(range).into_inner();
+            let kind = kind_of_range(range).and_then(understood);
+            let kind = kind.map_err(|problem| {
+                let path = format!("settlement.ranges[{place}]");
+                (Named::Ids(first, last), problem.inside(&path))
+            })?;
+            Ok(DeliveryRange {
+                first_delivery_id: first,
+                last_delivery_id: last,
+                kind,
+                reason: &range.failure_reason,
+            })
+        });
+        let items = items.iter().enumerate().map(|(place, item)| {
+            let wrong = |problem: Problem| {
+                let echoed = &item.receipt[..item.receipt.len().min(WRONG_RECEIPT_BYTES_MAX)];
+                let named = Named::Receipt(Bytes::copy_from_slice(echoed));
+                (named, problem.inside(&format!("settlement.items[{place}]")))
+            };
+            let kind = kind_of_item(item).and_then(understood).map_err(wrong)?;
+            let lease = broker.read_receipt_on_stream(receipts, queue, &item.receipt);
+            Ok(ReceiptItem {
+                receipt: item.receipt.clone(),
+                lease: lease.map_err(wrong)?,
+                kind,
+                reason: &item.failure_reason,
+            })
+        });
+        self.settlements
+            .gather(ranges, items, "settlement", &mut self.gathered);
+        !self.gathered.is_full()
+    }
+
+    pub(super) fn flush(&mut self) {
+        self.flush_with(|_| {});
+    }
+
+    /// Submits the settlements that were taken, and calls `observe` with the log's answer. Only a protocol that traces settlements needs
+    /// this: waiting for the next event submits them, too.
+    pub fn flush_with(&mut self, observe: impl FnOnce(Result<(), &Problem>) + Send + 'static) {
+        if self.gathered.is_empty() {
+            return;
+        }
+        let (mut gathered, mut observe) = (mem::take(&mut self.gathered), Some(observe));
+        let shared = Arc::new((gathered.take_reasons(), mem::take(&mut self.shares)));
+        let redelivered = gathered.has_redelivered();
+        self.settling += gathered.messages;
+        let commands = gathered.into_commands();
+        let last = commands.len() - 1;
+        for (place, (batch, ranges)) in commands.into_iter().enumerate() {
+            let (handle, shared) = (self.attachment.handle.clone(), Arc::clone(&shared));
+            let observe = observe.take_if(|_| place == last);
+            let urgency = self.urgency(&ranges, redelivered);
+            let messages = ranges.iter().map(|range| u64::from(range.count)).sum();
+            let done = move |settled| Done::Settled {
+                batch,
+                messages,
+                settled,
+            };
+            if ranges.is_empty() {
+                self.commands.push(Box::pin(async { Ok(done(None)) }));
+                continue;
+            }
+            let (before, committed) = self.commands.take_turn();
+            self.commands.push(Box::pin(async move {
+                let (reasons, _shares) = &*shared;
+                if let Some(before) = before {
+                    let failed = |_| Problem::outcome_unknown(RETRY_AFTER);
+                    before.await.map_err(failed)?;
+                }
+                let deadline = Instant::now() + limits::STREAM_COMMAND_WAIT_MAX;
+                let settled = handle.settle_with_reasons(ranges, reasons, urgency, deadline);
+                let settled = settled.await;
+                if let Some(committed) = committed.filter(|_| settled.is_ok()) {
+                    let _ = committed.send(());
+                }
+                if let Some(observe) = observe {
+                    observe(settled.as_ref().map(drop));
+                }
+                Ok(done(Some(settled?)))
+            }));
+        }
+    }
+
+    /// Acks delay no delivery while the consumer has spare credit, since all ready messages were delivered before they arrived.
+    /// A client that waits for the answer then waits a few milliseconds longer. An ack is urgent if it may unblock another message:
+    /// the next message of a key waits for it, a redelivered message may have been granted alone, a consumer that let leases expire
+    /// gets one message at a time, and under a byte limit the next message may be waiting for the freed bytes.
+    fn urgency(&mut self, ranges: &[SettleRange], redelivered: bool) -> Urgency {
+        let next_waits = mem::take(&mut self.has_lapsed) || redelivered || self.has_keys;
+        let out = self.settlements.held.unsettled() + self.settling;
+        let spares = 2 * out <= u64::from(self.credit.messages)
+            && self.credit.bytes.is_none()
+            && self.phase == Phase::Delivering;
+        let acks = ranges.iter().all(|range| range.kind == SettleKind::Ack);
+        match spares && acks && !next_waits {
+            true => Urgency::WithOthers,
+            false => Urgency::Now,
+        }
+    }
+
+    /// Changes the limit on unsettled deliveries. It is ignored once the consumer drains or the node stops.
+    ///
+    /// # Errors
+    /// `prefetch` or `prefetch_bytes` is out of its bounds.
+    pub fn set_credit(&mut self, prefetch: u32, bytes: Option<u64>) -> Result<(), Problem> {
+        self.flush();
+        let credit = Credit::new(prefetch, bytes)?;
+        if self.phase == Phase::Delivering && self.ending.is_none() {
+            self.credit = credit;
+            let handle = self.attachment.handle.clone();
+            let deadline = Instant::now() + limits::STREAM_COMMAND_WAIT_MAX;
+            self.commands.push_credit(Box::pin(async move {
+                handle.set_prefetch(prefetch, bytes, deadline).await?;
+                Ok(Done::Credit)
+            }));
+        }
+        Ok(())
+    }
+
+    /// Stops deliveries after those that are granted already. With `release_unsettled` the session ends instead, and all that it holds
+    /// goes back uncounted. Only the first call has an effect.
+    pub fn drain(&mut self, release_unsettled: bool) {
+        self.flush();
+        let is_first = matches!(self.phase, Phase::Delivering | Phase::Leaving | Phase::Left);
+        if !is_first || self.ending.is_some() {
+            return;
+        }
+        self.phase = match release_unsettled {
+            true => Phase::Releasing,
+            false => Phase::Draining { stopped: false },
+        };
+        self.forget_settled_elsewhere();
+        let unsettled = u32::try_from(self.settlements.held.unsettled()).unwrap_or(u32::MAX);
+        let handle = self.attachment.handle.clone();
+        let deadline = Instant::now() + limits::STREAM_COMMAND_WAIT_MAX;
+        self.commands.push_credit(Box::pin(async move {
+            match release_unsettled {
+                true => handle.close(deadline).await?,
+                false => handle.set_prefetch(0, None, deadline).await?,
+            }
+            let released = release_unsettled.then_some(unsettled);
+            Ok(Done::Stopped { released })
+        }));
+    }
+
+    /// The client says goodbye, so it is not blamed for messages that it had not begun. Events go on until all its input is answered;
+    /// with auto-ack, until it is drained.
+    pub fn close(&mut self) {
+        self.is_closed = true;
+        self.attachment.leave_in_order();
+    }
+}

@@ -1,0 +1,296 @@
+//! [`Consumer`]: the life of a consumer on one connection, for any protocol.
+//!
+//! A protocol opens it (`open`), passes on what its client sends (`input`), and writes its events until [`ConsumerEvent::Ended`].
+//! The consumer itself watches the node's stop and its user's right (`ending`), and keeps its commands in order (`commands`).
+//!
+//! Deliveries are prepared only when nothing waits to be written. So a slow client holds what its credit allows in the replicated state,
+//! and next to nothing in this process.
+
+mod commands;
+mod ending;
+mod input;
+mod open;
+
+use std::convert::Infallible;
+use std::future::{pending, poll_fn};
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
+
+use self::commands::{Commands, Done};
+use self::ending::Ending;
+pub use self::open::OpenedConsumer;
+use crate::broker::OnBehalf;
+use crate::consuming::attachment::{Attachment, AttachmentEvent};
+use crate::consuming::deliver::Delivery;
+use crate::consuming::delivery_ids::{Answer, Gathered, Settlements};
+use crate::consuming::receipts::Receipts;
+use crate::consuming::requests::Credit;
+use crate::overload::MessageShare;
+use crate::runtime::host::{Buffered, Host, Signals, Step};
+
+/// What a protocol tells the client of a [`Consumer`].
+#[derive(Debug)]
+pub enum ConsumerEvent {
+    /// Messages were leased to the consumer.
+    Deliveries {
+        /// The messages. Their delivery ids count from 1 on each connection.
+        deliveries: Vec<v1::Delivery>,
+        /// The ids of earlier deliveries that another call has settled.
+        settled_elsewhere: Vec<u64>,
+    },
+    /// Settlements are committed, and so are all before them.
+    Settled(Answer),
+    /// A change of credit is committed.
+    CreditChanged,
+    /// Leases ended before the client settled them.
+    LeasesLost {
+        /// Their deliveries.
+        delivery_ids: Vec<u64>,
+        /// Whether an operator ended them.
+        revoked: bool,
+    },
+    /// The answer to [`Consumer::drain`]: no delivery follows.
+    Drained {
+        /// How many unsettled deliveries were released.
+        released: u32,
+    },
+    /// The node stops. The client may still settle what it holds, and should go on at another node.
+    GoAway,
+    /// The last event.
+    Ended(ConsumerEnd),
+}
+
+/// Why a [`Consumer`] has ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ConsumerEnd {
+    /// The client said goodbye, and all that it sent is answered.
+    Closed,
+    /// The consumer gets no more messages: it lost its queue, its session or its right.
+    Cancelled(Problem),
+    /// The node stops or has lost its quorum, or a command failed.
+    Failed(Problem),
+}
+
+/// An open consumer. It has no task: it works while [`Self::next`] or [`Self::step`] is awaited. Dropping it without
+/// [`Self::close`] counts as a broken connection.
+pub struct Consumer {
+    attachment: Attachment,
+    broker: OnBehalf,
+    host: Arc<dyn Host>,
+    signals: Signals,
+    receipts: Receipts,
+    auto_ack: bool,
+    credit: Credit,
+    settlements: Settlements,
+    /// Settlements that are not submitted yet, and the budget shares of their frames.
+    gathered: Gathered,
+    shares: Vec<MessageShare>,
+    commands: Commands,
+    /// The number of messages whose settlements are on their way to the log.
+    settling: u64,
+    /// The client let leases expire, and has not settled anything since.
+    has_lapsed: bool,
+    /// The client was sent a message with a key, so each ack may unblock another message.
+    has_keys: bool,
+    /// The client has said goodbye.
+    is_closed: bool,
+    phase: Phase,
+    ending: Option<Ending>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    Delivering,
+    /// The client asked to stop; what was granted before is still delivered.
+    Draining {
+        stopped: bool,
+    },
+    /// The client asked to stop and to give everything back.
+    Releasing,
+    /// No more messages are delivered.
+    Drained {
+        released: bool,
+    },
+    /// This node is stopping: grants are stopped, and undelivered messages are released.
+    Leaving,
+    /// The client was sent elsewhere; what it holds may still be settled here.
+    Left,
+}
+
+impl Consumer {
+    /// The next event, for a protocol that has written all earlier ones. Cancel safe.
+    pub async fn next(&mut self) -> ConsumerEvent {
+        let never = pending::<Infallible>;
+        let Step::Event(event) = self.step(Buffered::Nothing, never(), never()).await;
+        event
+    }
+
+    /// Like [`Self::next`], for a protocol that buffers its output. It polls `write`, too, and `read` while input is wanted, in an order
+    /// that lets no client delay a stop. Cancel safe if those two are.
+    pub async fn step<W: Future, R: Future>(
+        &mut self,
+        buffered: Buffered,
+        write: W,
+        read: R,
+    ) -> Step<ConsumerEvent, W::Output, R::Output> {
+        let (mut write, mut read) = (pin!(write), pin!(read));
+        let (is_written, has_room) = (buffered == Buffered::Nothing, buffered != Buffered::Full);
+        self.flush();
+        loop {
+            if is_written {
+                self.end_if_finished();
+            }
+            if self.ending.is_some() {
+                return Step::Event(self.last_events().await);
+            }
+            let (reads, delivers) = (
+                has_room && self.wants_input(),
+                is_written && self.delivers(),
+            );
+            let is_stopped = self.phase == Phase::Draining { stopped: true };
+            let mut event = None;
+            tokio::select! {
+                biased;
+                problem = &mut self.signals.interrupted => self.end(ConsumerEnd::Failed(problem)),
+                problem = &mut self.signals.revoked => self.revoke(problem),
+                () = &mut self.signals.draining, if self.phase == Phase::Delivering => self.leave_node(),
+                wrote = &mut write => return Step::Wrote(wrote),
+                Some(done) = self.commands.next(), if has_room => match done {
+                    Ok(done) => event = self.on_done(done),
+                    Err(problem) => self.end(ConsumerEnd::Failed(problem)),
+                },
+                input = &mut read, if reads => return Step::Read(input),
+                next = poll_fn(|cx| poll_attachment(&mut self.attachment, is_stopped, cx)), if delivers => match next {
+                    Some(next) => event = self.on_event(next),
+                    None => event = Some(self.drained(None)),
+                },
+            }
+            if let Some(event) = event {
+                return Step::Event(event);
+            }
+        }
+    }
+
+    /// An auto-ack client may say goodbye and keep reading.
+    fn is_client_done(&self) -> bool {
+        self.is_closed && (!self.auto_ack || matches!(self.phase, Phase::Drained { .. }))
+    }
+
+    fn delivers(&self) -> bool {
+        use Phase::{Delivering, Draining, Left};
+        matches!(self.phase, Delivering | Draining { .. } | Left) && !self.is_client_done()
+    }
+
+    fn on_done(&mut self, done: Done) -> Option<ConsumerEvent> {
+        match done {
+            Done::Settled {
+                batch,
+                messages,
+                settled,
+            } => {
+                self.settling -= messages;
+                let answer = self.settlements.answer(&batch, settled.as_ref());
+                return Some(ConsumerEvent::Settled(answer));
+            }
+            Done::Credit => return Some(ConsumerEvent::CreditChanged),
+            Done::Stopped { released: None } => self.phase = Phase::Draining { stopped: true },
+            Done::Stopped { released } => return Some(self.drained(released)),
+            // The client may have asked to stop meanwhile, which takes precedence.
+            Done::Leaving { .. } | Done::Left if self.phase != Phase::Leaving => {}
+            Done::Leaving { is_ours: true } => self.release_unstarted(),
+            Done::Leaving { is_ours: false } | Done::Left => {
+                self.phase = Phase::Left;
+                return Some(ConsumerEvent::GoAway);
+            }
+        }
+        None
+    }
+
+    fn on_event(&mut self, event: AttachmentEvent) -> Option<ConsumerEvent> {
+        match event {
+            AttachmentEvent::Deliveries(batch) => match self.deliver(batch) {
+                Ok(event) => return Some(event),
+                Err(problem) => self.end(ConsumerEnd::Failed(problem)),
+            },
+            AttachmentEvent::LeasesLost {
+                first_offset,
+                count,
+                revoked,
+                ..
+            } => {
+                self.has_lapsed = true;
+                let delivery_ids = self.settlements.held.lost(first_offset, count);
+                if !delivery_ids.is_empty() {
+                    return Some(ConsumerEvent::LeasesLost {
+                        delivery_ids,
+                        revoked,
+                    });
+                }
+            }
+            AttachmentEvent::Ended(end) => self.cancel(end),
+        }
+        None
+    }
+
+    fn drained(&mut self, released: Option<u32>) -> ConsumerEvent {
+        self.phase = Phase::Drained {
+            released: released.is_some(),
+        };
+        let released = released.unwrap_or_default();
+        ConsumerEvent::Drained { released }
+    }
+
+    fn deliver(&mut self, batch: Vec<Delivery>) -> Result<ConsumerEvent, Problem> {
+        let mut settled_elsewhere = Vec::new();
+        if self.settlements.held.unsettled() > 2 * u64::from(self.credit.messages) {
+            settled_elsewhere = self.forget_settled_elsewhere();
+        }
+        let held = &mut self.settlements.held;
+        let first_id = held.next_id();
+        for delivery in &batch {
+            held.sent(delivery.offset, delivery.fence, delivery.delivery_count);
+        }
+        if self.auto_ack {
+            // They are acknowledged already, and a settlement of them is told so.
+            held.leases(first_id, held.next_id() - 1, true);
+        }
+        let deliveries = self.receipts.deliveries(batch, first_id..)?;
+        self.has_keys = self.has_keys || deliveries.iter().any(has_key);
+        Ok(ConsumerEvent::Deliveries {
+            deliveries,
+            settled_elsewhere,
+        })
+    }
+
+    /// A worker that finishes each message by a transaction never settles here, so its deliveries would pile up.
+    fn forget_settled_elsewhere(&mut self) -> Vec<u64> {
+        match self.attachment.leased() {
+            Some(leased) => self.settlements.held.settled_elsewhere(&leased),
+            None => Vec::new(),
+        }
+    }
+}
+
+fn has_key(delivery: &v1::Delivery) -> bool {
+    let message = delivery.message.as_ref();
+    let properties = message.and_then(|message| message.properties.as_ref());
+    properties.is_some_and(|properties| !properties.group_key.is_empty())
+}
+
+/// The next event; `None` if grants have stopped and all earlier ones are delivered. A plain function, so that no protocol compiles
+/// the making of batches again.
+fn poll_attachment(
+    attachment: &mut Attachment,
+    is_stopped: bool,
+    cx: &mut Context<'_>,
+) -> Poll<Option<AttachmentEvent>> {
+    let next = pin!(attachment.next()).poll(cx);
+    match next {
+        Poll::Pending if is_stopped && !attachment.is_preparing() => Poll::Ready(None),
+        next => next.map(Some),
+    }
+}

@@ -1,0 +1,338 @@
+//! [`Publisher`]: the life of a producer on one connection, for any protocol.
+//!
+//! A protocol opens it, passes on its client's batches, and writes its events until [`PublisherEvent::Ended`]. Every message that it takes
+//! is confirmed or refused, in order, before a goodbye, a lost right or the node's stop ends it.
+
+mod flow;
+mod sequence;
+
+use std::collections::VecDeque;
+use std::convert::Infallible;
+use std::future::pending;
+use std::ops::Range;
+use std::pin::pin;
+use std::sync::Arc;
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use ticketrail_core::Rejection;
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use self::flow::Flow;
+pub use self::flow::Pause;
+use self::sequence::NextSequence;
+use super::pipeline::Pipeline;
+use super::publish::{Producer, Published};
+use super::targets::StreamRights;
+use crate::broker::OnBehalf;
+use crate::input::batch::{BatchPart, MessageLimits};
+use crate::input::check;
+use crate::input::limits::{STREAM_CREDIT_BYTES, STREAM_CREDIT_MESSAGES};
+use crate::input::trace::Trace;
+use crate::overload::MessageShare;
+use crate::runtime::host::{Buffered, Host, Signals, Step};
+
+/// What a protocol tells the client of a [`Publisher`].
+#[derive(Debug)]
+pub enum PublisherEvent {
+    /// The log has decided on the messages with these sequences. It may have refused some: see [`Publisher::refusal`].
+    Decided(Range<u64>, Published),
+    /// The messages with these sequences were refused before they reached the log.
+    Refused(Vec<(Range<u64>, Problem)>),
+    /// The client must pause. This is repeated while the pause lasts.
+    Paused(Pause),
+    /// The pause is over.
+    Resumed,
+    /// The node stops. No message without an answer was stored, and the client should go on at another node.
+    GoAway,
+    /// The last event; `Ok` after the client's goodbye.
+    Ended(Result<(), Problem>),
+}
+
+/// An open publisher. It has no task: it works while [`Self::next`] or [`Self::step`] is awaited. If it is dropped, unconfirmed messages
+/// may still be stored.
+pub struct Publisher {
+    pipeline: Pipeline,
+    rights: StreamRights,
+    host: Arc<dyn Host>,
+    signals: Signals,
+    limits: MessageLimits,
+    flow: Flow,
+    sequence: NextSequence,
+    unconfirmed: VecDeque<Unconfirmed>,
+    /// The total messages and bytes of `unconfirmed`.
+    messages: u64,
+    bytes: u64,
+    phase: Phase,
+}
+
+enum Phase {
+    Open,
+    /// The node stops. The client is sent elsewhere once its messages are answered.
+    Leaving,
+    /// The publisher ends in this way once its messages are answered.
+    Closing(Result<(), Problem>),
+    Ended(Result<(), Problem>),
+}
+
+/// Messages of one batch that are decided together.
+struct Unconfirmed {
+    sequences: Range<u64>,
+    bytes: u64,
+    share: Option<MessageShare>,
+    /// Why they did not go to the log.
+    refusal: Option<Problem>,
+}
+
+impl OnBehalf {
+    /// Opens a publisher. `waiting` says since when the protocol has been waiting for the budget share of its next batch; a long wait
+    /// pauses the client.
+    ///
+    /// # Errors
+    /// A field of `open` is invalid; the caller may publish nothing in the namespace; no such namespace; the producer is unknown, fenced or
+    /// another user's; no leader in time.
+    pub fn publisher<'a>(
+        &'a self,
+        open: &'a v1::PublishOpen,
+        waiting: Option<watch::Receiver<Option<Instant>>>,
+        host: Arc<dyn Host>,
+    ) -> BoxFuture<'a, Result<Publisher, Problem>> {
+        Box::pin(async move {
+            let producer = producer_of(open).map_err(|problem| problem.inside("open"))?;
+            let pipeline = Pipeline::open(self, &open.namespace, producer).await?;
+            Ok(Publisher {
+                sequence: NextSequence::read(self, &open.namespace, producer).await?,
+                rights: StreamRights::new(self.caller(), &open.namespace),
+                signals: Signals::new(&host, pipeline.revoked().boxed()),
+                limits: host.message_limits(),
+                flow: Flow::new(self.admission(), waiting),
+                pipeline,
+                host,
+                unconfirmed: VecDeque::new(),
+                messages: 0,
+                bytes: 0,
+                phase: Phase::Open,
+            })
+        })
+    }
+}
+
+fn producer_of(open: &v1::PublishOpen) -> Result<Option<Producer>, Problem> {
+    check::namespace(&open.namespace)?;
+    match (open.producer_id.is_empty(), open.epoch) {
+        (true, 0) => Ok(None),
+        (true, _) => Err(Problem::invalid_field("epoch", "0 without a producer")),
+        (false, epoch) => Producer::new(&open.producer_id, epoch).map(Some),
+    }
+}
+
+impl Publisher {
+    /// The sequence of the next new message. Without a producer, sequences count from 1.
+    #[must_use]
+    pub fn next_sequence(&self) -> u64 {
+        self.sequence.next()
+    }
+
+    /// Whether to read from the client now; ask again after each event.
+    #[must_use]
+    pub fn wants_input(&self) -> bool {
+        self.is_open() && !self.flow.is_blocked()
+    }
+
+    /// Whether a batch of this size fits beside the unconfirmed messages. One that does not fit ends the publisher.
+    #[must_use]
+    pub fn has_credit(&self, messages: u64, bytes: u64) -> bool {
+        self.messages + messages <= u64::from(STREAM_CREDIT_MESSAGES)
+            && (self.messages == 0 || self.bytes + bytes <= STREAM_CREDIT_BYTES)
+    }
+
+    /// Takes a batch, unless the publisher is ending, and holds `share` until it is answered. An invalid message is refused alone; an
+    /// invalid batch ends the publisher. Returns whether the batch was taken. Waits only before it refuses for a missing right.
+    pub async fn send(
+        &mut self,
+        first_sequence: u64,
+        items: Vec<v1::PublishItem>,
+        trace: &Trace,
+        share: Option<MessageShare>,
+    ) -> bool {
+        if !self.is_open() {
+            return false;
+        }
+        let parts = match self.parts(items, trace) {
+            Ok(parts) => self.rights.sort_out(parts).await,
+            Err(problem) => Err(problem.inside("batch")),
+        };
+        if let Err(problem) = parts.and_then(|parts| self.submit(first_sequence, parts, share)) {
+            self.close(Err(problem));
+        }
+        self.is_open()
+    }
+
+    /// Takes no more batches. The publisher ends with `end` once the earlier ones are answered, so the client knows which were taken.
+    pub fn close(&mut self, end: Result<(), Problem>) {
+        if self.is_open() {
+            self.phase = Phase::Closing(end);
+        }
+    }
+
+    /// The next event, for a protocol that has written all earlier ones. Cancel safe.
+    pub async fn next(&mut self) -> PublisherEvent {
+        let never = pending::<Infallible>;
+        let Step::Event(event) = self.step(Buffered::Nothing, never(), never()).await;
+        event
+    }
+
+    /// Like [`Self::next`], for a protocol that buffers its output. It polls `write`, too, and `read` while input is wanted, in an order
+    /// that lets no client delay a stop. Cancel safe if those two are.
+    pub async fn step<W: Future, R: Future>(
+        &mut self,
+        buffered: Buffered,
+        write: W,
+        read: R,
+    ) -> Step<PublisherEvent, W::Output, R::Output> {
+        let (mut write, mut read) = (pin!(write), pin!(read));
+        let has_room = buffered != Buffered::Full;
+        loop {
+            if let Some(event) = self.due_event(buffered) {
+                return Step::Event(event);
+            }
+            let (is_open, reads) = (self.is_open(), has_room && self.wants_input());
+            tokio::select! {
+                biased;
+                problem = &mut self.signals.interrupted => self.phase = Phase::Ended(Err(problem)),
+                () = &mut self.signals.draining, if is_open => self.phase = Phase::Leaving,
+                problem = &mut self.signals.revoked, if is_open => self.close(Err(problem)),
+                wrote = &mut write => return Step::Wrote(wrote),
+                pause = self.flow.next(), if has_room => {
+                    return Step::Event(pause.map_or(PublisherEvent::Resumed, PublisherEvent::Paused));
+                }
+                // Runs even while the client does not read, since messages in flight hold budget that others wait for. No more
+                // input is read then, so at most one window of confirms waits.
+                Some(confirm) = self.pipeline.next() => {
+                    if let Some((sequences, published)) = self.decide(confirm) {
+                        return Step::Event(PublisherEvent::Decided(sequences, published));
+                    }
+                }
+                input = &mut read, if reads => return Step::Read(input),
+            }
+        }
+    }
+
+    /// Takes a further [`PublisherEvent::Decided`] if it is next and ready, so that one frame can carry several.
+    pub fn try_decided(&mut self) -> Option<(Range<u64>, Published)> {
+        if self.unconfirmed.front()?.refusal.is_some() || matches!(self.phase, Phase::Ended(_)) {
+            return None;
+        }
+        let confirm = self.pipeline.next().now_or_never()??;
+        self.decide(confirm)
+    }
+
+    /// Why the log refused a message, without names that are hidden from the user.
+    #[must_use]
+    pub fn refusal(&self, rejection: &Rejection) -> Problem {
+        let pipeline = &self.pipeline;
+        pipeline.broker.refusal_for(&pipeline.namespace, rejection)
+    }
+
+    fn is_open(&self) -> bool {
+        matches!(self.phase, Phase::Open)
+    }
+
+    /// Splits a batch into parts; each invalid message is a part of its own.
+    fn parts(&self, items: Vec<v1::PublishItem>, trace: &Trace) -> Result<Vec<BatchPart>, Problem> {
+        let messages = self.limits.messages(items, trace);
+        let messages = messages.map(|message| self.pipeline.understood(message?));
+        self.limits.parts(messages)
+    }
+
+    fn submit(
+        &mut self,
+        mut sequence: u64,
+        parts: Vec<BatchPart>,
+        share: Option<MessageShare>,
+    ) -> Result<(), Problem> {
+        let messages = parts.iter().map(|part| part.count() as u64).sum();
+        let bytes = parts.iter().map(BatchPart::bytes).sum();
+        self.sequence.take(sequence, messages)?;
+        if !self.has_credit(messages, bytes) {
+            let must = format!(
+                "within the credit: {STREAM_CREDIT_MESSAGES} messages and {STREAM_CREDIT_BYTES} bytes unconfirmed; wait for confirms"
+            );
+            return Err(Problem::invalid_field("batch.items", must));
+        }
+        self.messages += messages;
+        self.bytes += bytes;
+        for part in parts {
+            let (end, bytes) = (sequence + part.count() as u64, part.bytes());
+            let sent = match part {
+                BatchPart::Messages(messages) => {
+                    let in_sequence = self.sequence.check_open();
+                    in_sequence.map(|()| self.pipeline.send(sequence, messages))
+                }
+                BatchPart::Wrong(problem) => {
+                    self.sequence.leave_open(sequence);
+                    Err(problem)
+                }
+            };
+            self.unconfirmed.push_back(Unconfirmed {
+                sequences: sequence..end,
+                bytes,
+                share: None,
+                refusal: sent.err(),
+            });
+            sequence = end;
+        }
+        if let Some(last) = self.unconfirmed.back_mut() {
+            last.share = share;
+        }
+        Ok(())
+    }
+
+    /// The event that needs no wait: refusals with no undecided message before them, or the end.
+    fn due_event(&mut self, buffered: Buffered) -> Option<PublisherEvent> {
+        let is_answered = self.unconfirmed.is_empty() && buffered == Buffered::Nothing;
+        match &self.phase {
+            Phase::Ended(end) => Some(PublisherEvent::Ended(end.clone())),
+            Phase::Closing(end) if is_answered => Some(PublisherEvent::Ended(end.clone())),
+            Phase::Leaving if is_answered => {
+                self.phase = Phase::Ended(Err(self.host.drained()));
+                Some(PublisherEvent::GoAway)
+            }
+            _ => {
+                let refused: Vec<_> = std::iter::from_fn(|| self.pop_refused()).collect();
+                (!refused.is_empty()).then_some(PublisherEvent::Refused(refused))
+            }
+        }
+    }
+
+    fn pop_refused(&mut self) -> Option<(Range<u64>, Problem)> {
+        let problem = self.unconfirmed.front_mut()?.refusal.take()?;
+        let sequences = self.pop()?;
+        for _ in sequences.clone() {
+            self.host.count_refused(problem.reason());
+        }
+        Some((sequences, problem))
+    }
+
+    /// Takes the log's answer to the oldest messages. A failure ends the publisher at once.
+    fn decide(&mut self, confirm: Result<Published, Problem>) -> Option<(Range<u64>, Published)> {
+        let sequences = self.pop()?;
+        let failed = |problem| self.phase = Phase::Ended(Err(problem));
+        let published = confirm.map_err(failed).ok()?;
+        if !published.refused.is_empty() {
+            self.host
+                .count_rejected(&self.pipeline.namespace, &published.refused);
+        }
+        Some((sequences, published))
+    }
+
+    fn pop(&mut self) -> Option<Range<u64>> {
+        let oldest = self.unconfirmed.pop_front()?;
+        self.messages -= oldest.sequences.end - oldest.sequences.start;
+        self.bytes -= oldest.bytes;
+        Some(oldest.sequences)
+    }
+}

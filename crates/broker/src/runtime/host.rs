@@ -1,0 +1,72 @@
+//! What an open consumer or publisher must know of its node and of its client's connection.
+
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use ticketrail_core::outcome::RefusedItem;
+use ticketrail_proto::error::{Problem, Reason};
+
+use super::when_woken::WhenWoken;
+use crate::input::batch::MessageLimits;
+
+/// The node that serves a consumer or publisher. The gateway implements it.
+pub trait Host: Send + Sync {
+    /// Resolves when clients are to finish their work and go to another node.
+    fn draining(self: Arc<Self>) -> BoxFuture<'static, ()>;
+
+    /// Resolves when work in flight can no longer be finished: the stop has run out of time, or the quorum is lost.
+    fn interrupted(self: Arc<Self>) -> BoxFuture<'static, Problem>;
+
+    /// The error for a client that has finished its work on a draining node.
+    fn drained(&self) -> Problem;
+
+    /// The bounds of what clients may send.
+    fn message_limits(&self) -> MessageLimits;
+
+    /// Counts a publisher's message that was refused before it reached the log.
+    fn count_refused(&self, reason: Reason);
+
+    /// Counts a publisher's messages that the state machine refused.
+    fn count_rejected(&self, namespace: &str, items: &[RefusedItem]);
+}
+
+/// How much a protocol has buffered for a client and not written yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Buffered {
+    /// Nothing. Only then a consumer gets deliveries.
+    Nothing,
+    /// Something, with room for more answers.
+    Some,
+    /// As much as it may. No input is read.
+    Full,
+}
+
+/// What was ready first: an event of the broker, or the protocol's own IO.
+#[derive(Debug)]
+pub enum Step<E, W, R> {
+    /// An event for the client.
+    Event(E),
+    /// The result of the protocol's write.
+    Wrote(W),
+    /// The result of the protocol's read.
+    Read(R),
+}
+
+/// The outside causes that end a consumer or publisher. They are created once, because each wait takes a lock when it starts and when it
+/// ends. None may be polled again after it has resolved.
+pub(crate) struct Signals {
+    pub(crate) interrupted: WhenWoken<BoxFuture<'static, Problem>>,
+    pub(crate) draining: WhenWoken<BoxFuture<'static, ()>>,
+    /// The user has lost the right.
+    pub(crate) revoked: WhenWoken<BoxFuture<'static, Problem>>,
+}
+
+impl Signals {
+    pub(crate) fn new(host: &Arc<dyn Host>, revoked: BoxFuture<'static, Problem>) -> Self {
+        Self {
+            interrupted: WhenWoken::new(Arc::clone(host).interrupted()),
+            draining: WhenWoken::new(Arc::clone(host).draining()),
+            revoked: WhenWoken::new(revoked),
+        }
+    }
+}

@@ -1,0 +1,220 @@
+//! One `Consume` stream: its frames as the input and the events of a [`Consumer`].
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ticketrail_broker::{
+    ClientInfo, Consumer, ConsumerEnd, ConsumerEvent, OnBehalf, Step, delivery_ids_of,
+};
+use ticketrail_core::limits as core;
+use ticketrail_gateway::Gateway;
+use ticketrail_gateway::spans::{Delivered, Settling};
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
+use ticketrail_proto::v1::consume_request::Frame as Request;
+use ticketrail_proto::v1::consume_response::Frame as Response;
+use tonic::Streaming;
+
+use crate::call::MessageShares;
+use crate::call::stream::{
+    End, Outbox, first_frame, first_frame_missing, frame_at_hand, next_frame,
+};
+use crate::convert::{self, Checked, duration_to_proto};
+
+type Out = Outbox<v1::ConsumeResponse>;
+
+/// Serves one stream until it ends.
+pub(super) async fn serve(
+    gateway: Arc<Gateway>,
+    broker: OnBehalf,
+    client: ClientInfo,
+    mut frames: Streaming<v1::ConsumeRequest>,
+    shares: MessageShares,
+    mut outbox: Out,
+) {
+    let open = async {
+        let Some(Request::Open(open)) = first_frame(&mut frames).await?.frame else {
+            return Err(first_frame_missing());
+        };
+        let auto_ack = open.auto_ack;
+        let opened = broker.consumer(open, client, gateway.clone()).await?;
+        Ok((opened, auto_ack))
+    };
+    let opened = tokio::select! {
+        opened = open => opened,
+        () = gateway.stopping.drains() => Err(gateway.shutting_down()),
+        () = outbox.gone() => return,
+    };
+    let (opened, auto_ack) = match opened {
+        Ok(opened) => opened,
+        Err(problem) => return outbox.end(Err(problem)).await,
+    };
+    // Releases the share of the first frame, which has been answered.
+    drop(shares.next());
+    outbox.bear_silence_for(opened.lease);
+    let grace = Duration::from_millis(core::SESSION_GRACE_MS);
+    outbox.push(frame(Response::Opened(v1::ConsumeOpened {
+        session_id: convert::id_to_proto(opened.session.0),
+        lease_duration: Some(duration_to_proto(opened.lease)),
+        session_grace: Some(duration_to_proto(grace)),
+        prefetch: opened.prefetch,
+        resumed: opened.resumed,
+        queue: opened.queue.clone(),
+    })));
+    let mut stream = Stream {
+        consumer: opened.consumer,
+        queue: opened.queue,
+        gateway,
+        frames,
+        shares,
+        auto_ack,
+        traced: Delivered::default(),
+    };
+    match stream.run(&mut outbox).await {
+        Ok(()) => outbox.end(Ok(())).await,
+        Err(End::Problem(problem)) => outbox.end(Err(problem)).await,
+        Err(End::Gone) => {
+            // A client that cancelled its call, or whose program ended in order, has closed its side; a broken connection has not.
+            while let Some(Ok(first)) = frame_at_hand(&mut stream.frames)
+                && stream.take(first) == Ok(true)
+            {}
+            stream.consumer.disconnect().await;
+        }
+    }
+}
+
+fn frame(frame: Response) -> v1::ConsumeResponse {
+    v1::ConsumeResponse { frame: Some(frame) }
+}
+
+struct Stream {
+    consumer: Consumer,
+    gateway: Arc<Gateway>,
+    frames: Streaming<v1::ConsumeRequest>,
+    shares: MessageShares,
+    queue: String,
+    auto_ack: bool,
+    /// The deliveries reported to the trace collector, whose settlements will be reported too.
+    traced: Delivered,
+}
+
+impl Stream {
+    async fn run(&mut self, outbox: &mut Out) -> Result<(), End> {
+        loop {
+            let (buffered, read) = (outbox.hand_over(), next_frame(&mut self.frames));
+            match self.consumer.step(buffered, outbox.advance(), read).await {
+                Step::Wrote(wrote) => wrote?,
+                Step::Read(first) => {
+                    self.take(first?.inspect(|_| outbox.heard()))?;
+                }
+                Step::Event(ConsumerEvent::Ended(ConsumerEnd::Closed)) => return Ok(()),
+                Step::Event(event) => self.write(event, outbox)?,
+            }
+        }
+    }
+
+    fn write(&mut self, event: ConsumerEvent, outbox: &mut Out) -> Checked<()> {
+        let response = match event {
+            ConsumerEvent::Deliveries {
+                deliveries,
+                settled_elsewhere,
+            } => {
+                self.traced.forget(&settled_elsewhere);
+                let traced = self.gateway.spans.deliver(&self.queue, &deliveries);
+                if !self.auto_ack {
+                    self.traced.add(traced);
+                }
+                Response::Deliveries(v1::ConsumeDeliveries { deliveries })
+            }
+            ConsumerEvent::Settled(answer) => {
+                let settled = convert::settled(answer);
+                let last = outbox.last_mut().and_then(|last| last.frame.as_mut());
+                // An answer that still waits to be written takes this one along.
+                if let Some(Response::Settled(waiting)) = last
+                    && waiting.exceptions.len() < core::SETTLE_RANGES_MAX
+                {
+                    waiting.through_settlement = settled.through_settlement;
+                    waiting.exceptions.extend(settled.exceptions);
+                    waiting.position = settled.position.or(waiting.position);
+                    return Ok(());
+                }
+                Response::Settled(settled)
+            }
+            ConsumerEvent::LeasesLost {
+                delivery_ids,
+                revoked,
+            } => {
+                self.traced.forget(&delivery_ids);
+                Response::LeaseLost(v1::ConsumeLeaseLost {
+                    delivery_ids,
+                    reason: v1::LeaseLostReason::Expired as i32,
+                    revoked,
+                })
+            }
+            ConsumerEvent::Drained { released } => {
+                Response::Drained(v1::ConsumeDrained { released })
+            }
+            ConsumerEvent::GoAway => Response::GoAway(v1::GoAway {
+                addresses: self.gateway.elsewhere(),
+            }),
+            ConsumerEvent::Ended(ConsumerEnd::Cancelled(problem)) => {
+                let refusal = Some(problem.clone().into_refusal());
+                outbox.push(frame(Response::Cancelled(v1::ConsumeCancelled { refusal })));
+                return Err(problem);
+            }
+            ConsumerEvent::Ended(ConsumerEnd::Failed(problem)) => return Err(problem),
+            ConsumerEvent::Ended(ConsumerEnd::Closed) | ConsumerEvent::CreditChanged => {
+                return Ok(());
+            }
+        };
+        outbox.push(frame(response));
+        Ok(())
+    }
+
+    /// Takes a frame, or the end of the client's side. Settlements that have already arrived are batched. Returns whether that side is open.
+    fn take(&mut self, first: Option<v1::ConsumeRequest>) -> Checked<bool> {
+        let (mut next, mut settling) = (Some(first), Settling::default());
+        while let Some(Some(request)) = &next
+            && let Some(Request::Settlement(settlement)) = &request.frame
+        {
+            let (ranges, items) = (&settlement.ranges, &settlement.items);
+            for range in ranges {
+                self.traced
+                    .settle(delivery_ids_of(range), range.kind, &mut settling);
+            }
+            next = match self.consumer.settle(ranges, items, self.shares.next()) {
+                true => frame_at_hand(&mut self.frames).transpose()?,
+                false => None,
+            };
+        }
+        self.consumer.flush_with(|result| settling.done(result));
+        match next {
+            None => Ok(true),
+            Some(Some(request)) => self.control(request.frame).map(|()| true),
+            Some(None) => {
+                self.consumer.close();
+                Ok(false)
+            }
+        }
+    }
+
+    /// Takes a frame other than a settlement.
+    fn control(&mut self, request: Option<Request>) -> Checked<()> {
+        drop(self.shares.next());
+        match request {
+            Some(Request::Credit(credit)) => self
+                .consumer
+                .set_credit(credit.prefetch, credit.prefetch_bytes)
+                .map_err(|problem| problem.inside("credit")),
+            Some(Request::Drain(drain)) => {
+                self.consumer.drain(drain.release_unsettled);
+                Ok(())
+            }
+            Some(Request::Open(_)) => Err(first_frame_missing()),
+            Some(Request::Settlement(_)) | None => {
+                let must = "one of `credit`, `settlement` and `drain`";
+                Err(Problem::invalid_field("frame", must))
+            }
+        }
+    }
+}

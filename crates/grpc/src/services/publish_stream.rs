@@ -1,0 +1,180 @@
+//! One `PublishStream`: its frames as the input and the events of a [`Publisher`].
+
+use std::collections::VecDeque;
+use std::mem;
+use std::ops::Range;
+use std::sync::Arc;
+
+use ticketrail_broker::limits::{STREAM_CREDIT_BYTES, STREAM_CREDIT_MESSAGES};
+use ticketrail_broker::{OnBehalf, Published, Publisher, PublisherEvent, Step, Trace};
+use ticketrail_core::Rejection;
+use ticketrail_gateway::Gateway;
+use ticketrail_gateway::clients::Client;
+use ticketrail_gateway::spans::Publishing;
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
+use ticketrail_proto::v1::publish_stream_request::Frame as Request;
+use ticketrail_proto::v1::publish_stream_response::Frame as Response;
+use tonic::Streaming;
+
+use crate::call::MessageShares;
+use crate::call::stream::{Gone, Outbox, first_frame, first_frame_missing, next_frame};
+use crate::convert::{self, Checked};
+use crate::limits;
+
+/// Serves one stream until it ends.
+pub(super) async fn serve(
+    gateway: Arc<Gateway>,
+    broker: OnBehalf,
+    client: Option<Arc<Client>>,
+    trace: Trace,
+    mut frames: Streaming<v1::PublishStreamRequest>,
+    shares: MessageShares,
+    mut outbox: Outbox<v1::PublishStreamResponse>,
+) {
+    let open = async {
+        let Some(Request::Open(open)) = first_frame(&mut frames).await?.frame else {
+            return Err(first_frame_missing());
+        };
+        let waiting = Some(shares.waiting());
+        let publisher = broker.publisher(&open, waiting, gateway.clone()).await?;
+        Ok((publisher, open.namespace))
+    };
+    let opened = tokio::select! {
+        opened = open => opened,
+        () = gateway.stopping.drains() => Err(gateway.shutting_down()),
+        () = outbox.gone() => return,
+    };
+    let (publisher, namespace) = match opened {
+        Ok(opened) => opened,
+        Err(problem) => return outbox.end(Err(problem)).await,
+    };
+    outbox.push(frame(Response::Opened(v1::PublishOpened {
+        last_sequence: publisher.next_sequence() - 1,
+        credit_messages: STREAM_CREDIT_MESSAGES,
+        credit_bytes: STREAM_CREDIT_BYTES,
+        leader_address: gateway.leader_elsewhere().unwrap_or_default(),
+        body_bytes_max: gateway.limits.body_bytes_max as u64,
+    })));
+    // Releases the share of the first frame, which has been answered.
+    drop(shares.next());
+    let stream = Stream {
+        publisher,
+        gateway,
+        client,
+        shares,
+        trace,
+        namespace,
+        traced: VecDeque::new(),
+    };
+    // The budget shares are released before the last frames wait for the client.
+    if let Ok(end) = stream.run(frames, &mut outbox).await {
+        outbox.end(end).await;
+    }
+}
+
+fn frame(frame: Response) -> v1::PublishStreamResponse {
+    v1::PublishStreamResponse { frame: Some(frame) }
+}
+
+struct Stream {
+    publisher: Publisher,
+    gateway: Arc<Gateway>,
+    client: Option<Arc<Client>>,
+    shares: MessageShares,
+    trace: Trace,
+    namespace: String,
+    /// For each batch with unanswered messages: their number and their spans.
+    traced: VecDeque<(usize, Publishing)>,
+}
+
+impl Stream {
+    async fn run(
+        mut self,
+        mut frames: Streaming<v1::PublishStreamRequest>,
+        outbox: &mut Outbox<v1::PublishStreamResponse>,
+    ) -> Result<Checked<()>, Gone> {
+        loop {
+            let (buffered, read) = (outbox.hand_over(), next_frame(&mut frames));
+            match self.publisher.step(buffered, outbox.advance(), read).await {
+                Step::Wrote(wrote) => wrote?,
+                Step::Read(Ok(Some(request))) => self.take(request.frame).await,
+                Step::Read(end) => self.publisher.close(end.map(drop)),
+                Step::Event(event) => outbox.push(frame(match event {
+                    PublisherEvent::Decided(sequences, published) => {
+                        self.confirm(sequences, published)
+                    }
+                    PublisherEvent::Refused(refused) => self.refuse(refused),
+                    PublisherEvent::Paused(pause) => Response::Flow(convert::paused(pause)),
+                    PublisherEvent::Resumed => Response::Flow(convert::resumed()),
+                    PublisherEvent::GoAway => Response::GoAway(v1::GoAway {
+                        addresses: self.gateway.elsewhere(),
+                    }),
+                    PublisherEvent::Ended(end) => {
+                        if let (Err(problem), Some((_, spans))) = (&end, self.traced.pop_front()) {
+                            spans.done(Err(problem));
+                        }
+                        return Ok(end);
+                    }
+                })),
+            }
+        }
+    }
+
+    async fn take(&mut self, request: Option<Request>) {
+        let share = self.shares.next();
+        let Some(Request::Batch(batch)) = request else {
+            return self.publisher.close(Err(match request {
+                Some(_) => first_frame_missing(),
+                None => Problem::invalid_field("frame", "`batch`"),
+            }));
+        };
+        let (first, count, items) = (batch.first_sequence, batch.items.len(), batch.items);
+        if let Some(client) = &self.client {
+            client.sends(&self.namespace, &items);
+        }
+        let mut spans = self.gateway.spans.publishing(&items, &self.trace);
+        if self.publisher.send(first, items, &self.trace, share).await {
+            spans.handed_over();
+            self.traced.push_back((count, spans));
+        }
+    }
+
+    /// Puts a confirm into one frame with any others that are ready.
+    fn confirm(&mut self, sequences: Range<u64>, published: Published) -> Response {
+        let (mut confirm, mut first) =
+            (v1::PublishConfirm::default(), Some((sequences, published)));
+        for _ in 0..limits::CONFIRMS_TOGETHER_MAX {
+            let next = first.take().or_else(|| self.publisher.try_decided());
+            let Some((sequences, published)) = next else {
+                break;
+            };
+            self.end_spans(&sequences, Ok(&published));
+            let refusal = |rejection: &Rejection| self.publisher.refusal(rejection);
+            convert::confirm(sequences, &published, refusal, &mut confirm);
+        }
+        Response::Confirm(confirm)
+    }
+
+    fn refuse(&mut self, refused: Vec<(Range<u64>, Problem)>) -> Response {
+        let mut confirm = v1::PublishConfirm::default();
+        for (sequences, problem) in refused {
+            self.end_spans(&sequences, Err(&problem));
+            convert::refuse(sequences, &problem, &mut confirm);
+        }
+        Response::Confirm(confirm)
+    }
+
+    /// Records the spans of the oldest unanswered messages.
+    fn end_spans(&mut self, sequences: &Range<u64>, result: Result<&Published, &Problem>) {
+        let count = (sequences.end - sequences.start) as usize;
+        if let Some((unanswered, spans)) = self.traced.front_mut() {
+            let rest = spans.split_off(count);
+            mem::replace(spans, rest).done(result);
+            *unanswered -= count;
+            if *unanswered == 0 {
+                self.traced.pop_front();
+            }
+        }
+    }
+}
