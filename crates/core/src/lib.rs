@@ -67,6 +67,7 @@ pub use data::exchange::{
     Binding, BindingRule, Destination, ExchangeSettings, ExchangeType, HeaderMatch, MessageHeaders,
 };
 pub use data::failure::{FailureKind, Failures};
+pub use data::fate::{Fate, FateKind, SettleFate};
 pub use data::grant::Grant;
 pub use data::group_name::{join_group, split_group};
 pub use data::history::{Death, DeathReason, History};

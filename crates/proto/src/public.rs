@@ -134,6 +134,26 @@ pub fn failure_kind(kind: core::FailureKind) -> v1::FailureKind {
     }
 }
 
+/// What a nack or a reject did with a message.
+#[must_use]
+pub fn fate(fate: core::Fate) -> v1::Fate {
+    let (kind, delay_ms) = match fate.kind {
+        core::FateKind::Retried { delay_ms } => (v1::FateKind::Retried, Some(delay_ms)),
+        core::FateKind::DeadLettered => (v1::FateKind::DeadLettered, None),
+        core::FateKind::Forwarded => (v1::FateKind::Forwarded, None),
+        core::FateKind::Parked => (v1::FateKind::Parked, None),
+        core::FateKind::Held => (v1::FateKind::Held, None),
+        core::FateKind::Dropped => (v1::FateKind::Dropped, None),
+        core::FateKind::Cut => (v1::FateKind::Cut, None),
+    };
+    v1::Fate {
+        kind: kind.into(),
+        retry_delay: delay_ms.map(Duration::from_millis).map(duration_to_proto),
+        max_deliveries: fate.max_deliveries,
+        dead_letter_target: fate.target.unwrap_or_default(),
+    }
+}
+
 /// The failed deliveries of a message.
 #[must_use]
 pub fn failures(failures: core::Failures) -> v1::Failures {

@@ -279,7 +279,9 @@ impl Coverage {
         for (command, outcome) in entry.commands.iter().zip(outcomes) {
             self.add("command", command_name(command), 1);
             self.see_outcome(outcome);
-            if let (Command::Settle(settle), Outcome::Settled { exceptions }) = (command, outcome) {
+            if let (Command::Settle(settle), Outcome::Settled { exceptions, .. }) =
+                (command, outcome)
+            {
                 for (place, range) in (0..).zip(&settle.ranges) {
                     let went_wrong = exceptions.iter().filter(|e| e.range == place);
                     let wrong: u32 = went_wrong.map(|e| e.count).sum();

@@ -69,8 +69,10 @@ pub fn outcome(outcome: &Outcome) -> Outcome {
             resumed: *resumed,
             held: held.iter().flat_map(grants).collect(),
         },
-        Outcome::Settled { exceptions } => Outcome::Settled {
+        Outcome::Settled { exceptions, .. } => Outcome::Settled {
             exceptions: merge(exceptions),
+            // Fates only report decisions that are compared by their effects.
+            fates: Vec::new(),
         },
         other => other.clone(),
     }

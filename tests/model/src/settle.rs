@@ -63,7 +63,10 @@ impl Model {
         for session in heard_of {
             self.hear_of(session);
         }
-        Ok(Outcome::Settled { exceptions })
+        Ok(Outcome::Settled {
+            exceptions,
+            fates: Vec::new(),
+        })
     }
 
     /// Drops what would not be recalled anyway.

@@ -2179,6 +2179,25 @@ pub struct Delivery {
     #[prost(message, optional, tag = "15")]
     pub failures: ::core::option::Option<Failures>,
 }
+/// What a NACK or a REJECT did with its message. It is meant for logs: a settlement takes effect whether or not its fate is reported.
+///
+/// A settlement that changed nothing has no fate, such as a repeated NACK, or one after the end of its lease. Nodes before release
+/// 0.4.0 report none.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Fate {
+    /// What became of the message. Treat a kind that you do not know like a missing fate.
+    #[prost(enumeration = "FateKind", tag = "1")]
+    pub kind: i32,
+    /// The time until the message is ready again: the NACK's `delay`, or the queue's backoff with its jitter. Only with RETRIED.
+    #[prost(message, optional, tag = "2")]
+    pub retry_delay: ::core::option::Option<::prost_types::Duration>,
+    /// The queue's `max_deliveries` at the time of the settlement; 0 means no limit.
+    #[prost(uint32, tag = "3")]
+    pub max_deliveries: u32,
+    /// With DEAD_LETTERED and PARKED, the name of the dead-letter queue, if one is set. With FORWARDED, the name of the exchange.
+    #[prost(string, tag = "4")]
+    pub dead_letter_target: ::prost::alloc::string::String,
+}
 /// A frame from the consumer.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ConsumeRequest {
@@ -2399,6 +2418,26 @@ pub struct ConsumeSettled {
     /// The commit position of the last frame. Absent if nothing had to be committed.
     #[prost(message, optional, tag = "3")]
     pub position: ::core::option::Option<CommitPosition>,
+    /// What became of the messages that were nacked or rejected. If many are answered together, only the first 1,000 entries are
+    /// sent. Since release 0.4.0.
+    #[prost(message, repeated, tag = "4")]
+    pub fates: ::prost::alloc::vec::Vec<DeliveryFate>,
+}
+/// The fate of a range of deliveries, or of one item. It names them as their settlement did.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeliveryFate {
+    /// The first `delivery_id`; 0 for an item.
+    #[prost(uint64, tag = "1")]
+    pub first_delivery_id: u64,
+    /// The last `delivery_id`, inclusive; 0 for an item.
+    #[prost(uint64, tag = "2")]
+    pub last_delivery_id: u64,
+    /// The receipt of an item.
+    #[prost(bytes = "bytes", tag = "3")]
+    pub receipt: ::prost::bytes::Bytes,
+    /// What became of each of the messages.
+    #[prost(message, optional, tag = "4")]
+    pub fate: ::core::option::Option<Fate>,
 }
 /// A range of deliveries, or one item, whose settlement was not OK. An exception that names neither is about the whole frame, such
 /// as an empty one.
@@ -2546,6 +2585,9 @@ pub struct SettleResponse {
     /// The commit position of the settlements.
     #[prost(message, optional, tag = "2")]
     pub position: ::core::option::Option<CommitPosition>,
+    /// What became of the messages that were nacked or rejected, by the index of the item, from 0. Since release 0.4.0.
+    #[prost(btree_map = "uint32, message", tag = "3")]
+    pub fates: ::prost::alloc::collections::BTreeMap<u32, Fate>,
 }
 /// The result of one settlement.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2854,6 +2896,59 @@ impl SettleOutcome {
             "SETTLE_OUTCOME_LEASE_LOST" => Some(Self::LeaseLost),
             "SETTLE_OUTCOME_NOT_FOUND" => Some(Self::NotFound),
             "SETTLE_OUTCOME_INVALID" => Some(Self::Invalid),
+            _ => None,
+        }
+    }
+}
+/// What can become of a message after a NACK or a REJECT.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum FateKind {
+    /// Never sent.
+    Unspecified = 0,
+    /// The message is back in its place, and is ready after `retry_delay`.
+    Retried = 1,
+    /// The message has moved to the dead-letter queue.
+    DeadLettered = 2,
+    /// The message goes to the dead-letter exchange. It is parked until the exchange has routed it to a queue, usually for a moment.
+    Forwarded = 3,
+    /// The message is parked, because the dead-letter queue is missing, full or not set.
+    Parked = 4,
+    /// The message is parked, and the later messages of its key wait for it: see KeyFailurePolicy.
+    Held = 5,
+    /// The message is deleted, because it was rejected and the queue has no dead-letter target: see RejectPolicy.
+    Dropped = 6,
+    /// The message is gone, because retention or a purge cut it from its stream while it was leased.
+    Cut = 7,
+}
+impl FateKind {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "FATE_KIND_UNSPECIFIED",
+            Self::Retried => "FATE_KIND_RETRIED",
+            Self::DeadLettered => "FATE_KIND_DEAD_LETTERED",
+            Self::Forwarded => "FATE_KIND_FORWARDED",
+            Self::Parked => "FATE_KIND_PARKED",
+            Self::Held => "FATE_KIND_HELD",
+            Self::Dropped => "FATE_KIND_DROPPED",
+            Self::Cut => "FATE_KIND_CUT",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "FATE_KIND_UNSPECIFIED" => Some(Self::Unspecified),
+            "FATE_KIND_RETRIED" => Some(Self::Retried),
+            "FATE_KIND_DEAD_LETTERED" => Some(Self::DeadLettered),
+            "FATE_KIND_FORWARDED" => Some(Self::Forwarded),
+            "FATE_KIND_PARKED" => Some(Self::Parked),
+            "FATE_KIND_HELD" => Some(Self::Held),
+            "FATE_KIND_DROPPED" => Some(Self::Dropped),
+            "FATE_KIND_CUT" => Some(Self::Cut),
             _ => None,
         }
     }

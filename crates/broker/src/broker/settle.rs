@@ -1,10 +1,12 @@
 //! Settling by receipt, on any node and without a consumer.
 
+use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
-use ticketrail_core::State;
 use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_core::outcome::SettleException;
+use ticketrail_core::{Offset, SettleFate, State};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::receipt::Receipt;
 use ticketrail_proto::{public, v1};
@@ -66,6 +68,7 @@ impl OnBehalf {
         Ok(v1::SettleResponse {
             results: batch.results(&settled.exceptions),
             position: Some(public::commit_position(settled.position)),
+            fates: batch.fates(&settled.fates),
         })
     }
 
@@ -176,14 +179,28 @@ impl SettleBatch {
             results.extend((0..range.count).map(|_| result(v1::SettleOutcome::Ok, lease)));
         }
         for exception in exceptions {
-            let place = exception.range as usize;
-            if let Some(range) = self.ranges.get(place) {
-                let skipped = (exception.first_offset.0 - range.first_offset.0) as usize;
-                let first = self.first_items[place] + skipped;
-                let refused = result(public::settle_outcome(exception.status), None);
-                results[first..first + exception.count as usize].fill(refused);
-            }
+            let items = self.items(exception.range, exception.first_offset, exception.count);
+            results[items].fill(result(public::settle_outcome(exception.status), None));
         }
         results
+    }
+
+    /// The fates by the index of their items.
+    fn fates(&self, fates: &[SettleFate]) -> BTreeMap<u32, v1::Fate> {
+        let each = fates.iter().flat_map(|run| {
+            let items = self.items(run.range, run.first_offset, run.count);
+            items.map(|item| (item as u32, public::fate(run.fate.clone())))
+        });
+        each.collect()
+    }
+
+    /// The indexes of the items for these messages of a range.
+    fn items(&self, range: u32, first_offset: Offset, count: u32) -> Range<usize> {
+        let Some(whole) = self.ranges.get(range as usize) else {
+            return 0..0;
+        };
+        let skipped = (first_offset.0 - whole.first_offset.0) as usize;
+        let first = self.first_items[range as usize] + skipped;
+        first..first + count as usize
     }
 }

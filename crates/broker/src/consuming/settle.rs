@@ -7,7 +7,7 @@ use ticketrail_core::command::{Settle, SettleRange};
 use ticketrail_core::limits::{PREFETCH_MAX, SETTLE_RANGES_MAX, SETTLED_PER_COMMAND_MAX};
 use ticketrail_core::outcome::SettleException;
 use ticketrail_core::version::CAREFUL_DELIVERY;
-use ticketrail_core::{Command, Outcome, Position, SessionId};
+use ticketrail_core::{Command, Outcome, Position, SessionId, SettleFate};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
@@ -30,6 +30,8 @@ pub struct Settled {
     pub position: Position,
     /// What was not OK, in request order.
     pub exceptions: Vec<SettleException>,
+    /// What the nacks and rejects did, in request order.
+    pub fates: Vec<SettleFate>,
 }
 
 impl Deliverer {
@@ -61,7 +63,8 @@ impl Deliverer {
         // All parts go at once, so that a later settlement does not overtake them.
         let (places, parts): (Vec<_>, Vec<_>) = parts(ranges).into_iter().unzip();
         let answers = join_all(parts.into_iter().map(settle)).await;
-        let (mut position, mut exceptions) = (Position::default(), Vec::new());
+        let (mut position, mut exceptions, mut fates) =
+            (Position::default(), Vec::new(), Vec::new());
         for (place, answer) in places.into_iter().zip(answers) {
             let part = answer.map_err(|problem| match problem.reason() {
                 // `NoLeader` promises that nothing was done, which is true of this part only.
@@ -77,10 +80,15 @@ impl Deliverer {
                         ..exception
                     }),
             );
+            fates.extend(part.fates.into_iter().map(|run| SettleFate {
+                range: place + run.range,
+                ..run
+            }));
         }
         Ok(Settled {
             position,
             exceptions,
+            fates,
         })
     }
 
@@ -96,9 +104,10 @@ impl Deliverer {
             .submit_with(&command, &[], urgency, deadline)
             .await?
         {
-            (position, Outcome::Settled { exceptions }) => Ok(Settled {
+            (position, Outcome::Settled { exceptions, fates }) => Ok(Settled {
                 position,
                 exceptions,
+                fates,
             }),
             (_, other) => Err(unexpected(&other)),
         }

@@ -37,13 +37,15 @@ impl State {
         let mut exceptions = Vec::new();
         for (place, range) in command.ranges.iter().enumerate() {
             let place = saturating_u32(place as u64);
+            self.context.fates.begin_range(place);
             self.settle_range(place, range, &mut by, &mut exceptions);
         }
         // This comes last, because the sessions' lapses identify who sent the late settlements.
         for id in by.session.into_iter().chain(by.heard_of) {
             self.hear_of(id);
         }
-        Ok(Outcome::Settled { exceptions })
+        let fates = self.context.fates.take();
+        Ok(Outcome::Settled { exceptions, fates })
     }
 
     /// Records a sign of life from a consumer: it is working, even if it let leases lapse.

@@ -110,7 +110,7 @@ impl State {
             !range.is_some_and(|range| matches!(range.kind, SettleKind::Ack | SettleKind::Reject))
         };
         match self.settle(place, settle) {
-            Ok(Outcome::Settled { exceptions }) if exceptions.iter().all(is_harmless) => {}
+            Ok(Outcome::Settled { exceptions, .. }) if exceptions.iter().all(is_harmless) => {}
             _ => self.context.halt("a transaction was done in part"),
         }
     }

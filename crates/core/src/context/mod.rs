@@ -3,6 +3,7 @@
 //! Code that changes one queue gets the queue and the [`ApplyContext`], and cannot reach another queue.
 
 pub(crate) mod deduplication;
+mod fates;
 pub(crate) mod reasons;
 pub(crate) mod session;
 pub(crate) mod timer;
@@ -14,6 +15,7 @@ use alloc::vec::Vec;
 use crate::collections::deadlines::QueueTimes;
 use crate::collections::tracked::Tracked;
 use crate::context::deduplication::RememberedIds;
+use crate::context::fates::Fates;
 use crate::context::reasons::Reasons;
 use crate::context::session::Session;
 use crate::context::timer::{Cleanup, Timer};
@@ -70,6 +72,8 @@ pub(crate) struct ApplyContext {
     pub(crate) events: Vec<Event>,
     /// The trace of the entry being applied.
     pub(crate) trace: Vec<Traced>,
+    /// The fates of the `Settle` being applied.
+    pub(crate) fates: Fates,
     /// Queues that may have to hand out messages after the present command or timer.
     pub(crate) to_hand_out: Touched,
     /// Queues changed by the present entry.

@@ -237,7 +237,10 @@ impl Fold {
                 self.word(u64::from(*resumed));
                 self.each(held, Self::grant);
             }
-            Outcome::Settled { exceptions } => {
+            Outcome::Settled {
+                exceptions,
+                fates: _,
+            } => {
                 self.word(9);
                 self.each(exceptions, Self::exception);
             }

@@ -74,6 +74,8 @@ pub const PRODUCER_LANDMARKS: usize = 4;
 pub const PUBLISH_MESSAGES_MAX: usize = 1_000;
 /// Settled ranges of one `Settle`.
 pub const SETTLE_RANGES_MAX: usize = 10_000;
+/// Fates in the answer to one `Settle`. Further ones are left out.
+pub const SETTLE_FATES_MAX: usize = 1_000;
 /// Messages of one `Receive`.
 pub const RECEIVE_MESSAGES_MAX: u32 = 1_000;
 /// Maximum bytes of one `Receive`, as far as they are known, unless its first message is larger: an answer that any client accepts has

@@ -7,6 +7,7 @@ pub mod digest;
 pub mod event;
 pub mod exchange;
 pub mod failure;
+pub(crate) mod fate;
 pub(crate) mod grant;
 pub mod group_name;
 pub(crate) mod history;

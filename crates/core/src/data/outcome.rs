@@ -4,6 +4,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use crate::data::fate::SettleFate;
 use crate::data::grant::Grant;
 use crate::data::id::{JobId, MessageId, NodeId, Offset, ProducerId, QueueId, SecretId};
 use crate::data::user::UserRow;
@@ -141,6 +142,8 @@ pub enum Outcome {
     Settled {
         /// What was not OK, in request order.
         exceptions: Vec<SettleException>,
+        /// What the nacks and rejects did, in request order. The digest does not cover it.
+        fates: Vec<SettleFate>,
     },
     /// A transaction took effect, now or before.
     Transacted {

@@ -7,6 +7,7 @@
 
 use crate::context::ApplyContext;
 use crate::data::event::GivenUp;
+use crate::data::fate::FateKind;
 use crate::data::history::{DeathReason, History};
 use crate::data::id::{JobId, KeyHash, Offset, QueueId, WallTime};
 use crate::data::limits;
@@ -23,18 +24,18 @@ use crate::state::State;
 
 /// Where a given-up message goes.
 #[derive(Clone, Copy)]
-pub(crate) enum Fate {
+pub(crate) enum Disposal {
     Move(QueueId),
     Park,
     Drop,
 }
 
-impl From<Fate> for GivenUp {
-    fn from(fate: Fate) -> Self {
-        match fate {
-            Fate::Move(_) => Self::DeadLettered,
-            Fate::Park => Self::Parked,
-            Fate::Drop => Self::Dropped,
+impl From<Disposal> for GivenUp {
+    fn from(disposal: Disposal) -> Self {
+        match disposal {
+            Disposal::Move(_) => Self::DeadLettered,
+            Disposal::Park => Self::Parked,
+            Disposal::Drop => Self::Dropped,
         }
     }
 }
@@ -64,20 +65,20 @@ impl Move {
 
 impl State {
     /// What becomes of a message that a queue gives up. It is only removed at its owner's request: a rejection, time to live or limit.
-    fn fate(&self, queue: &Queue, offset: Offset, reason: DeathReason) -> Fate {
-        self.fate_with(queue, offset, reason, |_| None)
+    fn disposal(&self, queue: &Queue, offset: Offset, reason: DeathReason) -> Disposal {
+        self.disposal_with(queue, offset, reason, |_| None)
     }
 
-    /// Like `fate`, but `held` overrides what the target holds, if it has a value for it.
-    pub(crate) fn fate_with(
+    /// Like `disposal`, but `held` overrides what the target holds, if it has a value for it.
+    pub(crate) fn disposal_with(
         &self,
         queue: &Queue,
         offset: Offset,
         reason: DeathReason,
         held: impl Fn(&Queue) -> Option<Held>,
-    ) -> Fate {
+    ) -> Disposal {
         if queue.holds(&self.context.messages, offset, reason) {
-            return Fate::Park;
+            return Disposal::Park;
         }
         let Some(target) = &queue.settings.dead_letter else {
             let is_kept = match reason {
@@ -86,23 +87,23 @@ impl State {
                 DeathReason::Expired | DeathReason::MaxLength => false,
             };
             return match is_kept && self.has(CAREFUL_DELIVERY) {
-                true => Fate::Park,
-                false => Fate::Drop,
+                true => Disposal::Park,
+                false => Disposal::Drop,
             };
         };
         let namespace = self.namespaces.get(&*queue.namespace);
         let name = target.to_queue();
         let there = name.and_then(|name| namespace?.route(name));
         let Some(target) = there.and_then(|id| self.queues.get(&id)) else {
-            return Fate::Park;
+            return Disposal::Park;
         };
         if !reason.is_by_consumer() && queue.goes_round(&self.context.messages, offset, target.id) {
-            return Fate::Drop;
+            return Disposal::Drop;
         }
         let held = held(target).unwrap_or_else(|| target.held(&self.context.messages));
         match target.takes_letter_with(held, queue.id) {
-            true => Fate::Move(target.id),
-            false => Fate::Park,
+            true => Disposal::Move(target.id),
+            false => Disposal::Park,
         }
     }
 
@@ -126,17 +127,33 @@ impl State {
             if queue.uncut(&self.context.messages, offset) > offset {
                 if let Some((queue, context)) = self.change(id) {
                     queue.drop_cut(offset, 1, context);
+                    context
+                        .fates
+                        .record(offset, 1, FateKind::Cut, &queue.settings);
                 }
                 continue;
             }
-            let fate = self.fate(queue, offset, reason);
-            match fate {
-                Fate::Drop => self.remove_given_up(id, offset, reason),
-                Fate::Move(target) => {
+            let disposal = self.disposal(queue, offset, reason);
+            let target = queue.settings.dead_letter.as_ref();
+            let fate = match disposal {
+                Disposal::Drop => FateKind::Dropped,
+                Disposal::Move(_) => FateKind::DeadLettered,
+                Disposal::Park if queue.holds(&self.context.messages, offset, reason) => {
+                    FateKind::Held
+                }
+                Disposal::Park if target.is_some_and(|to| to.to_queue().is_none()) => {
+                    FateKind::Forwarded
+                }
+                Disposal::Park => FateKind::Parked,
+            };
+            self.context.fates.record(offset, 1, fate, &queue.settings);
+            match disposal {
+                Disposal::Drop => self.remove_given_up(id, offset, reason),
+                Disposal::Move(target) => {
                     let death = Some((reason, at));
                     self.move_message(id, offset, &[target], death, Move::DeadLetter);
                 }
-                Fate::Park => {
+                Disposal::Park => {
                     is_parked = true;
                     if let Some((queue, context)) = self.change(id) {
                         queue.park_given_up(offset, ParkedRow { reason, at }, context);
@@ -147,7 +164,7 @@ impl State {
                 }
             }
             if self.has(CAREFUL_DELIVERY) {
-                self.context.tell_given_up(id, 1, reason, fate.into());
+                self.context.tell_given_up(id, 1, reason, disposal.into());
             }
         }
         if is_parked {
@@ -232,23 +249,23 @@ impl State {
         self.context.reasons.release(its_reason, 1);
     }
 
-    /// The first parked message of a queue that is not held, and its fate now. `None` if the parked messages must stay.
-    fn next_unparked(&self, id: QueueId) -> Option<(Offset, ParkedRow, Fate)> {
+    /// The first parked message of a queue that is not held, and its disposal now. `None` if the parked messages must stay.
+    fn next_unparked(&self, id: QueueId) -> Option<(Offset, ParkedRow, Disposal)> {
         let queue = self.queues.get(&id)?;
         let (offset, parked) = queue.group.parked.unheld.first()?;
         let (offset, row) = (*offset, parked.row);
         // Version 1 dropped what had no target any more; now it stays.
         let stays = queue.settings.dead_letter.is_none() && self.has(CAREFUL_DELIVERY);
-        let fate = match stays {
-            true => Fate::Park,
-            false => self.fate(queue, offset, row.reason),
+        let disposal = match stays {
+            true => Disposal::Park,
+            false => self.disposal(queue, offset, row.reason),
         };
-        (!matches!(fate, Fate::Park)).then_some((offset, row, fate))
+        (!matches!(disposal, Disposal::Park)).then_some((offset, row, disposal))
     }
 
     /// Lets the first parked message of a queue go. False if none of them can.
     pub(crate) fn unpark_one(&mut self, id: QueueId) -> bool {
-        let Some((offset, row, fate)) = self.next_unparked(id) else {
+        let Some((offset, row, disposal)) = self.next_unparked(id) else {
             self.unparking.remove(&id);
             self.wait_for_target(id);
             return false;
@@ -256,12 +273,12 @@ impl State {
         if let Some((queue, _)) = self.change(id) {
             queue.group.parked.remove(offset);
         }
-        match fate {
-            Fate::Move(target) => {
+        match disposal {
+            Disposal::Move(target) => {
                 let death = Some((row.reason, row.at));
                 self.move_message(id, offset, &[target], death, Move::DeadLetter);
             }
-            Fate::Drop | Fate::Park => self.remove_given_up(id, offset, row.reason),
+            Disposal::Drop | Disposal::Park => self.remove_given_up(id, offset, row.reason),
         }
         self.look_at_parking(id);
         true

@@ -10,7 +10,7 @@ use crate::command::{SettleKind, SettleRange};
 use crate::data::history::DeathReason;
 use crate::data::id::{DeduplicationHash, KeyHash, Offset, QueueId};
 use crate::data::outcome::SettleStatus;
-use crate::dead_letters::give_up::Fate;
+use crate::dead_letters::give_up::Disposal;
 use crate::group::settled::fence_minus_offset;
 use crate::queue::Queue;
 use crate::queue::capacity::Held;
@@ -57,7 +57,7 @@ impl SettlementPreview {
         };
         let is_last = (1..=deliveries).contains(&queue.settings.deliveries_max());
         match kind {
-            SettleKind::Ack => self.end(state, queue, at, Fate::Drop, false),
+            SettleKind::Ack => self.end(state, queue, at, Disposal::Drop, false),
             SettleKind::Reject => self.give_up(state, queue, at, DeathReason::Rejected),
             SettleKind::Nack { .. } if is_last => {
                 self.give_up(state, queue, at, DeathReason::MaxDeliveries);
@@ -80,15 +80,22 @@ impl SettlementPreview {
     fn give_up(&mut self, state: &State, queue: &Queue, at: Offset, reason: DeathReason) {
         let store = &state.context.messages;
         if queue.uncut(store, at) > at {
-            return self.end(state, queue, at, Fate::Drop, false);
+            return self.end(state, queue, at, Disposal::Drop, false);
         }
         let held = |target: &Queue| self.held.get(&target.id).copied();
-        let fate = state.fate_with(queue, at, reason, held);
-        self.end(state, queue, at, fate, queue.holds(store, at, reason));
+        let disposal = state.disposal_with(queue, at, reason, held);
+        self.end(state, queue, at, disposal, queue.holds(store, at, reason));
     }
 
     /// A message leaves its queue, or is parked.
-    fn end(&mut self, state: &State, queue: &Queue, at: Offset, fate: Fate, holds_key: bool) {
+    fn end(
+        &mut self,
+        state: &State,
+        queue: &Queue,
+        at: Offset,
+        disposal: Disposal,
+        holds_key: bool,
+    ) {
         let (store, id) = (&state.context.messages, queue.id);
         let hash = state.context.deduplication.until_done(id, at);
         self.freed_ids.extend(hash.map(|hash| (id, hash)));
@@ -100,10 +107,10 @@ impl SettlementPreview {
         if let Some(held) = self.held_by(state, id) {
             *held = queue.take_from(*held, store, at);
         }
-        let (to, is_parked) = match fate {
-            Fate::Drop => return,
-            Fate::Park => (id, true),
-            Fate::Move(target) => (target, false),
+        let (to, is_parked) = match disposal {
+            Disposal::Drop => return,
+            Disposal::Park => (id, true),
+            Disposal::Move(target) => (target, false),
         };
         if let Some(held) = self.held_by(state, to) {
             *held = held.with(queue.load_of(store, at), is_parked);

@@ -3,6 +3,7 @@
 use crate::context::ApplyContext;
 use crate::data::digest;
 use crate::data::failure::FailureKind;
+use crate::data::fate::FateKind;
 use crate::data::id::Offset;
 use crate::data::limits::JITTER_OFFSETS;
 use crate::data::row::LeaseRow;
@@ -72,7 +73,7 @@ impl Queue {
     ) {
         let backoff = self.settings.backoff();
         if delay_ms.is_some() || !backoff.waits_after(last.deliveries) {
-            return self.put_back(first, end.0 - first.0, last, delay_ms.unwrap_or(0), context);
+            return self.retry_after(first, end.0 - first.0, last, delay_ms.unwrap_or(0), context);
         }
         let mut at = first;
         while at < end {
@@ -81,9 +82,26 @@ impl Queue {
             };
             let stop = end.min(alike_until);
             let delay_ms = backoff.delay_ms(last.deliveries, context.hash_seed, draw);
-            self.put_back(at, stop.0.saturating_sub(at.0), last, delay_ms, context);
+            self.retry_after(at, stop.0.saturating_sub(at.0), last, delay_ms, context);
             at = stop;
         }
+    }
+
+    fn retry_after(
+        &mut self,
+        first: Offset,
+        count: u64,
+        last: LastLease,
+        delay_ms: u64,
+        context: &mut ApplyContext,
+    ) {
+        let cut = self.drop_cut(first, count, context);
+        context
+            .fates
+            .record(first, cut, FateKind::Cut, &self.settings);
+        let (first, count, fate) = (first.plus(cut), count - cut, FateKind::Retried { delay_ms });
+        context.fates.record(first, count, fate, &self.settings);
+        self.put_back(first, count, last, delay_ms, context);
     }
 
     /// The input from which a message's jitter is drawn, and the end of the neighbours that share it. In version 1 each had its own.

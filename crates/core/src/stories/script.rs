@@ -154,9 +154,10 @@ impl Script {
         let attempt = format!("{}", self.state.applied_index());
         let grants = self.receive(queue, count, &attempt);
         assert_eq!(grants.iter().map(|grant| grant.count).sum::<u32>(), count);
-        let exceptions = vec![];
         let outcome = self.run(settle_because(&grants, kind, reason));
-        assert_eq!(outcome, Outcome::Settled { exceptions });
+        let is_ok =
+            matches!(&outcome, Outcome::Settled { exceptions, .. } if exceptions.is_empty());
+        assert!(is_ok, "{outcome:?}");
     }
 
     /// Receives `count` messages four times, and lets each lease expire. By default they are granted alone from then on.
@@ -181,7 +182,7 @@ impl Script {
             ranges,
             reasons: Vec::new(),
         })) {
-            Outcome::Settled { exceptions } => exceptions
+            Outcome::Settled { exceptions, .. } => exceptions
                 .iter()
                 .map(|e| format!("{} {:?}", span(e.first_offset, e.count), e.status))
                 .collect(),

@@ -296,7 +296,8 @@ mod tests {
         };
         let ack = settle(vec![range(0, 1, 1, crate::command::SettleKind::Ack)]);
         let outcomes = script.entry(stamps, vec![ack]);
-        assert_eq!(outcomes, vec![Outcome::Settled { exceptions: vec![] }]);
+        let (exceptions, fates) = (vec![], vec![]);
+        assert_eq!(outcomes, vec![Outcome::Settled { exceptions, fates }]);
         assert_eq!(script.queue("q").counters.acknowledged, 1);
     }
 

@@ -68,7 +68,7 @@ impl Reached {
                         self.word("refused", &item.rejection);
                     }
                 }
-                Outcome::Settled { exceptions } => {
+                Outcome::Settled { exceptions, .. } => {
                     self.word("outcome", outcome);
                     for exception in exceptions {
                         self.word("settle", &exception.status);

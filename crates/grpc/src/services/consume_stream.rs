@@ -132,9 +132,11 @@ impl Stream {
                 // An answer that still waits to be written takes this one along.
                 if let Some(Response::Settled(waiting)) = last
                     && waiting.exceptions.len() < core::SETTLE_RANGES_MAX
+                    && waiting.fates.len() + settled.fates.len() <= core::SETTLE_FATES_MAX
                 {
                     waiting.through_settlement = settled.through_settlement;
                     waiting.exceptions.extend(settled.exceptions);
+                    waiting.fates.extend(settled.fates);
                     waiting.position = settled.position.or(waiting.position);
                     return Ok(());
                 }

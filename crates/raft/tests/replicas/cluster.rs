@@ -19,7 +19,7 @@ async fn a_cluster_applies_the_same_everywhere() {
     }
     let received = cluster.propose(leader, &[receive(50, "a")]).await;
     let settled = cluster.propose(leader, &[ack(&received[0])]).await;
-    assert!(matches!(&settled[..], [Outcome::Settled { exceptions }] if exceptions.is_empty()));
+    assert!(matches!(&settled[..], [Outcome::Settled { exceptions, .. }] if exceptions.is_empty()));
     cluster.agreed().await;
     for node in cluster.nodes.values() {
         let ready = node

@@ -2,6 +2,7 @@
 //! They run one after the other, since some count the entries of the log. This file has the helpers.
 
 mod deduplication;
+mod fates;
 mod input;
 mod keys;
 mod settings;
@@ -23,6 +24,7 @@ async fn keys_keep_their_order_ids_are_stored_once_and_transactions_are_whole() 
     Box::pin(transactions::stories(&cluster)).await;
     Box::pin(settings::stories(&cluster)).await;
     Box::pin(input::stories(&cluster)).await;
+    Box::pin(fates::stories(&cluster)).await;
 }
 
 fn with(mut item: v1::PublishItem, properties: v1::Properties) -> v1::PublishItem {

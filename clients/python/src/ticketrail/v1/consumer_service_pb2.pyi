@@ -136,6 +136,50 @@ the whole call instead.
 """
 global___SettleOutcome = SettleOutcome
 
+class _FateKind:
+    ValueType = typing.NewType("ValueType", builtins.int)
+    V: typing_extensions.TypeAlias = ValueType
+
+class _FateKindEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._EnumTypeWrapper[_FateKind.ValueType], builtins.type):
+    DESCRIPTOR: google.protobuf.descriptor.EnumDescriptor
+    FATE_KIND_UNSPECIFIED: _FateKind.ValueType  # 0
+    """Never sent."""
+    FATE_KIND_RETRIED: _FateKind.ValueType  # 1
+    """The message is back in its place, and is ready after `retry_delay`."""
+    FATE_KIND_DEAD_LETTERED: _FateKind.ValueType  # 2
+    """The message has moved to the dead-letter queue."""
+    FATE_KIND_FORWARDED: _FateKind.ValueType  # 3
+    """The message goes to the dead-letter exchange. It is parked until the exchange has routed it to a queue, usually for a moment."""
+    FATE_KIND_PARKED: _FateKind.ValueType  # 4
+    """The message is parked, because the dead-letter queue is missing, full or not set."""
+    FATE_KIND_HELD: _FateKind.ValueType  # 5
+    """The message is parked, and the later messages of its key wait for it: see KeyFailurePolicy."""
+    FATE_KIND_DROPPED: _FateKind.ValueType  # 6
+    """The message is deleted, because it was rejected and the queue has no dead-letter target: see RejectPolicy."""
+    FATE_KIND_CUT: _FateKind.ValueType  # 7
+    """The message is gone, because retention or a purge cut it from its stream while it was leased."""
+
+class FateKind(_FateKind, metaclass=_FateKindEnumTypeWrapper):
+    """What can become of a message after a NACK or a REJECT."""
+
+FATE_KIND_UNSPECIFIED: FateKind.ValueType  # 0
+"""Never sent."""
+FATE_KIND_RETRIED: FateKind.ValueType  # 1
+"""The message is back in its place, and is ready after `retry_delay`."""
+FATE_KIND_DEAD_LETTERED: FateKind.ValueType  # 2
+"""The message has moved to the dead-letter queue."""
+FATE_KIND_FORWARDED: FateKind.ValueType  # 3
+"""The message goes to the dead-letter exchange. It is parked until the exchange has routed it to a queue, usually for a moment."""
+FATE_KIND_PARKED: FateKind.ValueType  # 4
+"""The message is parked, because the dead-letter queue is missing, full or not set."""
+FATE_KIND_HELD: FateKind.ValueType  # 5
+"""The message is parked, and the later messages of its key wait for it: see KeyFailurePolicy."""
+FATE_KIND_DROPPED: FateKind.ValueType  # 6
+"""The message is deleted, because it was rejected and the queue has no dead-letter target: see RejectPolicy."""
+FATE_KIND_CUT: FateKind.ValueType  # 7
+"""The message is gone, because retention or a purge cut it from its stream while it was leased."""
+global___FateKind = FateKind
+
 class _LeaseLostReason:
     ValueType = typing.NewType("ValueType", builtins.int)
     V: typing_extensions.TypeAlias = ValueType
@@ -308,6 +352,43 @@ class Delivery(google.protobuf.message.Message):
     def ClearField(self, field_name: typing.Literal["corrected_from", b"corrected_from", "deaths", b"deaths", "delivery_count", b"delivery_count", "delivery_id", b"delivery_id", "exchange", b"exchange", "failures", b"failures", "lease_remaining", b"lease_remaining", "message", b"message", "message_id", b"message_id", "offset", b"offset", "position", b"position", "published_at", b"published_at", "receipt", b"receipt", "redelivered_to_session", b"redelivered_to_session", "routing_key", b"routing_key"]) -> None: ...
 
 global___Delivery = Delivery
+
+@typing.final
+class Fate(google.protobuf.message.Message):
+    """What a NACK or a REJECT did with its message. It is meant for logs: a settlement takes effect whether or not its fate is reported.
+
+    A settlement that changed nothing has no fate, such as a repeated NACK, or one after the end of its lease. Nodes before release
+    0.4.0 report none.
+    """
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    KIND_FIELD_NUMBER: builtins.int
+    RETRY_DELAY_FIELD_NUMBER: builtins.int
+    MAX_DELIVERIES_FIELD_NUMBER: builtins.int
+    DEAD_LETTER_TARGET_FIELD_NUMBER: builtins.int
+    kind: global___FateKind.ValueType
+    """What became of the message. Treat a kind that you do not know like a missing fate."""
+    max_deliveries: builtins.int
+    """The queue's `max_deliveries` at the time of the settlement; 0 means no limit."""
+    dead_letter_target: builtins.str
+    """With DEAD_LETTERED and PARKED, the name of the dead-letter queue, if one is set. With FORWARDED, the name of the exchange."""
+    @property
+    def retry_delay(self) -> google.protobuf.duration_pb2.Duration:
+        """The time until the message is ready again: the NACK's `delay`, or the queue's backoff with its jitter. Only with RETRIED."""
+
+    def __init__(
+        self,
+        *,
+        kind: global___FateKind.ValueType = ...,
+        retry_delay: google.protobuf.duration_pb2.Duration | None = ...,
+        max_deliveries: builtins.int = ...,
+        dead_letter_target: builtins.str = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["retry_delay", b"retry_delay"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["dead_letter_target", b"dead_letter_target", "kind", b"kind", "max_deliveries", b"max_deliveries", "retry_delay", b"retry_delay"]) -> None: ...
+
+global___Fate = Fate
 
 @typing.final
 class ConsumeRequest(google.protobuf.message.Message):
@@ -707,6 +788,7 @@ class ConsumeSettled(google.protobuf.message.Message):
     THROUGH_SETTLEMENT_FIELD_NUMBER: builtins.int
     EXCEPTIONS_FIELD_NUMBER: builtins.int
     POSITION_FIELD_NUMBER: builtins.int
+    FATES_FIELD_NUMBER: builtins.int
     through_settlement: builtins.int
     """All settlement frames of this stream up to this number are committed. The first frame is 1. Each delivery in them has the
     outcome OK, unless an exception in this or an earlier `settled` names it.
@@ -719,17 +801,57 @@ class ConsumeSettled(google.protobuf.message.Message):
     def position(self) -> ticketrail.v1.message_pb2.CommitPosition:
         """The commit position of the last frame. Absent if nothing had to be committed."""
 
+    @property
+    def fates(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___DeliveryFate]:
+        """What became of the messages that were nacked or rejected. If many are answered together, only the first 1,000 entries are
+        sent. Since release 0.4.0.
+        """
+
     def __init__(
         self,
         *,
         through_settlement: builtins.int = ...,
         exceptions: collections.abc.Iterable[global___SettleException] | None = ...,
         position: ticketrail.v1.message_pb2.CommitPosition | None = ...,
+        fates: collections.abc.Iterable[global___DeliveryFate] | None = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["position", b"position"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["exceptions", b"exceptions", "position", b"position", "through_settlement", b"through_settlement"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["exceptions", b"exceptions", "fates", b"fates", "position", b"position", "through_settlement", b"through_settlement"]) -> None: ...
 
 global___ConsumeSettled = ConsumeSettled
+
+@typing.final
+class DeliveryFate(google.protobuf.message.Message):
+    """The fate of a range of deliveries, or of one item. It names them as their settlement did."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    FIRST_DELIVERY_ID_FIELD_NUMBER: builtins.int
+    LAST_DELIVERY_ID_FIELD_NUMBER: builtins.int
+    RECEIPT_FIELD_NUMBER: builtins.int
+    FATE_FIELD_NUMBER: builtins.int
+    first_delivery_id: builtins.int
+    """The first `delivery_id`; 0 for an item."""
+    last_delivery_id: builtins.int
+    """The last `delivery_id`, inclusive; 0 for an item."""
+    receipt: builtins.bytes
+    """The receipt of an item."""
+    @property
+    def fate(self) -> global___Fate:
+        """What became of each of the messages."""
+
+    def __init__(
+        self,
+        *,
+        first_delivery_id: builtins.int = ...,
+        last_delivery_id: builtins.int = ...,
+        receipt: builtins.bytes = ...,
+        fate: global___Fate | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["fate", b"fate"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["fate", b"fate", "first_delivery_id", b"first_delivery_id", "last_delivery_id", b"last_delivery_id", "receipt", b"receipt"]) -> None: ...
+
+global___DeliveryFate = DeliveryFate
 
 @typing.final
 class SettleException(google.protobuf.message.Message):
@@ -1024,8 +1146,27 @@ class SettleResponse(google.protobuf.message.Message):
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
+    @typing.final
+    class FatesEntry(google.protobuf.message.Message):
+        DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+        KEY_FIELD_NUMBER: builtins.int
+        VALUE_FIELD_NUMBER: builtins.int
+        key: builtins.int
+        @property
+        def value(self) -> global___Fate: ...
+        def __init__(
+            self,
+            *,
+            key: builtins.int = ...,
+            value: global___Fate | None = ...,
+        ) -> None: ...
+        def HasField(self, field_name: typing.Literal["value", b"value"]) -> builtins.bool: ...
+        def ClearField(self, field_name: typing.Literal["key", b"key", "value", b"value"]) -> None: ...
+
     RESULTS_FIELD_NUMBER: builtins.int
     POSITION_FIELD_NUMBER: builtins.int
+    FATES_FIELD_NUMBER: builtins.int
     @property
     def results(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___SettleResult]:
         """One per item, in their order."""
@@ -1034,14 +1175,19 @@ class SettleResponse(google.protobuf.message.Message):
     def position(self) -> ticketrail.v1.message_pb2.CommitPosition:
         """The commit position of the settlements."""
 
+    @property
+    def fates(self) -> google.protobuf.internal.containers.MessageMap[builtins.int, global___Fate]:
+        """What became of the messages that were nacked or rejected, by the index of the item, from 0. Since release 0.4.0."""
+
     def __init__(
         self,
         *,
         results: collections.abc.Iterable[global___SettleResult] | None = ...,
         position: ticketrail.v1.message_pb2.CommitPosition | None = ...,
+        fates: collections.abc.Mapping[builtins.int, global___Fate] | None = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["position", b"position"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["position", b"position", "results", b"results"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["fates", b"fates", "position", b"position", "results", b"results"]) -> None: ...
 
 global___SettleResponse = SettleResponse
 

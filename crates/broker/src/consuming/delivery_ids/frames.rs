@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use ticketrail_core::command::SettleKind;
-use ticketrail_core::{Position, SettleStatus};
+use ticketrail_core::{Fate, Position, SettleStatus};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::receipt::Receipt;
 
@@ -51,6 +51,8 @@ pub struct Answer {
     pub through_settlement: u64,
     /// Deliveries whose settlement was not OK.
     pub exceptions: Vec<Exception>,
+    /// What became of nacked and rejected deliveries. If there are many, only the first ones are named.
+    pub fates: Vec<(Named, Fate)>,
     /// Commit position; `None` where there was nothing to ask the log.
     pub position: Option<Position>,
 }

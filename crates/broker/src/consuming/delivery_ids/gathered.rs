@@ -6,6 +6,7 @@ use bytes::Bytes;
 use ticketrail_core::command::SettleRange;
 use ticketrail_core::limits as core;
 use ticketrail_core::outcome::SettleException;
+use ticketrail_core::{Fate, Offset, SettleFate};
 
 use super::frames::{Exception, Named};
 use crate::consuming::reasons::FailureReasons;
@@ -121,16 +122,29 @@ impl Batch {
             status: exception.status,
             problem: None,
         };
-        let skipped = exception.first_offset.0 - part.first_offset;
-        let count = u64::from(exception.count);
-        match &part.named {
+        let names = part.names(exception.first_offset, exception.count);
+        names.into_iter().map(told).collect()
+    }
+
+    pub(super) fn fates(&self, run: &SettleFate) -> impl Iterator<Item = (Named, Fate)> {
+        let part = self.parts.get(run.range as usize);
+        let names = part.map_or_else(Vec::new, |part| part.names(run.first_offset, run.count));
+        names.into_iter().map(|named| (named, run.fate.clone()))
+    }
+}
+
+impl Part {
+    /// How the client named these messages of the range.
+    fn names(&self, first_offset: Offset, count: u32) -> Vec<Named> {
+        let skipped = first_offset.0 - self.first_offset;
+        match &self.named {
             PartNamed::FirstId(id) => {
                 let first = id + skipped;
-                vec![told(Named::Ids(first, first + count - 1))]
+                vec![Named::Ids(first, first + u64::from(count) - 1)]
             }
             PartNamed::Receipts(receipts) => {
                 let receipts = receipts.iter().skip(skipped as usize).take(count as usize);
-                receipts.cloned().map(Named::Receipt).map(told).collect()
+                receipts.cloned().map(Named::Receipt).collect()
             }
         }
     }

@@ -183,9 +183,12 @@ impl Settlements {
         self.through = self.through.max(batch.through);
         let refused = settled.into_iter().flat_map(|settled| &settled.exceptions);
         let refused = refused.flat_map(|exception| batch.refused(exception));
+        let fates = settled.into_iter().flat_map(|settled| &settled.fates);
+        let fates = fates.flat_map(|run| batch.fates(run));
         Answer {
             through_settlement: self.through,
             exceptions: refused.chain(batch.known.iter().cloned()).collect(),
+            fates: fates.take(core::SETTLE_FATES_MAX).collect(),
             position: settled.map(|settled| settled.position),
         }
     }

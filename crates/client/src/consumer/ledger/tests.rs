@@ -59,7 +59,7 @@ fn settled(through_settlement: u64, exceptions: &[(u64, u64, u64)]) -> v1::Consu
     v1::ConsumeSettled {
         through_settlement,
         exceptions: exceptions.collect(),
-        position: None,
+        ..Default::default()
     }
 }
 
@@ -272,7 +272,7 @@ fn a_message_for_later_comes_at_once_where_no_release_waits_yet() {
     ledger.settled(v1::ConsumeSettled {
         through_settlement: 1,
         exceptions: vec![refused],
-        position: None,
+        ..Default::default()
     });
     let call = ledger.next_call().unwrap();
     assert_eq!(call.items[0].1, Settlement::Release);

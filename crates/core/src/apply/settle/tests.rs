@@ -269,7 +269,7 @@ fn bounds_are_told_per_range() {
         range(1, 1, 2, ACK),
     ];
     let told = match script.run(settle(bad)) {
-        Outcome::Settled { exceptions } => exceptions,
+        Outcome::Settled { exceptions, .. } => exceptions,
         other => panic!("{other:?}"),
     };
     let ranges: Vec<(u32, SettleStatus)> = told.iter().map(|e| (e.range, e.status)).collect();
@@ -292,4 +292,33 @@ fn bounds_are_told_per_range() {
         script.settle(vec![whole]),
         vec!["1 AlreadySettled", "2-4294967294 NotFound"]
     );
+}
+
+fn fates(script: &mut Script, ranges: Vec<SettleRange>) -> Vec<(u32, u64, u32, FateKind)> {
+    let Outcome::Settled { fates, .. } = script.run(settle(ranges)) else {
+        panic!("not settled");
+    };
+    let row = |one: &SettleFate| (one.range, one.first_offset.0, one.count, one.fate.kind);
+    fates.iter().map(row).collect()
+}
+
+#[test]
+fn only_a_nack_or_a_reject_that_takes_effect_has_a_fate() {
+    let mut script = leased(8);
+    let ranges = vec![
+        range(0, 1, 1, ACK),
+        range(1, 2, 2, SettleKind::Nack { delay_ms: Some(7) }),
+        range(3, 1, 4, SettleKind::Release { delay_ms: 0 }),
+        range(4, 3, 5, SettleKind::Reject),
+    ];
+    let (retried, dropped) = (FateKind::Retried { delay_ms: 7 }, FateKind::Dropped);
+    assert_eq!(
+        fates(&mut script, ranges.clone()),
+        [(1, 1, 2, retried), (3, 4, 3, dropped)]
+    );
+    assert_eq!(fates(&mut script, ranges), []);
+    // The last lease expires, and a late reject still counts.
+    script.pass(30_000);
+    let late = vec![range(7, 1, 8, NACK), range(7, 1, 8, SettleKind::Reject)];
+    assert_eq!(fates(&mut script, late), [(1, 7, 1, dropped)]);
 }

@@ -202,6 +202,7 @@ fn consuming() {
     let settled = ConsumeSettled {
         through_settlement: 5,
         exceptions: vec![exception],
+        fates: Vec::new(),
         position: position(),
     };
     golden(
@@ -244,6 +245,7 @@ fn settling_by_receipts_on_a_stream() {
     let settled = ConsumeSettled {
         through_settlement: 5,
         exceptions: vec![exception],
+        fates: Vec::new(),
         position: position(),
     };
     golden(

@@ -1,6 +1,6 @@
 use bytes::Bytes;
 use ticketrail_core::outcome::SettleException;
-use ticketrail_core::{Fence, Offset, Position};
+use ticketrail_core::{Fate, FateKind, Fence, Offset, Position, SettleFate};
 use ticketrail_proto::receipt::Receipt;
 
 use super::*;
@@ -54,6 +54,7 @@ fn settled(exceptions: Vec<SettleException>) -> Settled {
     Settled {
         position: Position { index: 5, place: 0 },
         exceptions,
+        fates: Vec::new(),
     }
 }
 
@@ -248,4 +249,31 @@ fn repetitions_are_bounded() {
     assert!(asked <= limits::SETTLEMENT_RUNS_MAX + 1_000);
     let explained = told.iter().filter(|told| told.problem.is_some());
     assert_eq!(explained.count(), limits::SETTLEMENT_PROBLEMS_TOLD_MAX);
+}
+
+#[test]
+fn only_the_first_of_many_fates_are_answered() {
+    let (mut settlements, mut gathered) = (scattered(1_500), Gathered::default());
+    let reject = DeliveryRange {
+        kind: SettleKind::Reject,
+        ..ack(1, 1_500)
+    };
+    gather(&mut settlements, vec![reject], &mut gathered);
+    let (batch, ranges) = gathered.into_commands().remove(0);
+    let fate = Fate {
+        kind: FateKind::Dropped,
+        max_deliveries: 0,
+        target: None,
+    };
+    let mut done = settled(vec![]);
+    for (range, one) in (0..).zip(ranges) {
+        done.fates.push(SettleFate {
+            range,
+            first_offset: one.first_offset,
+            count: 1,
+            fate: fate.clone(),
+        });
+    }
+    let fates = settlements.answer(&batch, Some(&done)).fates;
+    assert_eq!(fates[999..], [(Named::Ids(1_000, 1_000), fate)]);
 }
