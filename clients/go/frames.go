@@ -26,6 +26,7 @@ func (s *session) read(response *pb.ConsumeResponse) {
 		for _, one := range s.stream.answer(frame.Settled.ThroughSettlement) {
 			s.jobs.confirm(one)
 		}
+		s.failures.writeAnswered(frame.Settled.Fates)
 		s.jobs.order.answered(frame.Settled.ThroughSettlement)
 	case *pb.ConsumeResponse_LeaseLost:
 		lost := map[uint64]bool{}

@@ -34,9 +34,6 @@ func (s *session) work(one *job) {
 		if one.hasResult.Swap(true) {
 			return
 		}
-		if s.handlers.Err() == nil && (end.kind == nack || end.kind == reject) {
-			s.logger.Printf("%s", s.fates.line(s.handlers, one.delivery, end))
-		}
 		s.results <- result{one, end, time.Since(began)}
 	}
 	if s.Timeout == 0 {

@@ -26,6 +26,8 @@ type job struct {
 	outcome *outcome
 	// Its outcome is in jobs.unsent.
 	isUnsent bool
+	// The cluster has answered its settlement.
+	isAnswered bool
 }
 
 // jobKey is Key within one queue.
@@ -120,6 +122,7 @@ func (j *jobs) extensions(lease time.Duration) (items []*pb.SettleItem) {
 
 // confirm forgets a job, unless the message has come again since.
 func (j *jobs) confirm(one *job) {
+	one.isAnswered = true
 	if j.all[one.key] == one && !one.isUnsent {
 		delete(j.all, one.key)
 	}

@@ -121,6 +121,7 @@ func TestATransformWaitsForRoomAndPublishesEachResultOnce(t *testing.T) {
 		f.ok(bill.Ack(f.ctx))
 	}
 	f.ok(worker.Stop(f.ctx))
+	f.logs("failed")
 	f.equal([]any{f.stats("orders").Acknowledged, f.stats("bills").Published, f.log.count("failed")}, []any{uint64(5), uint64(5), 1})
 }
 

@@ -75,9 +75,10 @@ const (
 	lastCommitTimeout = 5 * time.Second
 	// A handler may go on so long after its message was taken away. A healthy one gets to its end.
 	revokedGrace = 2 * time.Second
-	// The settings of a queue and the losses of a group are read so often for the log, and waited for so long.
-	settingsInterval = 30 * time.Second
-	settingsTimeout  = 2 * time.Second
+	// How often a worker asks for the losses of its group.
+	cutsInterval = 30 * time.Second
+	// How long a lookup may take that only serves a log line or an error's text.
+	settingsTimeout = 2 * time.Second
 	// No delivery is on its way for so long.
 	keyDoubtedMax = time.Minute
 	// An outage is logged again after this time, and then after twice as long each time.

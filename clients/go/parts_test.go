@@ -140,15 +140,42 @@ func TestAnHourOfOutageIsAFewLines(t *testing.T) {
 
 func TestEachLossOfAGroupIsToldOnce(t *testing.T) {
 	var written bytes.Buffer
-	f := fates{cluster: &Cluster{options: Options{Logger: log.New(&written, "", 0)}}}
-	told := uint64(0)
+	cuts := cutLog{cluster: &Cluster{options: Options{Logger: log.New(&written, "", 0)}}}
 	for _, cut := range []uint64{0, 3, 3, 5, 3, 5} {
-		f.cut.Store(cut)
-		told = f.tellCut(told)
+		cuts.cut = cut
+		cuts.write()
 	}
 	if text := written.String(); strings.Count(text, "\n") != 2 || !strings.HasSuffix(text, ": 2 more\n") {
 		t.Error(text)
 	}
+}
+
+func TestAFailureIsLoggedWithItsFateOrWithout(t *testing.T) {
+	var written bytes.Buffer
+	s := newSession(&Worker{cluster: &Cluster{options: Options{Logger: log.New(&written, "", 0)}}}, Consumer{Queue: "orders", Concurrency: 1})
+	s.handlers, s.stream = context.Background(), &stream{}
+	for id, end := range []outcome{{kind: nack}, {kind: reject}, {kind: nack}} {
+		delivery := &pb.Delivery{MessageId: uint64(id), DeliveryCount: 2, Receipt: []byte{byte(id)}}
+		s.jobs.take(&Delivery{StoredMessage: StoredMessage{source: s.source(), proto: delivery}}, time.Now())
+		one := s.jobs.next()
+		one.slot, end.reason = s.takeSlot(), "no gas"
+		s.finish(result{job: one, outcome: end})
+		s.stream.settlements(s.jobs.results())
+	}
+	expect := func(lines string) {
+		t.Helper()
+		if written.String() != lines {
+			t.Error(written.String())
+		}
+		written.Reset()
+	}
+	retried := &pb.Fate{Kind: pb.FateKind_FATE_KIND_RETRIED, RetryDelay: duration(870 * time.Millisecond), MaxDeliveries: 5}
+	answer := &pb.ConsumeSettled{ThroughSettlement: 2, Fates: []*pb.DeliveryFate{{Receipt: []byte{0}, Fate: retried}}}
+	s.read(&pb.ConsumeResponse{Frame: &pb.ConsumeResponse_Settled{Settled: answer}})
+	s.failures.writeOlderThan(time.Hour)
+	expect("message 0 of `orders` failed (try 2 of 5, again in 870ms): no gas\nmessage 1 of `orders` is rejected (try 2): no gas\n")
+	s.failures.writeOlderThan(0)
+	expect("message 2 of `orders` failed (try 2): no gas\n")
 }
 
 func TestTheChannelIsThatOfThePage(t *testing.T) {

@@ -80,7 +80,8 @@ func (d *Delivery) SetAside(ctx context.Context, reason error) error {
 		return err
 	}
 	end, fate := failed(reject, reason), "is a dead letter"
-	if dropsRejected(settings, d) {
+	holdsKey := d.GroupKey() != "" && settings.GetOnKeyFailure() == pb.KeyFailurePolicy_KEY_FAILURE_POLICY_HOLD
+	if settings.GetDeadLetter() == nil && settings.GetOnReject() != pb.RejectPolicy_REJECT_POLICY_PARK && !holdsKey {
 		end.kind, fate = nack, "is delivered again, since the queue has no dead-letter queue"
 	}
 	if !d.isInWorker { // which logs it by itself

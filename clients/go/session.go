@@ -17,7 +17,8 @@ type session struct {
 	Consumer
 	worker   *Worker
 	logger   Logger
-	fates    *fates
+	cuts     *cutLog
+	failures failureLog
 	outage   outage
 	prefetch prefetch
 	jobs     jobs
@@ -48,7 +49,8 @@ func newSession(worker *Worker, consumer Consumer) *session {
 	options := worker.cluster.options
 	return &session{
 		Consumer: consumer, worker: worker, logger: options.Logger,
-		fates:    &fates{cluster: worker.cluster, source: consumer.source()},
+		failures: failureLog{logger: options.Logger},
+		cuts:     &cutLog{cluster: worker.cluster, source: consumer.source()},
 		outage:   outage{logger: options.Logger, source: consumer.source(), endpoints: options.Endpoints},
 		prefetch: newPrefetch(consumer), jobs: jobs{all: map[jobKey]*job{}, order: newKeyOrder(consumer), revoked: map[*job]time.Time{}},
 		patience: worker.cluster.limits.silence, results: make(chan result, consumer.Concurrency),
@@ -59,7 +61,7 @@ func newSession(worker *Worker, consumer Consumer) *session {
 func (s *session) findQueue(ctx context.Context) error {
 	for {
 		var failure *Error
-		if err := s.fates.refresh(ctx, s.worker.cluster.limits.silence); !errors.As(err, &failure) {
+		if err := s.cuts.lookUp(ctx, s.worker.cluster.limits.silence); !errors.As(err, &failure) {
 			return err
 		}
 		if ctx.Err() == nil && (s.isRefusal(failure) || failure.Is(ErrTLSFailed)) {
@@ -81,7 +83,10 @@ func (s *session) run() {
 	defer s.tick.Stop()
 	defer s.cancelHandlers()
 	defer s.leaveStream()
-	go s.fates.follow(s.handlers)
+	defer s.failures.writeOlderThan(0)
+	if s.Group != "" {
+		go s.cuts.follow(s.handlers)
+	}
 	for s.openStream(); !s.isOver(); s.flush() {
 		s.awaitEvent()
 		s.begin()
@@ -147,6 +152,9 @@ func (s *session) finish(ended result) {
 	}
 	delete(s.jobs.revoked, ended.job)
 	s.prefetch.observe(ended.took)
+	if kind := ended.outcome.kind; (kind == nack || kind == reject) && s.handlers.Err() == nil {
+		s.failures.waiting = append(s.failures.waiting, failedJob{ended.job, time.Now()})
+	}
 	s.jobs.end(ended.job, ended.outcome)
 	s.jobs.order.end(ended.job, ended.outcome)
 }
@@ -173,6 +181,7 @@ func (s *session) interrupt() {
 // watch does what time brings about.
 func (s *session) watch(now time.Time) {
 	s.abandonRevoked(now)
+	s.failures.writeOlderThan(s.worker.cluster.limits.silence)
 	switch current := s.stream; {
 	case current == nil:
 		if !s.isRefused && now.After(s.reopenAt) {
@@ -241,6 +250,7 @@ func (s *session) streamEnded(failure *Error) {
 		s.openStream()
 	case s.isRefusal(failure):
 		s.isRefused = true
+		s.finishOthers()
 		s.cancelHandlers()
 		s.fail(failure)
 	default:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"runtime"
 	"strings"
 	"sync/atomic"
@@ -57,8 +58,11 @@ func TestAFailureIsOneLineAndItsReasonGoesWithIt(t *testing.T) {
 	}})
 	letter := f.receive("dead")
 	f.equal(letter.Proto().Failures.GetReason(), "the bank\nis away")
-	for _, fate := range []string{"try 1 of 3, again at once", "try 2 of 3, again in 20ms", "try 3 of 3, now a dead letter in `dead`"} {
-		f.equal(f.log.count(fmt.Sprintf("message %d of `orders` failed (%s): the bank is away", letter.ID(), fate)), 1)
+	f.logs("try 3")
+	// The jitter shortens the backoff by up to a quarter.
+	for _, fate := range []string{"try 1 of 3, again at once", "try 2 of 3, again in (1[5-9]|20)ms", "try 3 of 3, now a dead letter in `dead`"} {
+		line := regexp.MustCompile(fmt.Sprintf("message %d of `orders` failed [(]%s[)]: the bank is away", letter.ID(), fate))
+		f.equal(len(line.FindAllString(strings.Join(f.log.all(), "\n"), -1)), 1)
 	}
 	f.equal([]int{f.log.count("the bank"), f.log.count("secret")}, []int{3, 0})
 }
@@ -115,6 +119,8 @@ func TestRejectAndNotNowMayBeWrapped(t *testing.T) {
 	f.start(f.Cluster, ticketrail.Consumer{Queue: "drops", Handler: handle}, ticketrail.Consumer{Queue: "parks", Handler: handle})
 	f.acknowledged("parks", 1)
 	f.until("the rejections", func() bool { return f.stats("drops").Dropped == 1 && f.stats("parks").Parked == 1 })
+	f.logs("of `drops` is rejected")
+	f.logs("of `parks` is rejected")
 	f.equal([]int{f.log.count("of `drops` is rejected and dropped"), f.log.count("paying: no card"), f.log.count("not now")}, []int{1, 2, 0})
 }
 

@@ -28,6 +28,7 @@ SHORT_LIMITS = (
     "async_worker.CANCELLED_WITHIN_S",
     "diagnosis.AWAITED_S",
     "engine.consumer.CALL_WITHIN_S",
+    "engine.failures.ANSWER_WITHIN_S",
     "engine.outage.SILENT_S",
     "engine.supervisor.OPENED_WITHIN_S",
     "engine.supervisor.SETTLED_WITHIN_S",

@@ -47,7 +47,7 @@ def test_a_failure_logs_one_line_with_its_try_and_its_fate(
     cluster: Cluster, new_queue: NewQueue, caplog: pytest.LogCaptureFixture
 ) -> None:
     dead = new_queue()
-    queue = new_queue(max_deliveries=4, dead_letter=dead, retry_backoff=0.02)
+    queue = new_queue(max_deliveries=4, dead_letter=dead, retry_backoff=0.02, retry_backoff_jitter=0)
     id = cluster.publish(queue, "secret").message_id
     with cluster.work(queue, lambda message: message.json()):
         until(lambda: cluster.stats(dead).ready == 1)
@@ -78,7 +78,7 @@ def test_the_line_names_the_handlers_file_and_debug_has_the_traceback(
 def test_a_handler_may_settle_as_pika_does_but_nothing_is_acknowledged_early(
     cluster: Cluster, new_queue: NewQueue, caplog: pytest.LogCaptureFixture
 ) -> None:
-    queue = new_queue(retry_backoff=600, retry_backoff_first_at_once=False)
+    queue = new_queue(retry_backoff=600, retry_backoff_first_at_once=False, retry_backoff_jitter=0)
     cluster.publish(queue, "ack", "ack and fail", "nack", "release", "reject", "Reject", "NotNow")
     actions: dict[str, Callable[[ReceivedMessage], object]] = {
         "ack": lambda message: message.ack(),

@@ -103,7 +103,6 @@ async fn a_dropped_message_is_logged(copier: &Copier, cluster: &Cluster) {
     let answer = copier.start(cluster, "answer", &[&queue]);
     let dropped = cluster.stats_when(&queue, "both to be dropped", |stats| stats.dropped == 2);
     dropped.await;
-    // A worker may ask for the settings after it has rejected, so they stay until the lines are there.
     let line = |id: &u64| format!("message {id} of `{queue}` is rejected and dropped");
     until("both to be logged", secs(60), async || {
         let log = answer.errors();
@@ -117,7 +116,6 @@ async fn a_dropped_message_is_logged(copier: &Copier, cluster: &Cluster) {
     let parked = cluster.stats_when(&queue, "one to be parked", |stats| stats.parked == 1);
     parked.await;
     let log = answer.errors();
-    // A node that is slow to tell the settings makes that "dropped unless".
     assert!(!log.contains(&format!("{},", line(&kept[0]))), "{log}");
 }
 

@@ -19,6 +19,7 @@ from ticketrail.engine.failures import FailureLog
 from ticketrail.engine.job import Settlement
 from ticketrail.engine.key_order import KeyedLeases
 from ticketrail.engine.leases import Leases
+from ticketrail.engine.lookup import Lookup
 from ticketrail.engine.options import Assignment
 from ticketrail.engine.outage import Outage
 from ticketrail.engine.prefetch import Prefetch
@@ -77,8 +78,8 @@ class Consumer:
         leases_type = KeyedLeases if self.has_key_prefetch else Leases
         self.leases = leases_type(self.queue, Prefetch(assignment.concurrency, assignment.prefetch), self.group)
         self.cuts = cuts.CutLog(self.title)
-        asks_every_s = cuts.CUTS_TOLD_EVERY_S if self.group else None
-        self.failures = FailureLog(self.queue, self.title, self.fetch_settings, asks_every_s)
+        self.lookup = Lookup(self.queue, self.fetch_settings, cuts.CUTS_TOLD_EVERY_S if self.group else None)
+        self.failures = FailureLog(self.title)
         self.runner = runner_type(self.leases, self.failures, assignment.handler)
         self.outage = Outage(self.title, cluster._line.waits)
         self.opening = consuming.ConsumeOpen(
@@ -95,7 +96,7 @@ class Consumer:
         self.thread = threading.Thread(target=self.run, name=f"ticketrail-{self.queue}-stream", daemon=True)
 
     def start(self) -> None:
-        self.failures.thread.start()
+        self.lookup.thread.start()
         self.thread.start()
 
     def stop(self) -> None:
@@ -186,7 +187,7 @@ class Consumer:
         self.leases.open_stream(opened.resumed)
         stream.lease_s = opened.lease_duration.ToMilliseconds() / 1_000
         self.leases.ring()
-        self.failures.refresh()
+        self.lookup.refresh()
         if self.exclusive and not opened.resumed:
             self.is_bound = False
             if self.has_opened:
@@ -212,6 +213,7 @@ class Consumer:
             self.on_error(self.title, error_of(error))  # the stream ends in order, which frees the name at once
 
     def read_settled(self, settled: consuming.ConsumeSettled) -> None:
+        self.failures.write_answered(settled, self.leases.confirmed_by(settled))
         for job in self.leases.confirm(settled):
             text = "the lease of message %d of %s ended before its handler did: the work may be done twice"
             log.warning(text, job.delivery.message_id, self.title)
@@ -271,7 +273,7 @@ class Consumer:
                 if stream.lease_s is not None and (now >= renew_at or leases.needs_barrier):
                     extension = Settlement(consuming.SETTLE_KIND_EXTEND, seconds=stream.lease_s)
                     renew_at = now + stream.lease_s / 3
-                prefetch.may_grow = self.failures.allows_prefetch
+                prefetch.may_grow = self.lookup.allows_prefetch
                 settlements = leases.frames(extension)
                 # These go first. Otherwise the cluster would fill the room that the settlements make.
                 if leases.is_stopping and not is_draining:

@@ -228,6 +228,11 @@ class Leases:
         if not job.message.lease_lost:
             self.settled_receipts.add(job.delivery.receipt)
 
+    def confirmed_by(self, answer: consuming.ConsumeSettled) -> list[list[Job]]:
+        """The batches of jobs that `confirm` will forget."""
+        with self.lock:
+            return [jobs for frame, jobs in self.unconfirmed if frame <= answer.through_settlement]
+
     def confirm(self, answer: consuming.ConsumeSettled) -> set[Job]:
         """Forgets what the cluster has committed. Returns the jobs whose handlers ended too late for their leases."""
         late: set[Job] = set()

@@ -72,10 +72,10 @@ class Runner(ABC):
     def settle(self, job: Job, settlement: Settlement, error: BaseException | None) -> bool:
         if settlement.kind == consuming.SETTLE_KIND_RELEASE:
             return self.leases.finish(job, settlement)
-        with self.failures.lock:  # a worker that stops does not end between the settlement and its line
+        with self.failures.lock:  # neither the answer nor the worker's end may come before the line is added
             if not self.leases.finish(job, settlement):
                 return False
-            self.failures.add(job, settlement, error)
+            self.failures.add(job, error)
             return True
 
 

@@ -160,6 +160,7 @@ class Supervisor:
 
     def watch_handlers(self, consumer: Consumer, now: float) -> None:
         consumer.leases.check_waiting(now)
+        consumer.failures.write_overdue(now)
         timed.release_revoked(consumer.runner, now)
         if now >= self.deadline and (count := consumer.runner.interrupt_all()):
             log.warning("the worker of %s stops before its handlers end, and releases %d", consumer.title, count)
@@ -187,9 +188,10 @@ class Supervisor:
             consumer.abort()
             consumer.runner.close()
             consumer.failures.close()
+            consumer.lookup.close()
         for consumer in self.consumers:
-            if consumer.failures.thread.is_alive():
-                consumer.failures.thread.join(2 * CALL_WITHIN_S + 1)
+            if consumer.lookup.thread.is_alive():
+                consumer.lookup.thread.join(2 * CALL_WITHIN_S + 1)
             if count := consumer.leases.unsettled_count:
                 text = "the worker of %s has ended, and %d of its settlements are not confirmed: those may come again"
                 log.warning(text, consumer.title, count)
