@@ -332,8 +332,11 @@
 //! `queue`. For a consumer of a stream, failures, outages and lost leases also have the field `group`.
 //!
 //! ```text
-//! WARN handler failed, try 2 of 5 queue="orders" message_id=17 delivery_count=2 error="the bank is closed" at=src/main.rs:12:9 then="again within 1 s"
+//! WARN handler failed, try 2 of 5 queue="orders" message_id=17 delivery_count=2 error="the bank is closed" at=src/main.rs:12:9 then="again in 870 ms"
 //! ```
+//!
+//! The limit of tries and `then` come from the cluster's answer: see [`Fate`]. Without a fate, or after 5 s without an answer, `then` is only
+//! `nacked` or `rejected`.
 //!
 //! | level | events |
 //! | --- | --- |
@@ -416,7 +419,7 @@ pub use consumer::{
 };
 pub use data::delivery::{Delivery, Receipt, last_death};
 pub use data::message::{HeaderValue, Message};
-pub use data::settlement::Settlement;
+pub use data::settlement::{Settled, Settlement};
 pub use error::{Error, RefusedItem, Result};
 pub use producer::{Confirm, OpenedProducer, Producer, ProducerBuilder, Setbacks};
 pub use publish::single::Publishing;
@@ -428,7 +431,7 @@ pub use transaction::{Transacted, Transaction};
 pub use transport::endpoints::{Endpoints, parse_endpoints};
 pub use transport::login::Login;
 pub use users::LoginActivity;
-pub use worker::{Failure, Job, Worker};
+pub use worker::{Failure, Job, JobReport, Worker};
 
 /// The generated types of package `ticketrail.v1`, which the thin calls take and return.
 pub use ticketrail_api::v1 as proto;
@@ -439,9 +442,9 @@ pub use ticketrail_api::v1::end_leases_request::Holder as LeasesOf;
 pub use ticketrail_api::v1::list_bindings_request::Filter as BindingFilter;
 pub use ticketrail_api::v1::{
     DeadLetterTarget, DeathReason, DeathRecord, DeduplicationMode, ExchangeSettings, ExchangeType,
-    FailureKind, Failures, JobState, KeyFailurePolicy, KeyOrder, MessageFilter, MessageState,
-    OverflowPolicy, ProducerExpectation, QueueKind, QueueSettings, QueueStats, RejectPolicy,
-    RetryBackoff, SettleKind, SettleOutcome,
+    FailureKind, Failures, Fate, FateKind, JobState, KeyFailurePolicy, KeyOrder, MessageFilter,
+    MessageState, OverflowPolicy, ProducerExpectation, QueueKind, QueueSettings, QueueStats,
+    RejectPolicy, RetryBackoff, SettleKind, SettleOutcome,
 };
 pub use ticketrail_api::{ANONYMOUS, Reason};
 

@@ -10,7 +10,7 @@ use crate::client::call::Repeat;
 use crate::data::convert;
 use crate::data::delivery::{Delivery, Receipt};
 use crate::data::random_id::random_id;
-use crate::data::settlement::{Settlement, settle_item};
+use crate::data::settlement::{Settled, Settlement, settle_item};
 use crate::error::Result;
 
 /// How many settlements one call carries.
@@ -147,7 +147,9 @@ impl Client {
     ) -> Result<Vec<v1::SettleOutcome>> {
         let items = items.into_iter();
         let items = items.map(|(receipt, settlement)| settle_item(&receipt, settlement, ""));
-        self.settle_items(queue.into(), items.collect()).await
+        self.settle_items(queue.into(), items.collect())
+            .await
+            .map(outcomes)
     }
 
     /// As [`settle`](Client::settle), with the reason why the work on each message failed. The cluster keeps its first 256 bytes. Only
@@ -174,6 +176,19 @@ impl Client {
         queue: impl Into<String>,
         items: impl IntoIterator<Item = (Receipt, Settlement, impl AsRef<str>)>,
     ) -> Result<Vec<v1::SettleOutcome>> {
+        self.settle_with_fates(queue, items).await.map(outcomes)
+    }
+
+    /// As [`settle_because`](Client::settle_because), and also returns what became of each message that was nacked or rejected.
+    ///
+    /// # Errors
+    ///
+    /// As [`settle`](Client::settle).
+    pub async fn settle_with_fates(
+        &self,
+        queue: impl Into<String>,
+        items: impl IntoIterator<Item = (Receipt, Settlement, impl AsRef<str>)>,
+    ) -> Result<Vec<Settled>> {
         let items = items.into_iter();
         let items = items.map(|(receipt, how, why)| settle_item(&receipt, how, why.as_ref()));
         self.settle_items(queue.into(), items.collect()).await
@@ -183,18 +198,21 @@ impl Client {
         &self,
         queue: String,
         items: Vec<v1::SettleItem>,
-    ) -> Result<Vec<v1::SettleOutcome>> {
-        let mut outcomes = Vec::with_capacity(items.len());
+    ) -> Result<Vec<Settled>> {
+        let mut answers = Vec::with_capacity(items.len());
         for chunk in items.chunks(SETTLE_ITEMS_MAX) {
             let request = v1::SettleRequest {
                 namespace: self.namespace.clone(),
                 queue: queue.clone(),
                 items: chunk.to_vec(),
             };
-            let response = self.call(Repeat::Always, request).await?;
-            outcomes.extend(response.results.iter().map(v1::SettleResult::outcome));
+            let mut response = self.call(Repeat::Always, request).await?;
+            answers.extend((0..).zip(&response.results).map(|(index, result)| Settled {
+                outcome: result.outcome(),
+                fate: response.fates.remove(&index),
+            }));
         }
-        Ok(outcomes)
+        Ok(answers)
     }
 
     /// Acknowledges messages by their receipts.
@@ -257,4 +275,8 @@ impl Client {
             .retain(|message| offsets.is_empty() || offsets.contains(&message.offset));
         Ok(page)
     }
+}
+
+fn outcomes(answers: Vec<Settled>) -> Vec<v1::SettleOutcome> {
+    answers.into_iter().map(|answer| answer.outcome).collect()
 }

@@ -1,6 +1,7 @@
 //! The settings of a consumer or worker, and the start of a consumer.
 
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,6 +20,8 @@ const PREFETCH: u32 = 100;
 const JOB_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 /// How long handlers may take to end when their worker stops, unless said otherwise.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long a handler may go on after its message was taken away. A healthy one gets to its end, or notices `Job::lease_lost`.
+const REVOKED_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Makes a [`Consumer`], which is a stream of deliveries, or a [`Worker`](crate::Worker), which calls a handler with each.
 #[derive(Clone)]
@@ -41,6 +44,10 @@ pub struct ConsumerBuilder {
     pub(crate) concurrency: u32,
     pub(crate) job_timeout: Duration,
     pub(crate) drain_timeout: Duration,
+    pub(crate) revoked_timeout: Duration,
+    pub(crate) max_jobs: Option<u64>,
+    pub(crate) idle_timeout: Option<Duration>,
+    pub(crate) failure_backoff: Option<(u32, RangeInclusive<Duration>)>,
 }
 
 impl Client {
@@ -92,6 +99,10 @@ impl ConsumerBuilder {
             concurrency: 1,
             job_timeout: JOB_TIMEOUT,
             drain_timeout: DRAIN_TIMEOUT,
+            revoked_timeout: REVOKED_TIMEOUT,
+            max_jobs: None,
+            idle_timeout: None,
+            failure_backoff: None,
         }
     }
 
@@ -226,6 +237,39 @@ impl ConsumerBuilder {
     #[must_use]
     pub fn drain_timeout(mut self, timeout: Duration) -> Self {
         self.drain_timeout = timeout;
+        self
+    }
+
+    /// How long a handler may go on after `ticketrail lease end` took its message; 2 s by default. Then it is dropped where it waits.
+    #[must_use]
+    pub fn revoked_timeout(mut self, timeout: Duration) -> Self {
+        self.revoked_timeout = timeout;
+        self
+    }
+
+    /// Ends a [`Worker`](crate::Worker) after this many calls of its handler, whatever they return. Prefetched messages are released
+    /// when the last call begins.
+    #[must_use]
+    pub fn max_jobs(mut self, jobs: u64) -> Self {
+        self.max_jobs = Some(jobs);
+        self
+    }
+
+    /// Ends a [`Worker`](crate::Worker) when no message has arrived and no handler has run for this long.
+    #[must_use]
+    pub fn idle_timeout(mut self, timeout: Duration) -> Self {
+        self.idle_timeout = Some(timeout);
+        self
+    }
+
+    /// Slows a [`Worker`](crate::Worker) down after this many different messages in a row have failed. An outage of a dependency then
+    /// does not use up the deliveries of the whole queue. Off by default.
+    ///
+    /// One handler starts per wait. The wait begins at the start of `waits`, and doubles with each further message that fails, up to
+    /// their end. The backoff is over when a handler succeeds, rejects its message or postpones it.
+    #[must_use]
+    pub fn failure_backoff(mut self, messages: u32, waits: RangeInclusive<Duration>) -> Self {
+        self.failure_backoff = Some((messages, waits));
         self
     }
 

@@ -418,7 +418,7 @@ impl Driver {
 /// Settles by receipt. Settlements that no node could handle are retried, unless the consumer is about to end.
 async fn settle(client: Client, queue: String, shared: Arc<Shared>, call: Call) {
     let is_last = shared.lock().closing;
-    let result = client.settle_because(queue, call.items).await;
+    let result = client.settle_with_fates(queue, call.items).await;
     let again = !is_last && result.as_ref().is_err_and(may_settle_later);
     if again {
         tokio::time::sleep(SETTLE_PAUSE).await;

@@ -11,16 +11,18 @@ use super::leased::Lease;
 use super::ledger::{Asker, PendingSettlement};
 use super::shared::Shared;
 use crate::data::delivery::Receipt;
-use crate::data::settlement::Settlement;
+use crate::data::settlement::{Settled, Settlement};
 use crate::error::Result;
 
 /// What a handler works on, to be settled by the worker that called it. Dropped without being settled, it is released if a drain
 /// interrupted its handler, and has failed otherwise.
 pub(crate) struct JobLease {
     lease: Lease,
-    begun: Instant,
+    pub(crate) begun: Instant,
     /// Goes with the settlement: see [`JobLease::answered`].
-    watcher: Option<oneshot::Sender<()>>,
+    watcher: Option<oneshot::Sender<Result<Settled>>>,
+    /// Any settlement is sent, even if the lease is known to be lost.
+    pub(crate) always_sends: bool,
 }
 
 impl JobLease {
@@ -29,6 +31,7 @@ impl JobLease {
             lease,
             begun: Instant::now(),
             watcher: None,
+            always_sends: false,
         }
     }
 
@@ -41,7 +44,7 @@ impl JobLease {
     }
 
     /// Resolves when the settlement is answered, or when it is clear that none is sent.
-    pub(crate) fn answered(&mut self) -> oneshot::Receiver<()> {
+    pub(crate) fn answered(&mut self) -> oneshot::Receiver<Result<Settled>> {
         let (watcher, answered) = oneshot::channel();
         self.watcher = Some(watcher);
         answered
@@ -98,9 +101,10 @@ impl JobLease {
         if let Some(adaptive) = &mut state.adaptive {
             adaptive.handled(self.begun.elapsed());
         }
-        state
-            .ledger
-            .answer(self.entry(Settlement::Ack, None), outcome);
+        state.ledger.answer(
+            self.entry(Settlement::Ack, None),
+            outcome.map(Settled::without_fate),
+        );
         drop(state);
         // The prefetch may have changed.
         self.lease.shared.asked.notify_one();
@@ -116,13 +120,14 @@ impl JobLease {
         let watcher = self.watcher.take();
         // Made before the lock is taken: many handlers end at a time.
         let entry = self.entry(settlement, watcher).because(reason);
-        self.shared().settle_worked(entry, self.begun, panicked)
+        self.shared()
+            .settle_worked(entry, self.begun, panicked, self.always_sends)
     }
 
     fn entry(
         &self,
         settlement: Settlement,
-        watcher: Option<oneshot::Sender<()>>,
+        watcher: Option<oneshot::Sender<Result<Settled>>>,
     ) -> PendingSettlement {
         let asker = watcher.map_or(Asker::Worker, Asker::WaitingWorker);
         PendingSettlement::new(self.lease.key, self.receipt().clone(), settlement, asker)

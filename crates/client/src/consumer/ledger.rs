@@ -22,7 +22,7 @@ use super::summary::WorkSummary;
 use crate::data::convert;
 use crate::data::delivery::{Delivery, Receipt};
 use crate::data::failure_reason::FailureReason;
-use crate::data::settlement::Settlement;
+use crate::data::settlement::{Settled, Settlement};
 use crate::error::Result;
 
 pub(super) type Key = u64;
@@ -53,7 +53,7 @@ pub(super) enum Asker {
     /// A worker, which counts the outcome in its summary.
     Worker,
     /// A worker that counts the outcome and also waits for it.
-    WaitingWorker(oneshot::Sender<()>),
+    WaitingWorker(oneshot::Sender<Result<Settled>>),
     /// A worker whose drain interrupted the handler.
     Drain,
     /// Nobody.
@@ -302,8 +302,8 @@ impl Ledger {
         Some(Call { number, items })
     }
 
-    /// Records the result of a call; its outcomes are in the order of its items.
-    pub(super) fn called(&mut self, number: u64, result: Result<Vec<SettleOutcome>>) {
+    /// Records the result of a call; its answers are in the order of its items.
+    pub(super) fn called(&mut self, number: u64, result: Result<Vec<Settled>>) {
         let pending = self.calls.remove(&number).unwrap_or_default();
         let mut settlements = pending.iter().map(|entry| entry.settlement);
         if result.is_err() && !self.releases_at_once && settlements.any(waits) {
@@ -312,11 +312,11 @@ impl Ledger {
             return;
         }
         for (place, entry) in pending.into_iter().enumerate() {
-            let outcome = match &result {
-                Ok(outcomes) => Ok(outcomes.get(place).copied().unwrap_or_default()),
+            let answer = match &result {
+                Ok(answers) => Ok(answers.get(place).cloned().unwrap_or_default()),
                 Err(error) => Err(error.clone()),
             };
-            self.answer(entry, outcome);
+            self.answer(entry, answer);
         }
     }
 
@@ -371,7 +371,11 @@ impl Ledger {
                 if is_done && first.is_none_or(|(key, _)| entry.key < key) {
                     first = Some((entry.key, entry.asked));
                 }
-                self.answer(entry, outcome);
+                let fate = match entry.settlement.is_failure() {
+                    true => fate_of(delivery_id, &settled.fates),
+                    false => None,
+                };
+                self.answer(entry, outcome.map(|outcome| Settled { outcome, fate }));
             }
             if let Some((key, asked)) = first {
                 self.leases.renew_after(key, asked);
@@ -381,7 +385,9 @@ impl Ledger {
         self.exceptions.forget_before(self.first_frame);
     }
 
-    pub(super) fn answer(&mut self, entry: PendingSettlement, outcome: Result<SettleOutcome>) {
+    pub(super) fn answer(&mut self, entry: PendingSettlement, mut answer: Result<Settled>) {
+        let fate = answer.as_mut().ok().and_then(|answer| answer.fate.take());
+        let outcome = answer.map(|answer| answer.outcome);
         let is_over = matches!(
             outcome,
             Ok(SettleOutcome::LeaseLost | SettleOutcome::NotFound)
@@ -412,7 +418,7 @@ impl Ledger {
             Asker::WaitingWorker(watcher) => {
                 self.summary.settled(entry.settlement, &outcome);
                 // It may have been dropped by a drain.
-                let _ = watcher.send(());
+                let _ = watcher.send(outcome.map(|outcome| Settled { outcome, fate }));
             }
             Asker::Drain => self.summary.interruption_settled(&outcome),
             Asker::None => {}
@@ -454,6 +460,13 @@ impl Ledger {
             false => settlement,
         }
     }
+}
+
+fn fate_of(delivery_id: u64, fates: &[v1::DeliveryFate]) -> Option<v1::Fate> {
+    let names_it = |one: &&v1::DeliveryFate| {
+        (one.first_delivery_id..=one.last_delivery_id).contains(&delivery_id)
+    };
+    fates.iter().find(names_it)?.fate.clone()
 }
 
 fn waits(settlement: Settlement) -> bool {

@@ -217,8 +217,10 @@ impl Shared {
         entry: PendingSettlement,
         begun: Instant,
         panicked: bool,
+        always_sends: bool,
     ) -> bool {
-        let may_be_late = matches!(entry.settlement, Settlement::Ack | Settlement::Reject);
+        let may_be_late =
+            always_sends || matches!(entry.settlement, Settlement::Ack | Settlement::Reject);
         let mut state = self.lock();
         if state.abandoned {
             return false;
@@ -296,6 +298,39 @@ mod tests {
             assert_eq!(call, is_told.then_some(settlement));
             assert_eq!(state.ledger.summary().lost, u64::from(!is_told));
         }
+    }
+
+    #[tokio::test]
+    async fn a_nack_is_answered_with_its_fate_if_the_node_names_one() {
+        use ticketrail_api::v1;
+        let mut consumer = Consumer::holding(3);
+        let mut answers = Vec::new();
+        for _ in 0..3 {
+            let (_, mut lease) = consumer.next().await.unwrap().unwrap().split();
+            answers.push(lease.answered());
+            lease.settle(Settlement::Nack(None), "", false);
+        }
+        let parked = Some(v1::Fate {
+            kind: v1::FateKind::Parked.into(),
+            ..Default::default()
+        });
+        let named = v1::DeliveryFate {
+            first_delivery_id: 2,
+            last_delivery_id: 3,
+            fate: parked.clone(),
+            ..Default::default()
+        };
+        let ledger = &mut consumer.shared().lock().ledger;
+        ledger.next_frame();
+        ledger.settled(v1::ConsumeSettled {
+            through_settlement: 1,
+            fates: vec![named],
+            ..Default::default()
+        });
+        let fates = answers
+            .iter_mut()
+            .map(|answer| answer.try_recv().unwrap().unwrap().fate);
+        assert_eq!(fates.collect::<Vec<_>>(), [None, parked.clone(), parked]);
     }
 
     #[test]

@@ -33,6 +33,23 @@ pub enum Settlement {
     Extend(Duration),
 }
 
+/// The cluster's answer to one settlement.
+#[derive(Debug, Clone, Default, PartialEq)]
+#[non_exhaustive]
+pub struct Settled {
+    /// Whether the settlement took effect.
+    pub outcome: v1::SettleOutcome,
+    /// What a nack or a reject did with the message. It may be missing: see [`Fate`](v1::Fate).
+    pub fate: Option<v1::Fate>,
+}
+
+impl Settled {
+    pub(crate) fn without_fate(outcome: v1::SettleOutcome) -> Self {
+        let fate = None;
+        Self { outcome, fate }
+    }
+}
+
 impl Settlement {
     /// Refuses what the server would refuse: on a stream that would end the stream, with all that it holds.
     pub(crate) fn check(self) -> Result<()> {
@@ -46,6 +63,10 @@ impl Settlement {
             _ => return Ok(()),
         };
         Err(Error::invalid("INVALID_FIELD", message))
+    }
+
+    pub(crate) fn is_failure(self) -> bool {
+        matches!(self, Self::Nack(_) | Self::Reject)
     }
 
     pub(crate) fn kind(self) -> v1::SettleKind {

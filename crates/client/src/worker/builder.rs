@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use super::output::Output;
-use super::{Failure, Handling, Job, Worker};
+use super::{Failure, Handling, Job, JobReport, Reporter, Worker};
 use crate::consumer::{AdaptivePrefetch, ConsumerBuilder};
 use crate::error::{Error, Result};
 use crate::publish::Publication;
@@ -24,7 +24,27 @@ impl ConsumerBuilder {
         H: Fn(Job) -> F + Send + Sync + 'static,
         F: Future<Output = Result<(), Failure>> + Send + 'static,
     {
-        self.work(handler).await
+        self.work(handler, None).await
+    }
+
+    /// As [`handle`](Self::handle), and calls `report` when the cluster has answered a job's settlement. Use it to act on what
+    /// became of a message, such as to raise an alert for a dead letter.
+    ///
+    /// A job counts against the [`concurrency`](Self::concurrency) until its report has returned, which adds a round trip to each.
+    /// A job that a drain interrupts is not reported.
+    ///
+    /// # Errors
+    ///
+    /// As [`start`](Self::start).
+    pub async fn handle_and_report<H, F, R, G>(self, handler: H, report: R) -> Result<Worker>
+    where
+        H: Fn(Job) -> F + Send + Sync + 'static,
+        F: Future<Output = Result<(), Failure>> + Send + 'static,
+        R: Fn(JobReport) -> G + Send + Sync + 'static,
+        G: Future<Output = ()> + Send + 'static,
+    {
+        let reporter: Reporter = Box::new(move |ended| Box::pin(report(ended)));
+        self.work(handler, Some(reporter)).await
     }
 
     /// As [`handle`](Self::handle), for a handler with an error type of its own, such as `anyhow::Result<()>` or
@@ -99,10 +119,10 @@ impl ConsumerBuilder {
         F: Future<Output = Result<Vec<Publication>, Failure>> + Send + 'static,
     {
         self.transacts = true;
-        self.work(handler).await
+        self.work(handler, None).await
     }
 
-    async fn work<H, F, O>(mut self, handler: H) -> Result<Worker>
+    async fn work<H, F, O>(mut self, handler: H, reporter: Option<Reporter>) -> Result<Worker>
     where
         H: Fn(Job) -> F + Send + Sync + 'static,
         F: Future<Output = Result<O, Failure>> + Send + 'static,
@@ -130,6 +150,11 @@ impl ConsumerBuilder {
             },
             drain_timeout: self.drain_timeout,
             orders_keys: per_key.is_some(),
+            revoked_timeout: self.revoked_timeout,
+            max_jobs: self.max_jobs,
+            idle_timeout: self.idle_timeout,
+            failure_backoff: self.failure_backoff.take(),
+            reporter,
         };
         let client = self.client.clone();
         let consumer = self.auto_extend(true).open(adaptive).await?;

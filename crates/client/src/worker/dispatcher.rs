@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::JoinSet;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 
@@ -24,11 +24,10 @@ const DROP_MAX: Duration = Duration::from_secs(1);
 pub(super) struct Dispatcher<H> {
     consumer: Consumer,
     log: FailureLog,
-    handling: Handling,
     handler: Arc<Handler<H>>,
     keys: Option<KeyOrder>,
     /// The handlers that run, one task each.
-    running: JoinSet<()>,
+    running: JoinSet<bool>,
 }
 
 impl<H, F, O> Dispatcher<H>
@@ -47,9 +46,8 @@ where
         Self {
             consumer,
             log,
-            handling,
-            handler: Arc::new(Handler::new(client, handler, handling.job_timeout)),
             keys: handling.orders_keys.then(KeyOrder::new),
+            handler: Arc::new(Handler::new(client, handler, handling)),
             running: JoinSet::new(),
         }
     }
@@ -70,23 +68,51 @@ where
         let mut consumer_ended = std::pin::pin!(shared.ended());
         let keys = self.keys.clone();
         let is_free = |delivery: &Delivery| keys.as_ref().is_none_or(|keys| keys.is_free(delivery));
-        loop {
-            let takes_more = self.running.len() < self.handling.concurrency;
+        let Handling {
+            concurrency,
+            max_jobs,
+            idle_timeout,
+            ..
+        } = self.handler.handling;
+        let mut jobs_left = max_jobs.unwrap_or(u64::MAX);
+        while jobs_left > 0 || !self.running.is_empty() {
+            let pause = self.pause();
+            let takes_more = jobs_left > 0 && self.running.len() < concurrency && pause.is_none();
+            let wait = pause.or(idle_timeout.filter(|_| self.running.is_empty()));
             tokio::select! {
                 biased;
                 () = &mut stopped => return Ok(()),
                 // Notice the consumer's end even while all handlers are busy; `close` returns the cause.
                 () = &mut consumer_ended => return Ok(()),
-                Some(_) = self.running.join_next() => {}
+                Some(called) = self.running.join_next() => jobs_left += u64::from(matches!(called, Ok(false))),
                 delivery = self.consumer.next_where(is_free), if takes_more => match delivery {
-                    Some(delivery) => self.begin(delivery?),
+                    Some(delivery) => {
+                        jobs_left -= 1;
+                        self.begin(delivery?);
+                    }
                     None => return Ok(()),
                 },
+                // The block keeps a worker that does not wait from making a timer for each message.
+                () = async { sleep(wait.unwrap_or_default()).await }, if wait.is_some() => {
+                    if pause.is_none() {
+                        return Ok(());
+                    }
+                }
             }
         }
+        Ok(())
+    }
+
+    /// How long the backoff still delays the next handler.
+    fn pause(&self) -> Option<Duration> {
+        let (backoff, now) = (self.handler.backoff()?, Instant::now());
+        Some(backoff.next(now)? - now)
     }
 
     fn begin(&mut self, leased: Leased) {
+        if let Some(mut backoff) = self.handler.backoff() {
+            backoff.begun(Instant::now());
+        }
         let about = About::new(self.log.clone(), self.consumer.shared().queue(), &leased);
         let turn = self.keys.as_ref().and_then(|keys| keys.take_turn(&leased));
         let span = about.span();
@@ -98,7 +124,8 @@ where
 
     /// Waits for the handlers that run, and drops those that do not end in time.
     async fn end_handlers(&mut self) {
-        if timeout(self.handling.drain_timeout, ended(&mut self.running))
+        let drain_timeout = self.handler.handling.drain_timeout;
+        if timeout(drain_timeout, ended(&mut self.running))
             .await
             .is_ok()
         {
@@ -118,7 +145,7 @@ where
     }
 }
 
-async fn ended(running: &mut JoinSet<()>) {
+async fn ended(running: &mut JoinSet<bool>) {
     while running.join_next().await.is_some() {}
 }
 
@@ -134,6 +161,11 @@ mod tests {
         job_timeout: Duration::MAX,
         drain_timeout: SECOND,
         orders_keys: false,
+        revoked_timeout: SECOND,
+        max_jobs: None,
+        idle_timeout: None,
+        failure_backoff: None,
+        reporter: None,
     };
 
     fn client() -> Client {
@@ -142,7 +174,41 @@ mod tests {
 
     /// A log without a writer task, so each line is written at once.
     fn log() -> FailureLog {
-        FailureLog::new(client(), None).0
+        FailureLog::new(None).0
+    }
+
+    /// Works on five deliveries with a handler that fails after 2 s. Returns the number of calls, and the seconds until the end.
+    async fn fail_until_the_end(handling: Handling) -> (u64, u64) {
+        let (consumer, start) = (Consumer::holding(5), Instant::now());
+        let shared = consumer.shared().clone();
+        let handler = |_| async {
+            sleep(2 * SECOND).await;
+            Err::<(), _>(Failure::new("no gas"))
+        };
+        let dispatcher = Dispatcher::new(client(), consumer, log(), handling, handler);
+        dispatcher.run(CancellationToken::new()).await.unwrap();
+        (shared.summary().begun, start.elapsed().as_secs())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_last_of_max_jobs_may_take_longer_than_a_drain() {
+        for jobs in [0, 3] {
+            let handling = Handling {
+                max_jobs: Some(jobs),
+                ..HANDLING
+            };
+            assert_eq!(fail_until_the_end(handling).await, (jobs, 2 * jobs));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn neither_work_nor_a_backoff_counts_as_idle() {
+        let handling = Handling {
+            idle_timeout: Some(SECOND),
+            failure_backoff: Some((1, 10 * SECOND..=10 * SECOND)),
+            ..HANDLING
+        };
+        assert_eq!(fail_until_the_end(handling).await, (5, 5 * (2 + 10) + 1));
     }
 
     #[tokio::test]

@@ -68,6 +68,11 @@ impl Failure {
         Self::at_caller(cause.into(), Settlement::Reject)
     }
 
+    /// The cause, if it has this type.
+    pub fn downcast_ref<E: StdError + 'static>(&self) -> Option<&E> {
+        self.cause.downcast_ref()
+    }
+
     #[track_caller]
     fn at_caller(cause: Cause, settlement: Settlement) -> Self {
         let caller = Location::caller();

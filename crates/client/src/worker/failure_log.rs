@@ -1,27 +1,28 @@
 //! The one line that a worker logs for each failure.
 //!
-//! The line needs the queue's settings. A task of its own asks for them, so that no settlement and no handler waits for the answer.
+//! The line names the message's fate, which is in the answer to the settlement. A task of its own waits for that, so no handler does.
 
 use std::panic::Location;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ticketrail_api::v1::QueueSettings;
-use tokio::sync::mpsc;
-use tokio::time::{Instant, timeout};
+use futures_util::future::Shared;
+use ticketrail_api::v1::{Fate, FateKind};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-use super::fate;
-use crate::client::Client;
-use crate::data::settlement::Settlement;
+use crate::data::convert::from_proto;
+use crate::data::settlement::{Settled, Settlement};
 use crate::error::Result;
 
-/// How long the settings are used before the queue is asked again.
-const SETTINGS_AGE_MAX: Duration = Duration::from_secs(5);
-/// How long a line waits for the settings.
-const ASK_TIMEOUT: Duration = Duration::from_secs(2);
-/// How many lines may wait. Further ones are written at once, without the settings.
+/// How long a line waits for the answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+/// How many lines may wait. Further ones are written at once, without their fates.
 const WAITING_MAX: usize = 1_024;
+
+/// The pending answer to a settlement. Both the log and the job's task may wait for it.
+pub(super) type Answer = Shared<oneshot::Receiver<Result<Settled>>>;
 
 /// A failed call of a handler.
 #[derive(Debug)]
@@ -29,32 +30,40 @@ pub(super) struct Failed {
     pub(super) queue: Arc<str>,
     pub(super) message_id: u64,
     pub(super) delivery_count: u32,
-    pub(super) has_key: bool,
     pub(super) reason: String,
     pub(super) location: Option<&'static Location<'static>>,
     pub(super) panicked: bool,
     /// `None` if the lease was lost before.
     pub(super) settlement: Option<Settlement>,
+    pub(super) answer: Answer,
+    pub(super) at: Instant,
 }
 
 /// Takes the failures of one worker.
 #[derive(Debug, Clone)]
 pub(super) struct FailureLog {
-    failures: mpsc::Sender<Failed>,
+    lines: mpsc::Sender<Line>,
     closed: CancellationToken,
     /// The worker's consumer group, if its queue is a stream.
     group: Option<Arc<str>>,
 }
 
+/// A line is written when it is dropped, so neither a full channel nor the end of the runtime loses it.
+struct Line {
+    failed: Failed,
+    group: Option<Arc<str>>,
+    fate: Option<Fate>,
+}
+
 impl FailureLog {
     /// The log, and the future that writes it. That ends after [`close`](Self::close).
-    pub(super) fn new(client: Client, group: Option<Arc<str>>) -> (Self, impl Future<Output = ()>) {
-        let (failures, waiting) = mpsc::channel(WAITING_MAX);
+    pub(super) fn new(group: Option<Arc<str>>) -> (Self, impl Future<Output = ()>) {
+        let (lines, waiting) = mpsc::channel(WAITING_MAX);
         let closed = CancellationToken::new();
-        let writing = write_all(client, group.clone(), waiting, closed.clone());
+        let writing = write_all(waiting, closed.clone());
         (
             Self {
-                failures,
+                lines,
                 closed,
                 group,
             },
@@ -63,9 +72,12 @@ impl FailureLog {
     }
 
     pub(super) fn add(&self, failed: Failed) {
-        if let Err(unsent) = self.failures.try_send(failed) {
-            unsent.into_inner().write(self.group.as_deref(), None);
-        }
+        let (group, fate) = (self.group.clone(), None);
+        drop(self.lines.try_send(Line {
+            failed,
+            group,
+            fate,
+        }));
     }
 
     /// Lines that wait are still written. Dropping the log would not do: a handler that blocks its thread keeps a clone.
@@ -74,53 +86,35 @@ impl FailureLog {
     }
 }
 
-async fn write_all(
-    client: Client,
-    group: Option<Arc<str>>,
-    mut waiting: mpsc::Receiver<Failed>,
-    closed: CancellationToken,
-) {
-    let (mut settings, mut asked) = (None, None::<Instant>);
+async fn write_all(mut waiting: mpsc::Receiver<Line>, closed: CancellationToken) {
     loop {
-        let failed = closed.run_until_cancelled(waiting.recv()).await;
-        let Some(failed) = failed.flatten().or_else(|| waiting.try_recv().ok()) else {
+        let line = closed.run_until_cancelled(waiting.recv()).await;
+        let Some(mut line) = line.flatten().or_else(|| waiting.try_recv().ok()) else {
             return;
         };
-        if asked.is_none_or(|asked| asked.elapsed() >= SETTINGS_AGE_MAX) {
-            // Without an answer, the previous settings are used.
-            let asking = settings_of(&client, &failed.queue, group.as_deref());
-            if let Ok(Ok(told)) = timeout(ASK_TIMEOUT, asking).await {
-                settings = told;
-            }
-            asked = Some(Instant::now());
+        let deadline = line.failed.at + ANSWER_TIMEOUT;
+        if let Ok(Ok(Ok(settled))) = timeout_at(deadline, &mut line.failed.answer).await {
+            line.fate = settled.fate;
         }
-        failed.write(group.as_deref(), settings.as_ref());
     }
 }
 
-async fn settings_of(
-    client: &Client,
-    queue: &str,
-    group: Option<&str>,
-) -> Result<Option<QueueSettings>> {
-    Ok(match group {
-        Some(group) => client.group(queue, group).get().await?.settings,
-        None => client.get_queue(queue).await?.settings,
-    })
+impl Drop for Line {
+    fn drop(&mut self) {
+        let fate = self.fate.take().unwrap_or_default();
+        self.failed.write(self.group.as_deref(), &fate);
+    }
 }
 
 impl Failed {
-    fn write(&self, group: Option<&str>, settings: Option<&QueueSettings>) {
+    fn write(&self, group: Option<&str>, fate: &Fate) {
         let (queue, reason) = (&*self.queue, self.reason.as_str());
         let (message_id, delivery_count) = (self.message_id, self.delivery_count);
-        let attempt = fate::attempt(settings, delivery_count);
-        let then = match self.settlement {
-            Some(how) if self.has_key && fate::holds_key(settings, how, delivery_count) => {
-                "parked, and its key is held".to_owned()
-            }
-            Some(settlement) => fate::then(settings, settlement, delivery_count),
-            None => "lease lost".to_owned(),
+        let attempt = match fate.max_deliveries {
+            0 => format!("try {delivery_count}"),
+            max => format!("try {delivery_count} of {max}"),
         };
+        let then = describe(fate, self.settlement);
         if self.panicked {
             // The panic hook has already printed the location.
             tracing::error!(
@@ -144,5 +138,83 @@ impl Failed {
                 "handler failed, {attempt}"
             );
         }
+    }
+}
+
+fn describe(fate: &Fate, settlement: Option<Settlement>) -> String {
+    let target = &fate.dead_letter_target;
+    match fate.kind() {
+        FateKind::Retried => match from_proto(fate.retry_delay).unwrap_or_default().as_millis() {
+            0 => "again at once".to_owned(),
+            ms @ 1..1_000 => format!("again in {ms} ms"),
+            ms @ 1_000..120_000 => format!("again in {} s", ms.div_ceil(1_000)),
+            ms @ 120_000..7_200_000 => format!("again in {} min", ms.div_ceil(60_000)),
+            ms => format!("again in {} h", ms.div_ceil(3_600_000)),
+        },
+        FateKind::DeadLettered => format!("now a dead letter in `{target}`"),
+        FateKind::Forwarded => format!("now a dead letter, sent to exchange `{target}`"),
+        FateKind::Parked => "parked".to_owned(),
+        FateKind::Held => "parked, and its key is held".to_owned(),
+        FateKind::Dropped => "dropped, as the queue has no dead-letter target".to_owned(),
+        FateKind::Cut => "gone, as the stream has cut it".to_owned(),
+        FateKind::Unspecified => match settlement {
+            Some(Settlement::Reject) => "rejected".to_owned(),
+            Some(_) => "nacked".to_owned(),
+            None => "lease lost".to_owned(),
+        },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::data::convert::to_proto;
+    use futures_util::FutureExt;
+
+    const NACK: Option<Settlement> = Some(Settlement::Nack(None));
+
+    #[test]
+    fn a_line_has_the_fate_or_else_the_settlement() {
+        for (kind, delay_ms, text) in [
+            (FateKind::Retried, 0, "again at once"),
+            (FateKind::Retried, 200, "again in 200 ms"),
+            (FateKind::Retried, 600_000, "again in 10 min"),
+            (FateKind::DeadLettered, 0, "now a dead letter in `dead`"),
+            (FateKind::Parked, 0, "parked"),
+        ] {
+            let fate = Fate {
+                kind: kind.into(),
+                retry_delay: Some(to_proto(Duration::from_millis(delay_ms))),
+                dead_letter_target: "dead".to_owned(),
+                ..Fate::default()
+            };
+            assert_eq!(describe(&fate, NACK), text);
+        }
+        let without =
+            [NACK, Some(Settlement::Reject), None].map(|how| describe(&Fate::default(), how));
+        assert_eq!(without, ["nacked", "rejected", "lease lost"]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn lines_without_an_answer_wait_for_one_timeout_together() {
+        let (log, writing) = FailureLog::new(None);
+        let (_silent, answer) = oneshot::channel();
+        let (answer, at) = (answer.shared(), Instant::now());
+        for message_id in 0..3 {
+            log.add(Failed {
+                queue: "orders".into(),
+                message_id,
+                delivery_count: 1,
+                reason: String::new(),
+                location: None,
+                panicked: false,
+                settlement: NACK,
+                answer: answer.clone(),
+                at,
+            });
+        }
+        log.close();
+        writing.await;
+        assert_eq!(at.elapsed().as_secs(), ANSWER_TIMEOUT.as_secs());
     }
 }

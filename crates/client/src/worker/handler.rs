@@ -3,16 +3,18 @@
 use std::any::Any;
 use std::future::Future;
 use std::panic::AssertUnwindSafe;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use futures_util::FutureExt;
 use ticketrail_api::v1::SettleOutcome;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
-use super::failure_log::{Failed, FailureLog};
+use super::backoff::FailureBackoff;
+use super::failure_log::{Answer, Failed, FailureLog};
 use super::key_order::Turn;
-use super::{Failure, Job, Output, output};
+use super::{Failure, Handling, Job, JobReport, Output, output};
 use crate::client::Client;
 use crate::consumer::JobLease;
 use crate::data::convert::millis;
@@ -21,14 +23,24 @@ use crate::data::settlement::Settlement;
 use crate::error::Error;
 use crate::publish::{Publication, Published};
 
-/// How long a handler may go on after its message was taken away. A healthy one gets to its end, or notices `Job::lease_lost`.
-const REVOKED_GRACE: Duration = Duration::from_secs(2);
-
 /// The program's function, and what its calls need.
 pub(super) struct Handler<H> {
     client: Client,
     function: H,
-    job_timeout: Duration,
+    pub(super) handling: Handling,
+    /// How many calls have begun. Counted only with `max_jobs`.
+    calls: AtomicU64,
+    backoff: Option<Mutex<FailureBackoff>>,
+}
+
+/// How a call ended.
+#[derive(Default)]
+struct Ended {
+    /// The handler succeeded while it had the lease.
+    is_acknowledged: bool,
+    failure: Option<Failure>,
+    /// Set after a failure, and for a report.
+    answer: Option<Answer>,
 }
 
 /// Identifies a delivery in the log.
@@ -37,7 +49,6 @@ pub(super) struct About {
     queue: Arc<str>,
     message_id: u64,
     delivery_count: u32,
-    has_key: bool,
 }
 
 impl<H, F, O> Handler<H>
@@ -46,51 +57,108 @@ where
     F: Future<Output = Result<O, Failure>> + Send,
     O: Output,
 {
-    pub(super) fn new(client: Client, function: H, job_timeout: Duration) -> Self {
+    pub(super) fn new(client: Client, function: H, handling: Handling) -> Self {
+        let backoff = handling.failure_backoff.as_ref();
+        let backoff =
+            backoff.map(|(messages, waits)| Mutex::new(FailureBackoff::new(*messages, waits)));
         Self {
             client,
             function,
-            job_timeout,
+            handling,
+            calls: AtomicU64::new(0),
+            backoff,
         }
     }
 
-    /// Works on one delivery. With a `turn`, it keeps the order of the delivery's key.
+    pub(super) fn backoff(&self) -> Option<MutexGuard<'_, FailureBackoff>> {
+        let locked = self.backoff.as_ref()?.lock();
+        Some(locked.expect("nothing panics while it holds this lock"))
+    }
+
+    /// Works on one delivery. With a `turn`, it keeps the order of the delivery's key. Returns whether the handler was called.
     pub(super) async fn work(
         self: Arc<Self>,
         delivery: Delivery,
         mut lease: JobLease,
         about: About,
         turn: Option<Turn>,
-    ) {
-        let Some(turn) = turn else {
-            self.call(delivery, lease, about).await;
-            return;
-        };
-        if !lease.is_current(turn.is_in_doubt()).await {
-            return lease.skip();
+    ) -> bool {
+        if let Some(turn) = &turn
+            && !lease.is_current(turn.is_in_doubt()).await
+        {
+            lease.skip();
+            return false;
         }
-        let answered = lease.answered();
-        match self.call(delivery, lease, about).await {
-            true => turn.acknowledged(),
-            // Only after this answer does the cluster report the followers' leases correctly.
-            false => drop(answered.await),
+        let is_last = |max| self.calls.fetch_add(1, Ordering::Relaxed) + 1 == max;
+        if self.handling.max_jobs.is_some_and(is_last) {
+            lease.shared().stop();
         }
+        let reporter = self.handling.reporter.as_ref();
+        lease.always_sends = reporter.is_some();
+        let (message_id, delivery_count, begun) =
+            (about.message_id, about.delivery_count, lease.begun);
+        let ended = self.call(delivery, lease, about).await;
+        let starts_backoff = self.update_backoff(message_id, begun, ended.failure.as_ref());
+        // A turn lasts until the answer, because only then does the cluster report the followers' leases correctly.
+        if let Some(answer) = ended.answer
+            && (turn.is_some() || reporter.is_some())
+        {
+            let settled = answer
+                .await
+                .unwrap_or_else(|_| Err(Error::closed("consumer")));
+            let is_lost = !matches!(
+                settled.as_ref().map(|settled| settled.outcome),
+                Ok(SettleOutcome::Ok | SettleOutcome::AlreadySettled)
+            );
+            if let Some(reporter) = reporter {
+                let report = JobReport {
+                    message_id,
+                    delivery_count,
+                    failure: ended.failure,
+                    settled,
+                    starts_backoff,
+                };
+                reporter(report).await;
+            }
+            if is_lost {
+                return true;
+            }
+        }
+        if let Some(turn) = turn
+            && ended.is_acknowledged
+        {
+            turn.acknowledged();
+        }
+        true
     }
 
-    /// Calls the handler. Returns whether it succeeded while it had the lease.
-    async fn call(&self, delivery: Delivery, lease: JobLease, about: About) -> bool {
+    /// Returns whether this failure starts the backoff.
+    fn update_backoff(&self, message_id: u64, begun: Instant, failure: Option<&Failure>) -> bool {
+        let Some(mut backoff) = self.backoff() else {
+            return false;
+        };
+        if let Some(Settlement::Nack(_)) = failure.map(Failure::settlement) {
+            return backoff.failed(message_id, begun, Instant::now());
+        }
+        backoff.succeeded();
+        false
+    }
+
+    /// Calls the handler, and settles the delivery by its result.
+    async fn call(&self, delivery: Delivery, mut lease: JobLease, about: About) -> Ended {
         let job = Job::new(delivery, lease.shared().clone());
         // The async block also covers a handler that panics before it returns its future.
         let called = async { (self.function)(job).await.map(O::publications) };
         let called = AssertUnwindSafe(called).catch_unwind();
-        let job_timeout = self.job_timeout;
+        let job_timeout = self.handling.job_timeout;
         let ended = tokio::select! {
             biased;
             ended = timeout(job_timeout, called) => ended,
-            true = lease.is_revoked(REVOKED_GRACE) => {
+            true = lease.is_revoked(self.handling.revoked_timeout) => {
                 about.revoked();
+                let answer = lease.answered().shared();
                 lease.settle(Settlement::Release, "", false);
-                return false;
+                return Ended::failed(Failure::not_now("the lease was ended", Duration::ZERO), answer);
             }
         };
         let ended = ended.unwrap_or_else(|_| {
@@ -99,55 +167,75 @@ where
         });
         match ended {
             Ok(Ok(None)) => {
-                let is_settled = lease.settle(Settlement::Ack, "", false);
-                about.handled(is_settled);
-                return is_settled;
+                let is_reported = self.handling.reporter.is_some();
+                let answer = is_reported.then(|| lease.answered().shared());
+                let is_acknowledged = lease.settle(Settlement::Ack, "", false);
+                about.handled(is_acknowledged);
+                Ended {
+                    is_acknowledged,
+                    failure: None,
+                    answer,
+                }
             }
             // Boxed, so that the task of a plain handler stays small.
-            Ok(Ok(Some(output))) => return Box::pin(self.commit(output, lease, about)).await,
-            Ok(Err(failure)) => fail(&failure, lease, about),
+            Ok(Ok(Some(output))) => Box::pin(self.commit(output, lease, about)).await,
+            Ok(Err(failure)) => fail(failure, false, lease, about),
             Err(panic) => {
-                let text = text_of(&*panic);
-                let reason = format!("panic: {text}");
-                let is_settled = lease.settle(Settlement::Nack(None), &reason, true);
-                let failure = Failure::without_location(text.to_owned());
-                about.failed(&failure, true, is_settled);
+                let failure = Failure::without_location(text_of(&*panic).to_owned());
+                fail(failure, true, lease, about)
             }
         }
-        false
     }
 
-    /// Publishes the output and acknowledges the delivery. Returns whether that succeeded.
-    async fn commit(&self, output: Vec<Publication>, lease: JobLease, about: About) -> bool {
+    /// Publishes the output and acknowledges the delivery.
+    async fn commit(&self, output: Vec<Publication>, lease: JobLease, about: About) -> Ended {
         lease.begin_transaction();
         let committed = output::commit(&self.client, &about.queue, lease.receipt(), output).await;
         let error = match committed {
             Ok(published) => {
                 about.committed(&published);
                 lease.end_transaction(Ok(SettleOutcome::Ok));
-                return true;
+                return Ended {
+                    is_acknowledged: true,
+                    ..Ended::default()
+                };
             }
             Err(error) => error,
         };
         if error.refused_settlements().is_empty() {
-            fail(&Failure::without_location(error.to_string()), lease, about);
-            return false;
+            let failure = Failure::without_location(error.to_string());
+            return fail(failure, false, lease, about);
         }
         about.output_dropped(&error);
         lease.end_transaction(match error.is_outcome_unknown() {
             true => Err(error),
             false => Ok(SettleOutcome::LeaseLost),
         });
-        false
+        Ended::default()
     }
 }
 
-fn fail(failure: &Failure, lease: JobLease, about: About) {
-    let settlement = failure.settlement();
-    let is_settled = lease.settle(settlement, &failure.chain(), false);
+fn fail(failure: Failure, panicked: bool, mut lease: JobLease, about: About) -> Ended {
+    let reason = match panicked {
+        true => format!("panic: {failure}"),
+        false => failure.chain(),
+    };
+    let (settlement, answer) = (failure.settlement(), lease.answered().shared());
+    let is_settled = lease.settle(settlement, &reason, panicked);
     match settlement {
-        Settlement::ReleaseAfter(delay) => about.postponed(failure, delay, is_settled),
-        _ => about.failed(failure, false, is_settled),
+        Settlement::ReleaseAfter(delay) => about.postponed(&failure, delay, is_settled),
+        _ => about.failed(&failure, panicked, is_settled, answer.clone()),
+    }
+    Ended::failed(failure, answer)
+}
+
+impl Ended {
+    fn failed(failure: Failure, answer: Answer) -> Self {
+        Self {
+            is_acknowledged: false,
+            failure: Some(failure),
+            answer: Some(answer),
+        }
     }
 }
 
@@ -158,7 +246,6 @@ impl About {
             queue,
             message_id: delivery.message_id(),
             delivery_count: delivery.delivery_count(),
-            has_key: delivery.group_key().is_some(),
         }
     }
 
@@ -227,12 +314,13 @@ impl About {
         );
     }
 
-    fn failed(self, failure: &Failure, panicked: bool, is_settled: bool) {
+    fn failed(self, failure: &Failure, panicked: bool, is_settled: bool, answer: Answer) {
         self.log.add(Failed {
             queue: self.queue,
             message_id: self.message_id,
             delivery_count: self.delivery_count,
-            has_key: self.has_key,
+            answer,
+            at: Instant::now(),
             reason: failure.chain(),
             location: failure.location(),
             panicked,

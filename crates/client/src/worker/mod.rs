@@ -1,18 +1,20 @@
 //! Calling a handler with each delivery: a handle, and a task that takes, calls and settles.
 
+mod backoff;
 mod builder;
 mod cut_log;
 mod dispatcher;
 mod failure;
 mod failure_log;
-mod fate;
 mod handler;
 mod job;
 mod key_order;
 mod output;
+mod report;
 
 use std::fmt;
 use std::future::Future;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,6 +30,8 @@ pub use failure::Failure;
 use failure_log::FailureLog;
 pub use job::Job;
 use output::Output;
+pub use report::JobReport;
+use report::Reporter;
 
 /// Calls a handler with each delivery of a queue, up to `concurrency` at a time, and settles the delivery by what it returns.
 ///
@@ -64,7 +68,7 @@ use output::Output;
 /// | works longer than [`job_timeout`](crate::ConsumerBuilder::job_timeout), an hour | is given back as failed, and the handler dropped where it waits |
 /// | still runs when the time of a drain is over | is released without using up a delivery, and the handler dropped where it waits |
 /// | loses its lease | comes again; [`Job::lease_lost`] tells the handler. If it still returns `Ok` or rejects before somebody else got the message, that counts |
-/// | still runs 2 s after `ticketrail lease end` took its message | goes on without it, and the handler is dropped where it waits |
+/// | still runs [2 s](crate::ConsumerBuilder::revoked_timeout) after `ticketrail lease end` took its message | goes on without it, and the handler is dropped where it waits |
 ///
 /// The text of an error or a panic goes to the cluster as the reason of the failure: see [`Delivery::failures`](crate::Delivery::failures).
 ///
@@ -87,6 +91,8 @@ use output::Output;
 /// the same in the background, if the runtime lives long enough; one that dies leaves its leases to the grace of its
 /// session.
 ///
+/// With [`max_jobs`](crate::ConsumerBuilder::max_jobs) or [`idle_timeout`](crate::ConsumerBuilder::idle_timeout), a worker also ends by itself.
+///
 /// A process is asked to end by Ctrl-C at a terminal, and by SIGTERM from Kubernetes, systemd or Docker. SIGTERM immediately ends
 /// a process that does not handle it. Drain at both, as the example `work` does.
 pub struct Worker {
@@ -97,16 +103,22 @@ pub struct Worker {
 }
 
 /// How handlers are called.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Handling {
+struct Handling {
     /// The maximum number of handlers that run at a time.
-    pub(crate) concurrency: usize,
+    concurrency: usize,
     /// How long each handler may run.
-    pub(crate) job_timeout: Duration,
+    job_timeout: Duration,
     /// How long the running handlers may take to end when the worker stops.
-    pub(crate) drain_timeout: Duration,
+    drain_timeout: Duration,
     /// The worker may hold several messages of a key, and must keep their order itself.
-    pub(crate) orders_keys: bool,
+    orders_keys: bool,
+    /// How long a handler may go on after an operator took its message.
+    revoked_timeout: Duration,
+    max_jobs: Option<u64>,
+    idle_timeout: Option<Duration>,
+    /// The number of failed messages that starts the backoff, and the range of its waits.
+    failure_backoff: Option<(u32, RangeInclusive<Duration>)>,
+    reporter: Option<Reporter>,
 }
 
 #[derive(Debug)]
@@ -116,12 +128,7 @@ enum State {
 }
 
 impl Worker {
-    pub(crate) fn start<H, F, O>(
-        client: Client,
-        consumer: Consumer,
-        handling: Handling,
-        handler: H,
-    ) -> Self
+    fn start<H, F, O>(client: Client, consumer: Consumer, handling: Handling, handler: H) -> Self
     where
         H: Fn(Job) -> F + Send + Sync + 'static,
         F: Future<Output = Result<O, Failure>> + Send + 'static,
@@ -136,7 +143,7 @@ impl Worker {
             let group = client.group(queue.name(), name);
             cuts.spawn(cut_log::follow(group).instrument(span.clone()));
         }
-        let (log, writing) = FailureLog::new(client.clone(), shared.group().map(Arc::from));
+        let (log, writing) = FailureLog::new(shared.group().map(Arc::from));
         let working = Dispatcher::new(client, consumer, log, handling, handler).run(stop.clone());
         let task = async move {
             let (result, ()) = tokio::join!(working, writing);

@@ -181,8 +181,9 @@ fn the_outcomes_of_a_call_find_who_asked() {
     let mut a = ack(&mut ledger, &taken[0]);
     let mut b = ack(&mut ledger, &taken[1]);
     let call = ledger.next_call().unwrap();
-    let outcomes = vec![SettleOutcome::Ok, SettleOutcome::LeaseLost];
-    ledger.called(call.number, Ok(outcomes));
+    let outcomes = [SettleOutcome::Ok, SettleOutcome::LeaseLost];
+    let answers = outcomes.into_iter().map(Settled::without_fate);
+    ledger.called(call.number, Ok(answers.collect()));
     assert_eq!(a.try_recv().unwrap().unwrap(), SettleOutcome::Ok);
     assert_eq!(b.try_recv().unwrap().unwrap(), SettleOutcome::LeaseLost);
 }
@@ -198,7 +199,10 @@ fn a_call_that_is_under_way_at_the_end_is_not_forgotten() {
     assert_eq!(left.len(), 1);
     assert_eq!(left[0].receipt, *a.1.receipt());
     // Its answer comes too late, and harms nothing.
-    ledger.called(call.number, Ok(vec![SettleOutcome::Ok]));
+    ledger.called(
+        call.number,
+        Ok(vec![Settled::without_fate(SettleOutcome::Ok)]),
+    );
     assert!(ledger.take_all().is_empty());
 }
 
@@ -276,7 +280,10 @@ fn a_message_for_later_comes_at_once_where_no_release_waits_yet() {
     });
     let call = ledger.next_call().unwrap();
     assert_eq!(call.items[0].1, Settlement::Release);
-    ledger.called(call.number, Ok(vec![SettleOutcome::Ok]));
+    ledger.called(
+        call.number,
+        Ok(vec![Settled::without_fate(SettleOutcome::Ok)]),
+    );
     release(&mut ledger);
     assert!(ledger.next_frame()[0].delay.is_none());
     ledger.settled(settled(2, &[]));
