@@ -121,12 +121,6 @@ impl Receipt {
         is_good.then(|| Self::of(body)).ok_or(BadReceipt)
     }
 
-    /// The offset that a receipt of either form names. Nothing is checked: this is for advice, where the key is not known.
-    #[must_use]
-    pub fn unchecked_offset(receipt: &[u8]) -> Option<Offset> {
-        receipt.first_chunk().map(|body| Self::of(body).offset)
-    }
-
     fn body(&self, form: u8) -> [u8; BODY_BYTES] {
         let mut body = [form; BODY_BYTES];
         body[1..9].copy_from_slice(&self.queue.0.to_be_bytes());

@@ -40,7 +40,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("console", &["client", "views", "tls"]),
     (
         "verbs",
-        &["api", "proto", "client", "views", "console", "tls", "hints"],
+        &["api", "client", "views", "console", "tls", "hints"],
     ),
     (
         "cli",

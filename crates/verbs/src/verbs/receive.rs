@@ -1,30 +1,24 @@
 //! `ticketrail receive` and `ticketrail settle`: leases without a connection that holds them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 
 use serde_json::json;
-use ticketrail_client::proto::{PeekRequest, Right};
-use ticketrail_client::{
-    Delivery, Error, MessageState, QueueSettings, Receipt, SettleOutcome, Settlement, Wanted,
-};
+use ticketrail_client::{Delivery, FateKind, Receipt, SettleOutcome, Settled, Settlement, Wanted};
 use ticketrail_views::text::units::{plural, show_count};
 
 use super::queue;
 use crate::args::{Receive, Settle, SettleHow};
 use crate::failure::{Failure, Result};
 use crate::invocation::Context;
-use crate::invocation::rights::may_here;
-use crate::queues::fate::{Failed, Fates};
+use crate::queues::fate::{Whereabouts, list_held_keys};
 use crate::queues::source::Source;
 use crate::show::output::{Output, too_slow};
 use crate::show::{self, message};
 
 /// The shortest time that the reader has to take a message, where its lease is shorter.
 const PATIENCE_MIN: Duration = Duration::from_secs(1);
-/// How many messages are looked up at a time.
-const PEEK_PAGE: u32 = 200;
 
 pub(super) async fn receive(context: &Context, args: Receive) -> Result {
     let source = Source::given(&args.queue, &args.in_group);
@@ -134,25 +128,12 @@ pub(super) fn acknowledged_text(acknowledged: u64, given_back: u64) -> String {
 pub(super) async fn settle(context: &Context, args: Settle) -> Result {
     let receipts = args.receipts.iter().map(|text| receipt(text));
     let receipts: Vec<Receipt> = receipts.collect::<Result<_>>()?;
-    let source = Source::given(&args.queue, &args.in_group);
-    let settings = match args.how.nack || args.how.reject {
-        // The settings only add detail to the output; settling goes ahead without them.
-        true => source.get(&context.client).await.ok(),
-        false => None,
-    };
-    // The cluster can derive the group from a receipt, but we cannot.
-    let settings = settings.filter(|queue| queue.stream.is_none());
-    let settings = settings.and_then(|queue| queue.settings);
-    let failures = match &settings {
-        Some(settings) => failures(context, &args, settings, &receipts).await,
-        None => Vec::new(),
-    };
     let settlement = settlement(&args.how, args.delay);
     let reason = args.reason.as_deref().unwrap_or_default();
     let items = receipts
         .into_iter()
         .map(|receipt| (receipt, settlement, reason));
-    let outcomes = match context.client.settle_because(&args.queue, items).await {
+    let answers = match context.client.settle_with_fates(&args.queue, items).await {
         Err(error)
             if error
                 .field()
@@ -162,89 +143,51 @@ pub(super) async fn settle(context: &Context, args: Settle) -> Result {
             context.client.get_queue(&args.queue).await?;
             return Err(error.into());
         }
-        outcomes => outcomes?,
+        answers => answers?,
     };
+    let outcomes: Vec<_> = answers.iter().map(|answer| answer.outcome).collect();
     for (text, outcome) in args.receipts.iter().zip(&outcomes) {
         let object = json!({ "receipt": text, "outcome": outcome_word(*outcome) });
         context.show.done(outcome_sentence(*outcome), &object)?;
     }
-    if let Some(settings) = settings {
-        let done = failures.into_iter().zip(&outcomes);
-        let done = done.filter(|(_, outcome)| **outcome == SettleOutcome::Ok);
-        let fates = Fates::new(&context.client, &source, settings);
-        tell_given_up(&fates, done.filter_map(|(failed, _)| failed)).await;
-    }
+    report_given_up(context, &args, &answers).await;
     all_settled(&outcomes)
 }
 
-/// How the work on the message of each receipt fails, where that is known. Asked before it is settled: afterwards nothing
-/// leads from the receipt to the message.
-async fn failures(
-    context: &Context,
-    args: &Settle,
-    settings: &QueueSettings,
-    receipts: &[Receipt],
-) -> Vec<Option<Failed>> {
-    if args.how.reject {
-        return vec![Some(Failed::Rejected); receipts.len()];
-    }
-    if settings.max_deliveries.unwrap_or(0) == 0 {
-        return Vec::new();
-    }
-    let source = Source::given(&args.queue, &args.in_group);
-    if !may_here(&context.client, Right::Peek, &source.queue, &source.group).await {
-        return Vec::new();
-    }
-    let counts = delivery_counts(context, &source, receipts).await;
-    let counts = counts.unwrap_or_default().into_iter();
-    let failed = |delivery_count| Failed::Nacked { delivery_count };
-    counts.map(|count| count.map(failed)).collect()
-}
-
-/// The delivery count of each of these messages that is still leased.
-async fn delivery_counts(
-    context: &Context,
-    source: &Source,
-    receipts: &[Receipt],
-) -> Result<Vec<Option<u32>>, Error> {
-    // Receipts are opaque to other programs. This program is released together with the nodes that issue them, and skips any
-    // that it cannot decode.
-    let offset = |receipt: &Receipt| {
-        let read = ticketrail_proto::receipt::Receipt::unchecked_offset(receipt.as_bytes());
-        read.map(|offset| offset.0)
-    };
-    let offsets: Vec<Option<u64>> = receipts.iter().map(offset).collect();
-    let mut left: BTreeSet<u64> = offsets.iter().flatten().copied().collect();
-    let mut counts = BTreeMap::new();
-    // Messages that were received together are mostly adjacent, so one page covers many.
-    while let Some(first) = left.pop_first() {
-        let request = PeekRequest {
-            states: vec![MessageState::InFlight.into()],
-            from_offset: first,
-            page_size: Some(PEEK_PAGE),
-            without_bodies: true,
-            ..source.peek()
-        };
-        for peeked in context.client.peek(request).await?.messages {
-            left.remove(&peeked.offset);
-            counts.insert(peeked.offset, peeked.delivery_count);
-        }
-    }
-    let count = |offset: &Option<u64>| counts.get(offset.as_ref()?).copied();
-    Ok(offsets.iter().map(count).collect())
-}
-
 /// Reports where given-up messages went, with one line per destination.
-async fn tell_given_up(fates: &Fates, failures: impl Iterator<Item = Failed>) {
-    let mut told: BTreeMap<String, u64> = BTreeMap::new();
-    for failed in failures {
-        if let Some(fate) = fates.given_up(failed, None).await {
-            *told.entry(fate).or_default() += 1;
+async fn report_given_up(context: &Context, args: &Settle, answers: &[Settled]) {
+    let source = Source::given(&args.queue, &args.in_group);
+    let whereabouts = Whereabouts::new(&context.client);
+    let mut counts: BTreeMap<String, u64> = BTreeMap::new();
+    for fate in answers.iter().filter_map(|answer| answer.fate.as_ref()) {
+        let place = match fate.kind() {
+            FateKind::Held => Some(format!(
+                "one with a key is parked, and holds its key: {}",
+                list_held_keys(&source)
+            )),
+            _ => whereabouts.of(&source, fate).await,
+        };
+        if let Some(place) = place {
+            *counts.entry(place).or_default() += 1;
         }
     }
-    for (fate, count) in told {
+    // On a stream, the lines would have to name the group, and only the cluster can derive that from a receipt.
+    if counts.is_empty()
+        || !source
+            .get(&context.client)
+            .await
+            .is_ok_and(|queue| queue.stream.is_none())
+    {
+        return;
+    }
+    let how = if args.how.reject {
+        "rejected"
+    } else {
+        "given up"
+    };
+    for (place, count) in counts {
         let messages = format!("{} message{}", show_count(count), plural(count));
-        show::remark(&format!("{messages} {fate}"));
+        show::remark(&format!("{messages} {how}: {place}"));
     }
 }
 

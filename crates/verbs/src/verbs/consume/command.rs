@@ -49,15 +49,17 @@ pub(super) struct Ran {
     last_line: Option<String>,
 }
 
-impl Ran {
-    /// Why the command failed: its last line of output, unless this process knows better.
-    pub(super) fn reason(&self) -> String {
+/// Why the command failed: its last line of output, unless this process knows better.
+impl fmt::Display for Ran {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.ended, &self.last_line) {
-            (Ended::Code(_) | Ended::BySignal, Some(line)) => line.clone(),
-            (ended, _) => format!("the command {ended}"),
+            (Ended::Code(_) | Ended::BySignal, Some(line)) => f.write_str(line),
+            (ended, _) => write!(f, "the command {ended}"),
         }
     }
 }
+
+impl std::error::Error for Ran {}
 
 /// The commands that run, by their process groups.
 #[derive(Debug, Clone, Default)]
@@ -261,7 +263,7 @@ mod tests {
 
     #[tokio::test]
     async fn its_last_words_are_the_reason_unless_it_hung() {
-        let reason = async |line, limit| ran(line, b"", limit).await.reason();
+        let reason = async |line, limit| ran(line, b"", limit).await.to_string();
         let limit = 60 * SECOND;
         assert_eq!(reason("echo no gas >&2; exit 1", limit).await, "no gas");
         assert_eq!(reason("exit 3", limit).await, "the command ended with 3");

@@ -1,24 +1,24 @@
-//! Handing messages to a command, and settling each by how it ends.
+//! `consume --exec`: a handler for the library's worker that runs a command, and the remarks on what became of its messages.
 
 use std::ops::RangeInclusive;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use ticketrail_client::{CancellationToken, Consumer, Leased, Settlement};
+use ticketrail_client::{
+    CancellationToken, ConsumerBuilder, Error, Failure as JobFailure, FateKind, Job, JobReport,
+    Settled, Worker,
+};
 use ticketrail_views::text::units::{plural, show_duration};
 use tokio::process::Command;
-use tokio::task::{JoinError, JoinSet};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::sync::SetOnce;
 
 use super::super::receive::is_settled;
-use super::command::{Commands, Ended, allow_files_for};
-use super::key_order::KeyOrder;
-use super::start_backoff::StartBackoff;
-use super::{all_in_time, give_back, variables};
+use super::command::{Commands, Ended, Ran, allow_files_for};
+use super::{all_in_time, variables};
 use crate::args::{Consume, Global};
 use crate::failure::{Failure, Result};
-use crate::queues::fate::{Failed, Fates};
+use crate::invocation::Context;
+use crate::queues::fate::Whereabouts;
 use crate::queues::source::Source;
 use crate::show::output::is_reader_gone;
 use crate::show::remark;
@@ -29,176 +29,17 @@ const EXIT_REJECT: i32 = 65;
 const EXIT_NOT_NOW: i32 = 75;
 /// The exit codes with which the shell says that there is no such command, or that it cannot be run.
 const EXIT_NO_COMMAND: RangeInclusive<i32> = 126..=127;
-
-/// Works through a queue with a command.
-pub(super) struct Work<'a> {
-    args: &'a Consume,
-    worker: Arc<Worker>,
-    /// Commands, until their messages are settled.
-    running: JoinSet<Result<Done>>,
-    keys: KeyOrder,
-    pace: StartBackoff,
-    /// How many messages were taken.
-    seen: u64,
-    lost: u64,
-}
-
-/// The result of processing a message.
-struct Done {
-    message_id: u64,
-    key: Option<String>,
-    is_acknowledged: bool,
-    began: Instant,
-    /// Whether the command is healthy: it succeeded, or rejected the message.
-    is_well: bool,
-    /// Whether the message was settled while its lease was valid.
-    is_settled: bool,
-}
-
-impl<'a> Work<'a> {
-    pub(super) fn new(
-        global: &Global,
-        args: &'a Consume,
-        command: &str,
-        commands: Commands,
-        fates: Fates,
-        keys: KeyOrder,
-    ) -> Self {
-        allow_files_for(args.jobs);
-        let limit = match args.job_timeout.is_zero() {
-            true => Duration::MAX,
-            false => args.job_timeout,
-        };
-        let worker = Worker {
-            command: command.to_owned(),
-            global: global.clone(),
-            with_secret: args.exec_login,
-            source: super::source(args),
-            limit,
-            retry_after: args.retry_after,
-            not_now: args.not_now,
-            commands,
-            fates,
-            has_run: AtomicBool::new(false),
-        };
-        Self {
-            args,
-            worker: Arc::new(worker),
-            running: JoinSet::new(),
-            keys,
-            pace: StartBackoff::default(),
-            seen: 0,
-            lost: 0,
-        }
-    }
-
-    /// Returns how many messages were processed.
-    pub(super) async fn run(
-        mut self,
-        mut consumer: Consumer,
-        stop: &CancellationToken,
-    ) -> Result<u64> {
-        let taken = self.take(&mut consumer, stop).await;
-        // Messages that were not started are released at once, however long the others take.
-        consumer.stop();
-        let waiting = self.keys.take_waiting();
-        let (_, ended) = tokio::join!(give_back(waiting.into_iter()), self.all_ended(stop));
-        let closed = consumer.close().await;
-        let is_unread = |result: &Result| matches!(result, Err(Failure::BrokenPipe));
-        if is_unread(&taken) || is_unread(&ended) {
-            let back = "unfinished messages were released, without using up a delivery";
-            remark(&format!("stopped: the reader closed the output; {back}"));
-        }
-        taken?;
-        ended?;
-        closed?;
-        all_in_time(self.lost)?;
-        Ok(self.seen)
-    }
-
-    async fn take(&mut self, consumer: &mut Consumer, stop: &CancellationToken) -> Result {
-        while self.args.count.is_none_or(|count| self.seen < count) {
-            let now = Instant::now();
-            let is_free = self.running.len() < usize::from(self.args.jobs);
-            let wait = self.pace.next(now).filter(|_| is_free);
-            let takes = is_free && wait.is_none();
-            let idle = self.args.idle;
-            let idle = idle.filter(|_| takes && self.running.is_empty());
-            tokio::select! {
-                delivery = self.keys.next(consumer), if takes => match delivery {
-                    Some(delivery) => {
-                        self.seen += 1;
-                        self.begin(delivery?).await?;
-                    }
-                    None => return Ok(()),
-                },
-                Some(ended) = self.running.join_next(), if !self.running.is_empty() => {
-                    self.note(ended)?;
-                }
-                () = sleep_until(wait.unwrap_or(now)), if wait.is_some() => {}
-                () = sleep(idle.unwrap_or_default()), if idle.is_some() => return Ok(()),
-                () = stop.cancelled() => return Ok(()),
-            }
-        }
-        Ok(())
-    }
-
-    async fn begin(&mut self, delivery: Leased) -> Result {
-        if is_reader_gone() {
-            return Err(unread(delivery).await);
-        }
-        self.pace.begun(Instant::now());
-        let worker = Arc::clone(&self.worker);
-        self.running
-            .spawn(async move { worker.work(delivery).await });
-        Ok(())
-    }
-
-    fn note(&mut self, ended: Result<Result<Done>, JoinError>) -> Result {
-        let done = ended.map_err(|error| Failure::local("a command", error))??;
-        self.lost += u64::from(!done.is_settled);
-        if let Some(key) = done.key {
-            self.keys.ended(key, done.is_acknowledged);
-        }
-        if done.is_well {
-            self.pace.succeeded();
-        } else if self
-            .pace
-            .failed(done.message_id, done.began, Instant::now())
-        {
-            remark(&StartBackoff::told());
-        }
-        Ok(())
-    }
-
-    /// Waits for the running commands, and returns the first error.
-    async fn all_ended(&mut self, stop: &CancellationToken) -> Result {
-        let mut result = Ok(());
-        let mut is_told = false;
-        while !self.running.is_empty() {
-            tokio::select! {
-                Some(ended) = self.running.join_next() => result = result.and(self.note(ended)),
-                () = stop.cancelled(), if !is_told => {
-                    is_told = true;
-                    let running = self.running.len() as u64;
-                    remark(&format!(
-                        "stopping: {running} command{} may end first; a second Ctrl-C or SIGTERM kills what runs",
-                        plural(running)
-                    ));
-                }
-            }
-        }
-        result
-    }
-}
+/// The number of messages that must fail in a row before further commands wait.
+const BACKOFF_AFTER: u32 = 3;
+/// The first and the longest of those waits.
+const BACKOFF_WAITS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(60);
 
 /// The settings and state shared by all messages.
-struct Worker {
+pub(super) struct Exec {
     command: String,
     global: Global,
     /// Commands get the token or the password itself.
     with_secret: bool,
-    source: Source,
     /// How long the command may take.
     limit: Duration,
     /// The retry delay after a failed command, if it overrides the queue's.
@@ -206,132 +47,232 @@ struct Worker {
     /// The delay of a message whose command says "not now", if that is enabled.
     not_now: Option<Duration>,
     commands: Commands,
-    fates: Fates,
-    /// Whether the command has worked once, which proves that it can be run.
-    has_run: AtomicBool,
+    whereabouts: Whereabouts,
+    /// Set by [`Exec::run`]. Commands wait for it, so the remarks on the queue come before their output.
+    source: SetOnce<Source>,
+    /// Cancelled when no further command may begin: by a signal, or after an error.
+    ending: CancellationToken,
+    progress: Mutex<Progress>,
 }
 
-impl Worker {
-    /// Runs the command with the body as its input, and settles by how it ends.
-    async fn work(&self, delivery: Leased) -> Result<Done> {
-        let began = Instant::now();
-        let command = self.command_for(&delivery);
-        let ran = match self
-            .commands
-            .run(command, delivery.body(), self.limit)
+#[derive(Default)]
+struct Progress {
+    /// The number of commands that were started.
+    started: u64,
+    /// The number of jobs that are not reported yet.
+    running: u64,
+    /// Whether the command has worked once, which proves that it can be run.
+    has_worked: bool,
+    /// The first reason why commands cannot be run.
+    fatal: Option<Failure>,
+    /// The first error of a settlement.
+    unsettled: Option<Error>,
+}
+
+impl Exec {
+    pub(super) fn new(
+        context: &Context,
+        args: &Consume,
+        command: &str,
+        commands: Commands,
+        stop: &CancellationToken,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            command: command.to_owned(),
+            global: context.global.clone(),
+            with_secret: args.exec_login,
+            limit: match args.job_timeout.is_zero() {
+                true => Duration::MAX,
+                false => args.job_timeout,
+            },
+            retry_after: args.retry_after,
+            not_now: args.not_now,
+            commands,
+            whereabouts: Whereabouts::new(&context.client),
+            source: SetOnce::new(),
+            ending: stop.child_token(),
+            progress: Mutex::default(),
+        })
+    }
+
+    pub(super) async fn start(
+        self: &Arc<Self>,
+        consumer: ConsumerBuilder,
+        args: &Consume,
+    ) -> Result<Worker, Error> {
+        allow_files_for(args.jobs);
+        let (handler, reporter) = (Arc::clone(self), Arc::clone(self));
+        consumer
+            .concurrency(args.jobs.into())
+            .max_jobs(args.count.unwrap_or(u64::MAX))
+            .idle_timeout(args.idle.unwrap_or(Duration::MAX))
+            .failure_backoff(BACKOFF_AFTER, BACKOFF_WAITS)
+            // A dropped handler would leave the command's children running, so only `Commands` ends a command.
+            .job_timeout(Duration::MAX)
+            .drain_timeout(Duration::MAX)
+            .revoked_timeout(Duration::MAX)
+            .handle_and_report(
+                move |job| Arc::clone(&handler).handle(job),
+                move |report| Arc::clone(&reporter).report(report),
+            )
+            .await
+    }
+
+    /// Lets the commands begin, and waits for the worker's end. Returns how many messages were processed.
+    pub(super) async fn run(
+        &self,
+        mut worker: Worker,
+        source: Source,
+        stop: &CancellationToken,
+    ) -> Result<u64> {
+        // Nothing else sets it.
+        let _ = self.source.set(source);
+        let ended = match stop
+            .run_until_cancelled(worker.run_until(self.ending.cancelled()))
             .await
         {
-            Ok(ran) => ran,
-            Err(error) => return Err(self.cannot_run(delivery, &error.to_string()).await),
-        };
-        let ended = ran.ended;
-        if matches!(ended, Ended::Code(code) if self.is_missing(code)) {
-            return Err(self.cannot_run(delivery, &format!("it {ended}")).await);
-        }
-        if let (Ended::Code(EXIT_NOT_NOW), Some(delay)) = (ended, self.not_now) {
-            return postpone(delivery, delay, began).await;
-        }
-        let (message_id, delivery_count) = (delivery.message_id(), delivery.delivery_count());
-        let key = delivery.group_key().map(str::to_owned);
-        let (failed, settling) = match ended {
-            Ended::Code(0) => {
-                self.has_run.store(true, Ordering::Relaxed);
-                (None, delivery.ack())
-            }
-            Ended::Code(EXIT_REJECT) => (
-                Some(Failed::Rejected),
-                delivery.reject_because(ran.reason()),
-            ),
-            // The command most likely failed because the reader of its output is gone.
-            Ended::Code(_) | Ended::BySignal | Ended::OutputLost if is_reader_gone() => {
-                return Err(unread(delivery).await);
-            }
-            _ => {
-                let nack = Settlement::Nack(self.retry_after);
-                let settling = delivery.settle_because(nack, ran.reason());
-                (Some(Failed::Nacked { delivery_count }), settling)
+            Some(ended) => ended,
+            None => {
+                let running = self.progress().running;
+                if running > 0 {
+                    remark(&format!(
+                        "stopping: {running} command{} may end first; a second Ctrl-C or SIGTERM kills what runs",
+                        plural(running)
+                    ));
+                }
+                worker.drain().await
             }
         };
-        let is_settled = is_settled(settling.await?);
-        if let Some(failed) = failed {
-            let fate = match is_settled {
-                true => self.fates.given_up(failed, Some(key.is_some())).await,
-                false => Some("its lease had already ended".to_owned()),
-            };
-            let fate = fate.as_deref().unwrap_or("will be retried");
+        let progress = std::mem::take(&mut *self.progress());
+        match (progress.unsettled, progress.fatal) {
+            // If the worker has an error, that is why the settlement got no answer.
+            (Some(error), _) => Err(ended.err().unwrap_or(error).into()),
+            (None, Some(Failure::BrokenPipe)) => {
+                let back = "unfinished messages were released, without using up a delivery";
+                remark(&format!("stopped: the reader closed the output; {back}"));
+                Err(Failure::BrokenPipe)
+            }
+            (None, Some(failure)) => Err(failure),
+            (None, None) => all_in_time(ended?.lost).map(|()| progress.started),
+        }
+    }
+
+    /// Runs the command with the body as its input.
+    async fn handle(self: Arc<Self>, job: Job) -> Result<(), JobFailure> {
+        let source = self.source.wait().await;
+        self.progress().running += 1;
+        if self.ending.is_cancelled() {
+            return Err(release());
+        }
+        if is_reader_gone() {
+            return Err(self.end_with(Failure::BrokenPipe));
+        }
+        self.progress().started += 1;
+        let mut command = Command::new("sh");
+        command.args(["-c", self.command.as_str()]);
+        variables::set(&mut command, &self.global, self.with_secret, source, &job);
+        let ran = self.commands.run(command, job.body(), self.limit).await;
+        let ran = ran.map_err(|error| self.cannot_run(&job, &error.to_string()))?;
+        Err(match (ran.ended, self.not_now) {
+            (Ended::Code(0), _) => {
+                self.progress().has_worked = true;
+                return Ok(());
+            }
+            (Ended::Code(code), _) if self.is_missing(code) => {
+                self.cannot_run(&job, &format!("it {}", ran.ended))
+            }
+            (Ended::Code(EXIT_NOT_NOW), Some(delay)) => JobFailure::not_now(ran, delay),
+            (Ended::Code(EXIT_REJECT), _) => JobFailure::reject(ran),
+            // The command most likely failed because the reader of its output is gone, as it would on any message.
+            (Ended::Code(_) | Ended::BySignal | Ended::OutputLost, _) if is_reader_gone() => {
+                self.end_with(Failure::BrokenPipe)
+            }
+            _ => match self.retry_after {
+                Some(delay) => JobFailure::retry_after(ran, delay),
+                None => JobFailure::new(ran),
+            },
+        })
+    }
+
+    async fn report(self: Arc<Self>, report: JobReport) {
+        let ran = report
+            .failure
+            .as_ref()
+            .and_then(JobFailure::downcast_ref::<Ran>);
+        match (&report.settled, ran) {
+            (Ok(settled), Some(ran)) => remark(&self.describe(&report, ran.ended, settled).await),
+            (Ok(_), None) => {}
+            (Err(error), _) => {
+                self.progress()
+                    .unsettled
+                    .get_or_insert_with(|| error.clone());
+                self.ending.cancel();
+            }
+        }
+        if report.starts_backoff {
             remark(&format!(
-                "message {message_id}, delivery {delivery_count}: the command {ended}; {fate}"
+                "{BACKOFF_AFTER} messages in a row failed: the next one waits {}, then longer and longer, up to {}, until a command succeeds",
+                show_duration(*BACKOFF_WAITS.start()),
+                show_duration(*BACKOFF_WAITS.end())
             ));
         }
-        Ok(Done {
-            message_id,
-            key,
-            is_acknowledged: is_settled && failed.is_none(),
-            began,
-            is_well: !matches!(failed, Some(Failed::Nacked { .. })),
-            is_settled,
-        })
+        self.progress().running -= 1;
+    }
+
+    /// The remark on a command that did not succeed.
+    async fn describe(&self, report: &JobReport, ended: Ended, settled: &Settled) -> String {
+        let (id, delivery) = (report.message_id, report.delivery_count);
+        let not_now = self.not_now.filter(|_| ended == Ended::Code(EXIT_NOT_NOW));
+        let what = match not_now {
+            Some(_) => format!("message {id}: the command says not now"),
+            None => format!("message {id}, delivery {delivery}: the command {ended}"),
+        };
+        if !is_settled(settled.outcome) {
+            return format!("{what}; its lease had already ended");
+        }
+        if let Some(delay) = not_now.map(show_duration) {
+            return format!(
+                "{what}; it is delivered again in {delay}, without using up a delivery"
+            );
+        }
+        let fate = settled.fate.clone().unwrap_or_default();
+        let place = self.whereabouts.of(self.source.wait().await, &fate).await;
+        match (ended, place) {
+            (Ended::Code(EXIT_REJECT), Some(place)) => format!("{what}; rejected: {place}"),
+            (Ended::Code(EXIT_REJECT), None) => format!("{what}; rejected"),
+            (_, Some(place)) => format!("{what}; given up: {place}"),
+            (_, None) if fate.kind() == FateKind::Retried => format!("{what}; will be retried"),
+            (_, None) => what,
+        }
     }
 
     /// Whether the exit code means that the command does not exist. One that has worked before may exit with any code.
     fn is_missing(&self, code: i32) -> bool {
-        EXIT_NO_COMMAND.contains(&code) && !self.has_run.load(Ordering::Relaxed)
+        EXIT_NO_COMMAND.contains(&code) && !self.progress().has_worked
     }
 
     /// A mistyped command is no fault of the message: it would use up the deliveries of the whole queue.
-    async fn cannot_run(&self, delivery: Leased, why: &str) -> Failure {
-        let (command, id) = (&self.command, delivery.message_id());
-        match delivery.release().await {
-            Ok(_) => Failure::Local(format!(
-                "`{command}` cannot be run: {why}; message {id} was released, without using up a delivery"
-            )),
-            Err(error) => error.into(),
-        }
+    fn cannot_run(&self, job: &Job, why: &str) -> JobFailure {
+        let (command, id) = (&self.command, job.message_id());
+        self.end_with(Failure::Local(format!(
+            "`{command}` cannot be run: {why}; message {id} was released, without using up a delivery"
+        )))
     }
 
-    fn command_for(&self, delivery: &Leased) -> Command {
-        let mut command = Command::new("sh");
-        command.args(["-c", self.command.as_str()]);
-        variables::set(
-            &mut command,
-            &self.global,
-            self.with_secret,
-            &self.source,
-            delivery,
-        );
-        command
+    /// Stops the worker, and releases the message.
+    fn end_with(&self, failure: Failure) -> JobFailure {
+        self.progress().fatal.get_or_insert(failure);
+        self.ending.cancel();
+        release()
+    }
+
+    fn progress(&self) -> MutexGuard<'_, Progress> {
+        let locked = self.progress.lock();
+        locked.expect("nothing panics while it holds this lock")
     }
 }
 
-/// Postpones a message that the command cannot process yet.
-async fn postpone(delivery: Leased, delay: Duration, began: Instant) -> Result<Done> {
-    let message_id = delivery.message_id();
-    let key = delivery.group_key().map(str::to_owned);
-    let is_settled = is_settled(delivery.release_after(delay).await?);
-    let fate = match is_settled {
-        true => format!(
-            "it is delivered again in {}, without using up a delivery",
-            show_duration(delay)
-        ),
-        false => "its lease had already ended".to_owned(),
-    };
-    remark(&format!(
-        "message {message_id}: the command says not now; {fate}"
-    ));
-    Ok(Done {
-        message_id,
-        key,
-        is_acknowledged: false,
-        began,
-        is_well: true,
-        is_settled,
-    })
-}
-
-/// Releases the message without counting the delivery: a command whose output has no reader fails on any message.
-async fn unread(delivery: Leased) -> Failure {
-    match delivery.release().await {
-        Ok(_) => Failure::BrokenPipe,
-        Err(error) => error.into(),
-    }
+/// Gives a message back without using up a delivery.
+fn release() -> JobFailure {
+    JobFailure::not_now("the consumer stops", Duration::ZERO)
 }

@@ -4,17 +4,15 @@ mod acknowledge;
 mod command;
 mod exclusive;
 mod exec;
-mod key_order;
 mod last_line;
 mod preview;
 mod relay;
-mod start_backoff;
 mod variables;
 
-use std::time::Duration;
+use std::sync::Arc;
 
 use ticketrail_client::proto::{Queue, Right};
-use ticketrail_client::{CancellationToken, Consumer, Leased, Settling};
+use ticketrail_client::{CancellationToken, Consumer, Error, Leased, Settling, Worker};
 use ticketrail_views::text::units::{plural, show_count};
 
 use super::receive::is_settled;
@@ -23,17 +21,19 @@ use crate::failure::{Failure, Result};
 use crate::invocation::Context;
 use crate::invocation::rights::may_here;
 use crate::process::signals;
-use crate::queues::fate::Fates;
 use crate::queues::source::Source;
-use crate::show::{duration, message, remark};
+use crate::show::{message, remark};
 use command::Commands;
-use exec::Work;
-use key_order::KeyOrder;
+use exec::Exec;
 
 /// The largest prefetch that is chosen here.
 const PREFETCH_MAX: u32 = 10_000;
-/// The lease duration that is assumed if the queue's own cannot be fetched.
-const LEASE: Duration = Duration::from_secs(30);
+
+/// What takes the messages.
+enum Started {
+    Printing(Consumer),
+    Executing(Worker, Arc<Exec>),
+}
 
 pub(super) async fn run(context: &Context, mut args: Consume) -> Result {
     // Viewing would keep the messages for other consumers, and an exclusive queue has none.
@@ -41,16 +41,24 @@ pub(super) async fn run(context: &Context, mut args: Consume) -> Result {
     let commands = Commands::default();
     let running = commands.clone();
     let stop = signals::watch(move || running.kill());
-    let Some(started) = stop.run_until_cancelled(start(context, &args)).await else {
+    let exec = args
+        .exec
+        .as_ref()
+        .map(|command| Exec::new(context, &args, command, commands, &stop));
+    let Some(started) = stop.run_until_cancelled(start(context, &args, exec)).await else {
         return all_counted(&args, 0);
     };
-    let consumer = started?;
+    let started = started.map_err(|error| exclusive::refused(&args.queue, error))?;
     let mut lost = None;
     if args.exclusive {
-        args.queue = consumer.queue().name();
-        lost = Some(exclusive::watch(context, consumer.queue(), &stop));
+        let queue = match &started {
+            Started::Printing(consumer) => consumer.queue(),
+            Started::Executing(worker, _) => worker.queue(),
+        };
+        args.queue = queue.name();
+        lost = Some(exclusive::watch(context, queue, &stop));
     }
-    let done = consume(context, &args, consumer, commands, &stop).await;
+    let done = consume(context, &args, started, &stop).await;
     if lost.is_some_and(|lost| lost.is_cancelled()) {
         return Err(exclusive::lost(&args.queue));
     }
@@ -61,7 +69,11 @@ pub(super) async fn run(context: &Context, mut args: Consume) -> Result {
     all_counted(&args, done)
 }
 
-async fn start(context: &Context, args: &Consume) -> Result<Consumer> {
+async fn start(
+    context: &Context,
+    args: &Consume,
+    exec: Option<Arc<Exec>>,
+) -> Result<Started, Error> {
     let usual_name = || format!("ticketrail consume ({})", std::process::id());
     let mut consumer = context
         .client
@@ -82,19 +94,20 @@ async fn start(context: &Context, args: &Consume) -> Result<Consumer> {
     if let Some(priority) = args.consumer_priority {
         consumer = consumer.priority(priority);
     }
-    let started = consumer.start().await;
-    started.map_err(|error| exclusive::refused(&args.queue, error))
+    Ok(match exec {
+        Some(exec) => Started::Executing(exec.start(consumer, args).await?, exec),
+        None => Started::Printing(consumer.start().await?),
+    })
 }
 
 /// Returns how many messages were handled.
 async fn consume(
     context: &Context,
     args: &Consume,
-    consumer: Consumer,
-    commands: Commands,
+    started: Started,
     stop: &CancellationToken,
 ) -> Result<u64> {
-    // If the lookup fails, default settings are assumed: they only affect what is reported.
+    // If the lookup fails, nothing is said about the queue.
     let source = source(args);
     // A user who may publish may have an exclusive queue, without a permission on its name.
     let queue =
@@ -106,17 +119,14 @@ async fn consume(
         remark(&super::queue::paused(&source));
     }
     super::queue::tell_blocked(context, &source, &queue).await;
-    match (&args.exec, args.ack) {
-        (Some(command), _) => {
-            let settings = queue.settings.unwrap_or_default();
-            let lease = duration(settings.lease_duration.as_ref()).unwrap_or(LEASE);
-            let keys = KeyOrder::new((args.key_prefetch > Some(1)).then_some(lease));
-            let fates = Fates::new(&context.client, &source, settings);
-            let work = Work::new(&context.global, args, command, commands, fates, keys);
-            work.run(consumer, stop).await
+    match started {
+        Started::Executing(worker, exec) => exec.run(worker, source, stop).await,
+        Started::Printing(consumer) if args.ack => {
+            acknowledge::run(context, args, prefetch(args), consumer, stop).await
         }
-        (None, true) => acknowledge::run(context, args, prefetch(args), consumer, stop).await,
-        (None, false) => preview::run(context, args, prefetch(args), consumer, stop).await,
+        Started::Printing(consumer) => {
+            preview::run(context, args, prefetch(args), consumer, stop).await
+        }
     }
 }
 
