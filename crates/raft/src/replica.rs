@@ -452,7 +452,7 @@ impl Replica {
 
     /// What the log lacks now.
     #[must_use]
-    pub fn log_wants(&self) -> ticketrail_storage::LogWants {
+    pub fn log_shortage(&self) -> ticketrail_storage::LogShortage {
         self.log.shortage()
     }
 

@@ -45,5 +45,6 @@ pub use header::Identity;
 pub use histogram::{Histogram, HistogramCounts};
 pub use log::{
     AdoptedBodies, BodySegmentInfo, BodyWriter, Done, Holder, Holders, Located, Log, LogConfig,
-    LogCounts, LogPosition, LogState, LogWants, LogWriter, Record, Recovery, SegmentInfo, Stretch,
+    LogCounts, LogPosition, LogShortage, LogState, LogWriter, Record, Recovery, SegmentInfo,
+    Stretch,
 };

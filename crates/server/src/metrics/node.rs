@@ -38,7 +38,7 @@ pub(super) fn write(sources: &MetricSources, machine: &Machine, text: &mut Text)
         tls::write(&report, node.encryption.handshake_failures(), text);
     }
     disk(machine.data.as_ref(), text);
-    text.one(&n::DISK_SHARED, replica.log_wants().shared_bytes);
+    text.one(&n::DISK_SHARED, replica.log_shortage().shared_bytes);
     text.one(
         &n::DISK_RECOVERIES,
         node.broker.admission().disk_recoveries(),

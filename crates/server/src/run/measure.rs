@@ -72,7 +72,7 @@ fn tell(node: &SharedNode, measured: Measured) {
         total_bytes,
     } = measured.space;
     let space = free_bytes + replica.spare_log_bytes();
-    let space = space.saturating_sub(replica.log_wants().shared_bytes);
+    let space = space.saturating_sub(replica.log_shortage().shared_bytes);
     let short = admission.disk_measured(space, total_bytes);
     replica.disk_measured(free_bytes, short);
     if measured.data.is_some() {

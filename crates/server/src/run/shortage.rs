@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ticketrail_gateway::listen::files::ClientFiles;
-use ticketrail_storage::LogWants;
+use ticketrail_storage::LogShortage;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
@@ -16,20 +16,20 @@ pub(super) async fn watch_shortages(
     client_files: Arc<ClientFiles>,
     stop: CancellationToken,
 ) {
-    let mut told = LogWants::default();
+    let mut told = LogShortage::default();
     loop {
         tokio::select! {
             () = sleep(limits::MEASURE_EVERY) => {}
             () = stop.cancelled() => return,
         }
         client_files.reclaim();
-        let wants = node.broker.replica().log_wants();
-        tell(&told, &wants);
-        told = wants;
+        let shortage = node.broker.replica().log_shortage();
+        tell(&told, &shortage);
+        told = shortage;
     }
 }
 
-fn tell(before: &LogWants, now: &LogWants) {
+fn tell(before: &LogShortage, now: &LogShortage) {
     match (&before.waits_for, &now.waits_for) {
         (None, Some(reason)) => tracing::error!(
             reason,

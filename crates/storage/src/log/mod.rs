@@ -39,7 +39,7 @@ pub use counts::LogCounts;
 pub use reader::{Located, Stretch};
 pub use recovery::{CutTail, Recovery};
 use shared::{Closer, Shared};
-pub use shortage::LogWants;
+pub use shortage::LogShortage;
 use state::Op;
 pub use writer::LogWriter;
 
@@ -442,7 +442,7 @@ impl Log {
     }
 
     /// What the log lacks now.
-    pub fn shortage(&self) -> LogWants {
+    pub fn shortage(&self) -> LogShortage {
         self.shared.shortage.lock().clone()
     }
 

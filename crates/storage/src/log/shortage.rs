@@ -4,7 +4,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// What the log lacks at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct LogWants {
+pub struct LogShortage {
     /// Why it writes nothing now: there is no space, or it may open no file. It goes on by itself.
     pub waits_for: Option<String>,
     /// Bytes that it is going to write over, and shares with a snapshot or a copy: it needs as much fresh space.
@@ -13,12 +13,12 @@ pub struct LogWants {
     pub times_shared: u64,
 }
 
-/// The current `LogWants`, which the writer updates.
+/// The current `LogShortage`, which the writer updates.
 #[derive(Default)]
-pub(crate) struct CurrentShortage(Mutex<LogWants>);
+pub(crate) struct CurrentShortage(Mutex<LogShortage>);
 
 impl CurrentShortage {
-    pub(crate) fn lock(&self) -> MutexGuard<'_, LogWants> {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, LogShortage> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
