@@ -1,5 +1,6 @@
 //! The log of a node: text for people, or JSON for machines, each line with the node that wrote it.
 
+mod filter;
 mod repeats;
 pub(crate) mod rotation;
 
@@ -23,7 +24,7 @@ use self::repeats::RepeatFilter;
 
 /// Logs to the standard error from now on.
 pub(crate) fn start(config: &LogConfig, node: u64) -> Result {
-    let filter = EnvFilter::try_new(&config.filter)
+    let filter = EnvFilter::try_new(filter::with_inherited(&config.filter))
         .map_err(|error| Failure::Usage(format!("`log.filter`: {error}")))?;
     let builder = tracing_subscriber::fmt()
         .with_env_filter(filter)
