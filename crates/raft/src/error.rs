@@ -56,14 +56,6 @@ pub enum StartError {
         /// The last entry in the log.
         last: Option<u64>,
     },
-    /// The state is another cluster's.
-    #[error("the state belongs to cluster {found:032x}, not to cluster {expected:032x}")]
-    ForeignState {
-        /// Cluster of the state.
-        found: u128,
-        /// Cluster of the configuration.
-        expected: u128,
-    },
     /// Raft did not start.
     #[error("raft: {0}")]
     Raft(String),

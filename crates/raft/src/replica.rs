@@ -462,12 +462,6 @@ impl Replica {
         self.shared.disk_space.measured(free_bytes, is_short);
     }
 
-    /// Whether a checkpoint or a snapshot file waits for space on the disk.
-    #[must_use]
-    pub fn waits_for_space(&self) -> bool {
-        self.shared.disk_space.waits()
-    }
-
     /// Why this node must stop, once it must: the log failed, an entry cannot be applied, or Raft
     /// itself ended.
     #[must_use]

@@ -168,12 +168,6 @@ impl State {
         self.bootstrap.map(|(cluster_id, _)| cluster_id)
     }
 
-    /// Seed of every hash in the state; 0 before bootstrap.
-    #[must_use]
-    pub fn hash_seed(&self) -> u64 {
-        self.context.hash_seed
-    }
-
     /// How many deduplication ids all queues and streams remember.
     #[must_use]
     pub fn deduplication_ids(&self) -> u64 {

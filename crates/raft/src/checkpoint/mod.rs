@@ -200,7 +200,6 @@ impl Checkpointer {
             Ok(()) if self.no_space_until.is_some() && self.drained.is_none() => {
                 tracing::info!("checkpoints have space again");
                 self.no_space_until = None;
-                self.shared.disk_space.set_waits(false);
             }
             Ok(()) => {}
             Err(WriteError::NoSpace(reason)) => {
@@ -209,7 +208,6 @@ impl Checkpointer {
                 }
                 let times = 1 << self.stores_given_up.saturating_sub(1).min(DOUBLINGS_MAX);
                 self.no_space_until = Some((self.shared.now)() + disk_space::AGAIN_AFTER * times);
-                self.shared.disk_space.set_waits(true);
             }
             Err(WriteError::Broken(reason)) => self
                 .shared

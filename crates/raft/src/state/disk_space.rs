@@ -29,7 +29,6 @@ const SHORT_LOG_BYTES_KEPT: u64 = 64 << 20;
 pub(crate) struct DiskSpace {
     free_bytes: AtomicU64,
     is_short: AtomicBool,
-    waits: AtomicBool,
 }
 
 impl Default for DiskSpace {
@@ -37,7 +36,6 @@ impl Default for DiskSpace {
         Self {
             free_bytes: AtomicU64::new(u64::MAX),
             is_short: AtomicBool::new(false),
-            waits: AtomicBool::new(false),
         }
     }
 }
@@ -59,15 +57,6 @@ impl DiskSpace {
         free >= row_bytes
             .saturating_mul(4)
             .saturating_add(CHECKPOINT_SPACE_BYTES)
-    }
-
-    /// Whether a checkpoint or a snapshot file waits for space.
-    pub(crate) fn waits(&self) -> bool {
-        self.waits.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn set_waits(&self, waits: bool) {
-        self.waits.store(waits, Ordering::Relaxed);
     }
 
     /// Returns the limits that apply now.
