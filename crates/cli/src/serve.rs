@@ -137,7 +137,7 @@ pub(crate) fn config(args: Serve) -> Result<ServerConfig> {
     let tls_flags = flags.tls.clone();
     let mut config = flags
         .clone()
-        .or(file)
+        .over_file(file)
         .validate()
         .map_err(|error| usage(&error))?;
     config.file = path.clone().map(|path| (path, flags));

@@ -38,5 +38,5 @@ pub use config::{
 };
 pub use host::panics::end_at_a_panic;
 pub use host::standard_error;
-pub use run::{DiskOf, Listeners, Machine, RunError, run, run_on, run_with};
+pub use run::{DiskOf, Listeners, Machine, RunError, run, run_on, run_with, wall_ms};
 pub use ticketrail_storage::disk::create_private_folder;

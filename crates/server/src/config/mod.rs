@@ -6,6 +6,7 @@ mod mistake;
 mod names;
 mod overload;
 mod raw;
+mod setting;
 mod snapshots;
 mod tls;
 mod tracing;

@@ -3,7 +3,8 @@
 use ticketrail_broker::{AdmissionConfig, PublishBudget};
 
 use super::raw::RawLimits;
-use super::validated::{ConfigError, invalid};
+use super::setting::{Setting, setting};
+use super::validated::ConfigError;
 use crate::{host, limits};
 
 /// How much may be under way on a node.
@@ -15,24 +16,6 @@ pub struct OverloadLimits {
     pub admission: AdmissionConfig,
 }
 
-impl Default for OverloadLimits {
-    fn default() -> Self {
-        let default = AdmissionConfig::default();
-        let memory = host::memory_bytes() / 100 * limits::MEMORY_PERCENT_DEFAULT;
-        let memory_bytes_max = memory.max(limits::MEMORY_BYTES_MIN);
-        let streams = streams_hard(memory_bytes_max);
-        Self {
-            connections_max: limits::CONNECTIONS_DEFAULT,
-            admission: AdmissionConfig {
-                memory_bytes_max,
-                publish_streams_max: default.publish_streams_max.min(streams),
-                consumers_max: default.consumers_max.min(streams),
-                ..default
-            },
-        }
-    }
-}
-
 /// The most streams of a kind, where so much memory is allowed: a client may send a stream's window
 /// before anything of it is read.
 fn streams_hard(memory_bytes_max: u64) -> u32 {
@@ -42,130 +25,75 @@ fn streams_hard(memory_bytes_max: u64) -> u32 {
 
 /// Checks what was written; `request_bytes_max`: the largest request.
 pub(super) fn overload_limits(
-    written: &RawLimits,
+    limits: &RawLimits,
     request_bytes_max: usize,
 ) -> Result<OverloadLimits, ConfigError> {
     let default = AdmissionConfig::default();
-    let OverloadLimits {
-        connections_max,
-        admission: of_machine,
-    } = OverloadLimits::default();
     let request = u32::try_from(request_bytes_max).unwrap_or(u32::MAX);
     // One request of the largest size must fit, or it could never be taken.
-    let bytes = |setting, value: Option<u32>, default: u32, least: u32, why| match value {
-        Some(value) if value < least => {
-            Err(invalid(setting, format!("at least {least}, {why}"), value))
-        }
-        value => Ok(value.unwrap_or(default.max(least))),
+    let bytes = |setting: Setting<u32>, default: u32, least: u32, why| {
+        let checked = setting.must_be(&format!("at least {least}, {why}"), |value| value >= least);
+        checked.map(|value| value.unwrap_or(default.max(least)))
     };
-    let publish_bytes = |setting, value, default| {
+    let publish_bytes = |setting, default| {
         let least = PublishBudget::least(request);
-        bytes(
-            setting,
-            value,
-            default,
-            least,
-            "four of the largest requests",
-        )
+        bytes(setting, default, least, "four of the largest requests")
     };
-    let count = |setting, value: Option<u32>, default: u32| match value {
-        Some(0) => Err(invalid(setting, "1 or more", 0)),
-        value => Ok(value.unwrap_or(default)),
+    let count = |setting: &Setting<u32>| setting.must_be("1 or more", |value| value > 0);
+    let memory_share = host::memory_bytes() / 100 * limits::MEMORY_PERCENT_DEFAULT;
+    let memory_bytes_max = setting!(limits.memory_bytes_max)
+        .at_least(limits::MEMORY_BYTES_MIN)?
+        .unwrap_or(memory_share.max(limits::MEMORY_BYTES_MIN));
+    let streams = |setting: Setting<u32>, default: u32| {
+        count(&setting)?;
+        let (hard, window) = (streams_hard(memory_bytes_max), limits::STREAM_WINDOW_BYTES);
+        let what = format!(
+            "at most {hard}: what clients may send unread, {window} bytes a stream, must fit \
+             into one {}th of `limits.memory_bytes_max`",
+            limits::WINDOWS_PART
+        );
+        let checked = setting.must_be(&what, |value| value <= hard);
+        checked.map(|value| value.unwrap_or(default.min(hard)))
     };
-    let memory_bytes_max = memory(written.memory_bytes_max, of_machine.memory_bytes_max)?;
-    let streams = |setting, value: Option<u32>, default: u32| {
-        let hard = streams_hard(memory_bytes_max);
-        match count(setting, value, default.min(hard))? {
-            value if value > hard => {
-                let window = limits::STREAM_WINDOW_BYTES;
-                let must = format!(
-                    "at most {hard}: what clients may send unread, {window} bytes a stream, must fit \
-                     into one {}th of `limits.memory_bytes_max`",
-                    limits::WINDOWS_PART
-                );
-                Err(invalid(setting, must, value))
-            }
-            value => Ok(value),
-        }
-    };
-    let places = connections_max.try_into().unwrap_or(u32::MAX);
-    let connections = count("limits.connections_max", written.connections_max, places)?;
+    let connections = count(&setting!(limits.connections_max))?;
     let admission = AdmissionConfig {
         publish_bytes_max: publish_bytes(
-            "limits.publish_bytes_max",
-            written.publish_bytes_max,
+            setting!(limits.publish_bytes_max),
             default.publish_bytes_max,
         )?,
         connection_bytes_max: publish_bytes(
-            "limits.connection_bytes_max",
-            written.connection_bytes_max,
+            setting!(limits.connection_bytes_max),
             default.connection_bytes_max,
         )?,
         reserved_bytes_max: bytes(
-            "limits.reserved_bytes_max",
-            written.reserved_bytes_max,
+            setting!(limits.reserved_bytes_max),
             default.reserved_bytes_max,
             request,
             "the largest request",
         )?,
-        body_bytes_max: written.body_bytes_max.unwrap_or(default.body_bytes_max),
+        body_bytes_max: limits.body_bytes_max.unwrap_or(default.body_bytes_max),
         memory_bytes_max,
-        disk_free_bytes_min: written
+        disk_free_bytes_min: limits
             .disk_free_bytes_min
             .unwrap_or(default.disk_free_bytes_min),
-        disk_free_percent_min: percent(
-            written.disk_free_percent_min,
-            default.disk_free_percent_min,
-        )?,
-        apply_lag_entries_max: u64::from(count(
-            "limits.apply_lag_entries_max",
-            written.apply_lag_entries_max,
-            u32::try_from(default.apply_lag_entries_max).unwrap_or(u32::MAX),
-        )?),
+        disk_free_percent_min: setting!(limits.disk_free_percent_min)
+            .within(0..=90)?
+            .unwrap_or(default.disk_free_percent_min),
+        apply_lag_entries_max: count(&setting!(limits.apply_lag_entries_max))?
+            .map_or(default.apply_lag_entries_max, u64::from),
         publish_streams_max: streams(
-            "limits.publish_streams_max",
-            written.publish_streams_max,
+            setting!(limits.publish_streams_max),
             default.publish_streams_max,
         )?,
-        consumers_max: streams(
-            "limits.consumers_max",
-            written.consumers_max,
-            default.consumers_max,
-        )?,
-        backlog_bytes_per_second: match written.backlog_bytes_per_second {
-            Some(rate) if rate < limits::BACKLOG_RATE_MIN => {
-                let must = format!("at least {}", limits::BACKLOG_RATE_MIN);
-                return Err(invalid("limits.backlog_bytes_per_second", must, rate));
-            }
-            rate => rate,
-        },
-        long_polls_max: count(
-            "limits.long_polls_max",
-            written.long_polls_max,
-            default.long_polls_max,
-        )?,
+        consumers_max: streams(setting!(limits.consumers_max), default.consumers_max)?,
+        backlog_bytes_per_second: setting!(limits.backlog_bytes_per_second)
+            .at_least(limits::BACKLOG_RATE_MIN)?,
+        long_polls_max: count(&setting!(limits.long_polls_max))?.unwrap_or(default.long_polls_max),
     };
     Ok(OverloadLimits {
-        connections_max: connections as usize,
+        connections_max: connections.map_or(limits::CONNECTIONS_DEFAULT, |max| max as usize),
         admission,
     })
-}
-
-fn memory(value: Option<u64>, default: u64) -> Result<u64, ConfigError> {
-    match value {
-        Some(value) if value < limits::MEMORY_BYTES_MIN => {
-            let must = format!("at least {}", limits::MEMORY_BYTES_MIN);
-            Err(invalid("limits.memory_bytes_max", must, value))
-        }
-        value => Ok(value.unwrap_or(default)),
-    }
-}
-
-fn percent(value: Option<u8>, default: u8) -> Result<u8, ConfigError> {
-    match value {
-        Some(value) if value > 90 => Err(invalid("limits.disk_free_percent_min", "0..90", value)),
-        value => Ok(value.unwrap_or(default)),
-    }
 }
 
 #[cfg(test)]

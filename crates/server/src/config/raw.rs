@@ -175,30 +175,6 @@ pub struct RawLimits {
     pub backlog_bytes_per_second: Option<u64>,
 }
 
-impl RawLimits {
-    fn or(self, other: Self) -> Self {
-        Self {
-            body_bytes_max: self.body_bytes_max.or(other.body_bytes_max),
-            batch_messages_max: self.batch_messages_max.or(other.batch_messages_max),
-            batch_bytes_max: self.batch_bytes_max.or(other.batch_bytes_max),
-            publish_bytes_max: self.publish_bytes_max.or(other.publish_bytes_max),
-            connection_bytes_max: self.connection_bytes_max.or(other.connection_bytes_max),
-            reserved_bytes_max: self.reserved_bytes_max.or(other.reserved_bytes_max),
-            memory_bytes_max: self.memory_bytes_max.or(other.memory_bytes_max),
-            disk_free_bytes_min: self.disk_free_bytes_min.or(other.disk_free_bytes_min),
-            disk_free_percent_min: self.disk_free_percent_min.or(other.disk_free_percent_min),
-            apply_lag_entries_max: self.apply_lag_entries_max.or(other.apply_lag_entries_max),
-            connections_max: self.connections_max.or(other.connections_max),
-            publish_streams_max: self.publish_streams_max.or(other.publish_streams_max),
-            consumers_max: self.consumers_max.or(other.consumers_max),
-            long_polls_max: self.long_polls_max.or(other.long_polls_max),
-            backlog_bytes_per_second: self
-                .backlog_bytes_per_second
-                .or(other.backlog_bytes_per_second),
-        }
-    }
-}
-
 impl RawConfig {
     /// Reads a TOML file; a key that is not known is an error.
     pub fn read(path: &Path) -> Result<Self, ConfigError> {
@@ -216,47 +192,38 @@ impl RawConfig {
         toml::from_str(text).map_err(|error| super::mistake::in_settings(text, &error))
     }
 
-    /// This, and where it says nothing, what `other` says.
+    /// Merges the flags in `self` with a file. Flags win; settings that have no flag come from the file alone.
     #[must_use]
-    pub fn or(self, other: Self) -> Self {
+    pub fn over_file(self, file: Self) -> Self {
         Self {
-            node_id: self.node_id.or(other.node_id),
-            listen: self.listen.or(other.listen),
-            peer_listen: self.peer_listen.or(other.peer_listen),
-            data_dir: self.data_dir.or(other.data_dir),
-            reflection: self.reflection.or(other.reflection),
-            bootstrap: self.bootstrap.or(other.bootstrap),
-            cluster_id: self.cluster_id.or(other.cluster_id),
-            join: self.join.or(other.join),
-            learner: self.learner.or(other.learner),
-            catch_up: self.catch_up.or(other.catch_up),
-            trust_disk: self.trust_disk.or(other.trust_disk),
-            accept_loss: self.accept_loss.or(other.accept_loss),
-            advertise: self.advertise.or(other.advertise),
-            peer_advertise: self.peer_advertise.or(other.peer_advertise),
-            election_timeout_ms: self.election_timeout_ms.or(other.election_timeout_ms),
-            tls: self.tls.or(other.tls),
-            users: self.users.or(other.users),
-            storage: RawStorage {
-                dead_bytes_max: self.storage.dead_bytes_max.or(other.storage.dead_bytes_max),
-            },
-            snapshots: self.snapshots.or(other.snapshots),
-            limits: self.limits.or(other.limits),
-            stop: RawStop {
-                timeout_ms: self.stop.timeout_ms.or(other.stop.timeout_ms),
-            },
+            node_id: self.node_id.or(file.node_id),
+            listen: self.listen.or(file.listen),
+            peer_listen: self.peer_listen.or(file.peer_listen),
+            data_dir: self.data_dir.or(file.data_dir),
+            reflection: self.reflection.or(file.reflection),
+            bootstrap: self.bootstrap.or(file.bootstrap),
+            cluster_id: self.cluster_id.or(file.cluster_id),
+            join: self.join.or(file.join),
+            learner: self.learner.or(file.learner),
+            catch_up: self.catch_up.or(file.catch_up),
+            trust_disk: self.trust_disk.or(file.trust_disk),
+            accept_loss: self.accept_loss.or(file.accept_loss),
+            advertise: self.advertise.or(file.advertise),
+            peer_advertise: self.peer_advertise.or(file.peer_advertise),
+            election_timeout_ms: self.election_timeout_ms.or(file.election_timeout_ms),
+            tls: self.tls.or(file.tls),
             log: RawLog {
-                format: self.log.format.or(other.log.format),
-                filter: self.log.filter.or(other.log.filter),
+                format: self.log.format.or(file.log.format),
+                filter: self.log.filter.or(file.log.filter),
             },
             console: RawConsole {
-                listen: self.console.listen.or(other.console.listen),
+                listen: self.console.listen.or(file.console.listen),
             },
             metrics: RawMetrics {
-                listen: self.metrics.listen.or(other.metrics.listen),
-                queues_max: self.metrics.queues_max.or(other.metrics.queues_max),
+                listen: self.metrics.listen.or(file.metrics.listen),
+                ..file.metrics
             },
-            tracing: self.tracing.or(other.tracing),
+            ..file
         }
     }
 }

@@ -3,8 +3,11 @@
 use serde::Deserialize;
 
 use super::ConfigError;
+use super::setting::{Setting, setting};
 
 const MIB: u64 = 1 << 20;
+const GIB: u64 = 1 << 30;
+const TIB: u64 = 1 << 40;
 
 /// As written.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -23,19 +26,6 @@ pub struct RawSnapshots {
     pub hold_bytes_max: Option<u64>,
 }
 
-impl RawSnapshots {
-    /// This, and where it says nothing, what `other` says.
-    #[must_use]
-    pub fn or(self, other: Self) -> Self {
-        Self {
-            every_bytes: self.every_bytes.or(other.every_bytes),
-            log_bytes_kept: self.log_bytes_kept.or(other.log_bytes_kept),
-            fetch_bytes_per_second: self.fetch_bytes_per_second.or(other.fetch_bytes_per_second),
-            hold_bytes_max: self.hold_bytes_max.or(other.hold_bytes_max),
-        }
-    }
-}
-
 /// As validated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Snapshots {
@@ -50,48 +40,17 @@ pub struct Snapshots {
 }
 
 impl Snapshots {
-    pub(super) fn validate(written: &RawSnapshots) -> Result<Self, ConfigError> {
-        let tib = MIB << 20;
-        let checked = |setting, given: Option<u64>, default: u64, min: u64, max: u64| {
-            let value = given.unwrap_or(default);
-            if (min..=max).contains(&value) {
-                return Ok(value);
-            }
-            Err(ConfigError::Invalid {
-                setting,
-                must: format!("{min} to {max} bytes"),
-                found: value.to_string(),
-            })
+    pub(super) fn validate(snapshots: &RawSnapshots) -> Result<Self, ConfigError> {
+        let bytes = |setting: Setting<u64>, min: u64| {
+            let what = format!("{min} to {TIB} bytes");
+            setting.must_be(&what, |value| (min..=TIB).contains(&value))
         };
         Ok(Self {
-            every_bytes: checked(
-                "snapshots.every_bytes",
-                written.every_bytes,
-                1 << 30,
-                MIB,
-                tib,
-            )?,
-            log_bytes_kept: checked(
-                "snapshots.log_bytes_kept",
-                written.log_bytes_kept,
-                1 << 30,
-                MIB,
-                tib,
-            )?,
-            fetch_bytes_per_second: checked(
-                "snapshots.fetch_bytes_per_second",
-                written.fetch_bytes_per_second,
-                128 * MIB,
-                64 << 10,
-                tib,
-            )?,
-            hold_bytes_max: checked(
-                "snapshots.hold_bytes_max",
-                written.hold_bytes_max,
-                8 << 30,
-                64 * MIB,
-                tib,
-            )?,
+            every_bytes: bytes(setting!(snapshots.every_bytes), MIB)?.unwrap_or(GIB),
+            log_bytes_kept: bytes(setting!(snapshots.log_bytes_kept), MIB)?.unwrap_or(GIB),
+            fetch_bytes_per_second: bytes(setting!(snapshots.fetch_bytes_per_second), 64 << 10)?
+                .unwrap_or(128 * MIB),
+            hold_bytes_max: bytes(setting!(snapshots.hold_bytes_max), 64 * MIB)?.unwrap_or(8 * GIB),
         })
     }
 }

@@ -16,12 +16,6 @@ pub struct RawTracing {
 }
 
 impl RawTracing {
-    pub(super) fn or(self, other: Self) -> Self {
-        Self {
-            otlp_endpoint: self.otlp_endpoint.or(other.otlp_endpoint),
-        }
-    }
-
     /// The collector, if any.
     pub(super) fn validate(self) -> Result<Option<String>, ConfigError> {
         const SETTING: &str = "tracing.otlp_endpoint";

@@ -28,14 +28,6 @@ pub struct UsersConfig {
 }
 
 impl RawUsers {
-    pub(super) fn or(self, other: Self) -> Self {
-        Self {
-            first_admin_token_sha256: (self.first_admin_token_sha256)
-                .or(other.first_admin_token_sha256),
-            admin_socket: self.admin_socket.or(other.admin_socket),
-        }
-    }
-
     pub(super) fn validate(self) -> Result<UsersConfig, ConfigError> {
         let first_admin = self.first_admin_token_sha256.map(|text| {
             let must = "the token's id and its SHA-256 in hexadecimal, as `ID:HEX`";

@@ -11,6 +11,7 @@ use ticketrail_raft::{ELECTION_TIMEOUT_DEFAULT, PeerAddress};
 use super::join_mode::{JoinMode, cluster_id};
 use super::overload::{OverloadLimits, overload_limits};
 use super::raw::{RawConfig, RawLimits, RawLog, RawMetrics};
+use super::setting::setting;
 use super::snapshots::Snapshots;
 use super::tls::TlsConfig;
 use super::users::UsersConfig;
@@ -215,6 +216,7 @@ impl RawConfig {
         let address = self.reached_at(node, &listen, &peer_listen, &join_mode)?;
         let messages = message_limits(&self.limits)?;
         let request = limits::request_bytes_max(messages.batch_bytes_max, messages.body_bytes_max);
+        let storage = self.storage;
         Ok(ServerConfig {
             node,
             listen,
@@ -239,7 +241,9 @@ impl RawConfig {
             users: self.users.validate()?,
             limits: messages,
             overload: overload_limits(&self.limits, request)?,
-            dead_bytes_max: dead_bytes_max(self.storage.dead_bytes_max)?,
+            dead_bytes_max: setting!(storage.dead_bytes_max)
+                .at_least(limits::DEAD_BYTES_LEAST)?
+                .unwrap_or(limits::DEAD_BYTES_DEFAULT),
             snapshots: Snapshots::validate(&self.snapshots)?,
             stop_timeout: milliseconds(
                 "stop.timeout_ms",
@@ -270,17 +274,6 @@ pub(crate) fn is_reachable(address: &str) -> bool {
     !["0.0.0.0", "[::]", "*"].contains(&host) && port != "0"
 }
 
-fn dead_bytes_max(written: Option<u64>) -> Result<u64, ConfigError> {
-    match written {
-        None => Ok(limits::DEAD_BYTES_DEFAULT),
-        Some(bytes) if bytes >= limits::DEAD_BYTES_LEAST => Ok(bytes),
-        Some(bytes) => {
-            let must = format!("at least {}", limits::DEAD_BYTES_LEAST);
-            Err(invalid("storage.dead_bytes_max", must, bytes))
-        }
-    }
-}
-
 fn log(written: RawLog) -> Result<LogConfig, ConfigError> {
     let format = match written.format.as_deref() {
         None | Some("text") => LogFormat::Text,
@@ -297,47 +290,26 @@ fn console_listen(written: Option<String>) -> Result<Option<String>, ConfigError
         .transpose()
 }
 
-fn metrics(written: RawMetrics) -> Result<MetricsConfig, ConfigError> {
-    let listen = written.listen.map(|text| address("metrics.listen", text));
-    let queues_max = written.queues_max.unwrap_or(limits::METRICS_QUEUES_DEFAULT);
-    if queues_max > limits::METRICS_QUEUES_HARD {
-        let must = format!("0..{}", limits::METRICS_QUEUES_HARD);
-        return Err(invalid("metrics.queues_max", must, queues_max));
-    }
+fn metrics(metrics: RawMetrics) -> Result<MetricsConfig, ConfigError> {
+    let queues_max = setting!(metrics.queues_max).within(0..=limits::METRICS_QUEUES_HARD)?;
+    let listen = metrics.listen.map(|text| address("metrics.listen", text));
     Ok(MetricsConfig {
         listen: listen.transpose()?,
-        queues_max,
+        queues_max: queues_max.unwrap_or(limits::METRICS_QUEUES_DEFAULT),
     })
 }
 
-fn message_limits(written: &RawLimits) -> Result<MessageLimits, ConfigError> {
+fn message_limits(limits: &RawLimits) -> Result<MessageLimits, ConfigError> {
     let default = MessageLimits::default();
-    let within = |setting, value: Option<usize>, default, min, hard| match value {
-        None => Ok(default),
-        Some(value) if (min..=hard).contains(&value) => Ok(value),
-        Some(value) => Err(invalid(setting, format!("{min}..{hard}"), value)),
-    };
-    let body_bytes_max = within(
-        "limits.body_bytes_max",
-        written.body_bytes_max,
-        default.body_bytes_max,
-        1,
-        limits::BODY_BYTES_HARD,
-    )?;
-    let batch_messages_max = within(
-        "limits.batch_messages_max",
-        written.batch_messages_max,
-        default.batch_messages_max,
-        limits::BATCH_MESSAGES_MIN,
-        limits::BATCH_MESSAGES_HARD,
-    )?;
-    let batch_bytes_max = within(
-        "limits.batch_bytes_max",
-        written.batch_bytes_max,
-        default.batch_bytes_max.max(body_bytes_max),
-        limits::BATCH_BYTES_MIN,
-        limits::BATCH_BYTES_HARD,
-    )?;
+    let body_bytes_max = setting!(limits.body_bytes_max)
+        .within(1..=limits::BODY_BYTES_HARD)?
+        .unwrap_or(default.body_bytes_max);
+    let batch_messages_max = setting!(limits.batch_messages_max)
+        .within(limits::BATCH_MESSAGES_MIN..=limits::BATCH_MESSAGES_HARD)?
+        .unwrap_or(default.batch_messages_max);
+    let batch_bytes_max = setting!(limits.batch_bytes_max)
+        .within(limits::BATCH_BYTES_MIN..=limits::BATCH_BYTES_HARD)?
+        .unwrap_or(default.batch_bytes_max.max(body_bytes_max));
     if batch_bytes_max < body_bytes_max {
         let must = format!("at least `limits.body_bytes_max`, {body_bytes_max}");
         return Err(invalid("limits.batch_bytes_max", must, batch_bytes_max));
@@ -421,7 +393,7 @@ mod tests {
             listen: Some("x:1".to_owned()),
             ..RawConfig::default()
         };
-        let config = flags.or(parse(FULL)).validate().unwrap();
+        let config = flags.over_file(parse(FULL)).validate().unwrap();
         assert_eq!((config.listen.as_str(), config.node), ("x:1", NodeId(2)));
     }
 

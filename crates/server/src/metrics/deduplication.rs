@@ -31,16 +31,12 @@ impl DeduplicationIds {
 
     pub(super) fn write(&self, text: &mut Text) {
         text.one(&n::DEDUPLICATION_IDS, self.all);
-        text.begin(&n::DEDUPLICATION_IDS_MAX);
-        for (scope, max) in [
+        let scopes = [
             ("cluster", DEDUPLICATION_IDS_MAX),
             ("namespace", NAMESPACE_DEDUPLICATION_IDS_MAX),
-        ] {
-            text.sample(&n::DEDUPLICATION_IDS_MAX, &[scope], max);
-        }
-        text.begin(&n::NAMESPACE_DEDUPLICATION_IDS);
-        for (namespace, ids) in &self.largest {
-            text.sample(&n::NAMESPACE_DEDUPLICATION_IDS, &[namespace], ids);
-        }
+        ];
+        text.each(&n::DEDUPLICATION_IDS_MAX, scopes);
+        let largest = self.largest.iter().cloned();
+        text.each(&n::NAMESPACE_DEDUPLICATION_IDS, largest);
     }
 }

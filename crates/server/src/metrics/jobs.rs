@@ -29,14 +29,12 @@ impl Jobs {
     }
 
     pub(super) fn write(&self, text: &mut Text) {
-        text.begin(&n::DEAD_LETTER_JOBS);
-        for (state, count) in [
+        let states = [
             ("running", self.running),
             ("waiting", self.waiting),
             ("paused", self.paused),
-        ] {
-            text.sample(&n::DEAD_LETTER_JOBS, &[state], count);
-        }
+        ];
+        text.each(&n::DEAD_LETTER_JOBS, states);
     }
 }
 

@@ -50,10 +50,7 @@ pub(super) fn write(sources: &MetricSources, machine: &Machine, text: &mut Text)
 fn health_of(health: &Health, text: &mut Text) {
     text.one(&n::SERVING, u8::from(health.serving));
     text.one(&n::READY, u8::from(health.unwell.is_none()));
-    text.begin(&n::UNWELL);
-    if let Some(why) = &health.unwell {
-        text.sample(&n::UNWELL, &[why.word()], 1);
-    }
+    text.each(&n::UNWELL, health.unwell.iter().map(|why| (why.word(), 1)));
 }
 
 fn raft(status: &Status, text: &mut Text) {
@@ -89,10 +86,8 @@ fn peers(sources: &MetricSources, status: &Status, text: &mut Text) {
         let members = status.members.iter();
         members.filter(|(id, _)| **id != status.node_id)
     };
-    text.begin(&n::WENT_ON_WITHOUT);
-    for id in &status.went_on_without {
-        text.sample(&n::WENT_ON_WITHOUT, &[&id.0.to_string()], 1);
-    }
+    let absent = status.went_on_without.iter().map(|id| (id.0, 1));
+    text.each(&n::WENT_ON_WITHOUT, absent);
     text.begin(&n::PEER_LAG);
     for (id, member) in others().filter(|_| is_leader) {
         let lag = last.saturating_sub(member.matched_index.unwrap_or_default());
@@ -136,14 +131,10 @@ fn bounds(admission: &Admission, text: &mut Text) {
         let all = Bound::ALL.iter();
         all.filter_map(|bound| Some((*bound, admission.level(*bound)?)))
     };
-    text.begin(&n::BOUND_USED);
-    for (bound, level) in levels() {
-        text.sample(&n::BOUND_USED, &[bound.word()], level.used);
-    }
-    text.begin(&n::BOUND_MAX);
-    for (bound, level) in levels() {
-        text.sample(&n::BOUND_MAX, &[bound.word()], level.max);
-    }
+    let used = levels().map(|(bound, level)| (bound.word(), level.used));
+    text.each(&n::BOUND_USED, used);
+    let max = levels().map(|(bound, level)| (bound.word(), level.max));
+    text.each(&n::BOUND_MAX, max);
     text.begin(&n::BOUND_REFUSALS);
     for bound in Bound::ALL {
         let count = admission.refusals().of(*bound);
@@ -174,19 +165,14 @@ fn clients(sources: &MetricSources, text: &mut Text) {
             text.sample(&n::CALLS, &[method, &code], count);
         }
     }
-    text.begin(&n::CALLS_IN_FLIGHT);
-    for (method, open, _) in calls.methods() {
-        text.sample(&n::CALLS_IN_FLIGHT, &[method], open);
-    }
+    let open = calls.methods().map(|(method, open, _)| (method, open));
+    text.each(&n::CALLS_IN_FLIGHT, open);
     // Write all reasons from the start: a first refusal must be seen as a rise from 0.
     text.begin(&n::REFUSALS);
     for (reason, count) in calls.refusals() {
         text.sample(&n::REFUSALS, &[reason.as_str()], count);
     }
-    text.begin(&n::TRANSACTIONS);
-    for (result, count) in calls.transactions.each() {
-        text.sample(&n::TRANSACTIONS, &[result], count);
-    }
+    text.each(&n::TRANSACTIONS, calls.transactions.each());
     let full = calls.full_queues.each();
     text.begin(&n::FULL_QUEUE_REFUSALS);
     for ((namespace, queue), count) in &full {
@@ -203,26 +189,18 @@ fn clients(sources: &MetricSources, text: &mut Text) {
         ("peers", sources.peers.counts()),
         ("metrics", sources.scrapers.counts()),
     ];
-    text.begin(&n::CONNECTIONS);
-    for (listener, (open, ..)) in listeners {
-        text.sample(&n::CONNECTIONS, &[listener], open);
-    }
-    text.begin(&n::CONNECTIONS_ACCEPTED);
-    for (listener, (_, accepted, _)) in listeners {
-        text.sample(&n::CONNECTIONS_ACCEPTED, &[listener], accepted);
-    }
-    text.begin(&n::CONNECTIONS_REFUSED);
-    for (listener, (.., refused)) in listeners {
-        text.sample(&n::CONNECTIONS_REFUSED, &[listener], refused);
-    }
+    let open = listeners.map(|(listener, (open, ..))| (listener, open));
+    text.each(&n::CONNECTIONS, open);
+    let accepted = listeners.map(|(listener, (_, accepted, _))| (listener, accepted));
+    text.each(&n::CONNECTIONS_ACCEPTED, accepted);
+    let refused = listeners.map(|(listener, (.., refused))| (listener, refused));
+    text.each(&n::CONNECTIONS_REFUSED, refused);
 }
 
 fn disk(data: Option<&DataFolder>, text: &mut Text) {
     let folders = data.map_or(&[][..], |data| &data.folders);
-    text.begin(&n::DISK_USED);
-    for folder in folders {
-        text.sample(&n::DISK_USED, &[&folder.name], folder.used_bytes);
-    }
+    let used = folders.iter().map(|one| (&one.name, one.used_bytes));
+    text.each(&n::DISK_USED, used);
     text.begin(&n::DISK_NEWEST_AGE);
     for folder in folders {
         if let Some(age) = folder.newest_age {

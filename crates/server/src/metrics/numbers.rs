@@ -4,6 +4,7 @@ use ticketrail_broker::WorkerCounts;
 use ticketrail_core::row::Counters;
 use ticketrail_core::view::QueueView;
 
+use super::names::Metric;
 use super::streams::{Kept, Lag};
 use super::workers;
 
@@ -163,6 +164,20 @@ impl MonotonicSum {
 pub(super) fn seconds_since(at: Option<u64>, now_ms: u64) -> f64 {
     at.map_or(0, |at| now_ms.saturating_sub(at)) as f64 / 1e3
 }
+
+/// Metrics, each with the function that reads its value at a time of day in milliseconds. Without a value there is no sample.
+pub(super) type Readings = &'static [(&'static Metric, fn(&Numbers, u64) -> Option<f64>)];
+
+/// Makes [`Readings`] from rows of `METRIC: number`. A `?` in a number leaves the sample out.
+macro_rules! readings {
+    (|$numbers:ident, $now_ms:ident| $($metric:ident: $value:expr,)*) => {
+        &[$((&$crate::metrics::names::$metric, |$numbers, $now_ms| {
+            let _ = $now_ms;
+            Some($value as f64)
+        }),)*]
+    };
+}
+pub(super) use readings;
 
 #[cfg(test)]
 mod tests {

@@ -10,8 +10,7 @@ use ticketrail_gateway::metrics::OTHERS;
 
 use super::deduplication::DeduplicationIds;
 use super::jobs::Jobs;
-use super::names::{self, Metric};
-use super::numbers::{Numbers, seconds_since};
+use super::numbers::{Numbers, Readings, readings, seconds_since};
 use super::streams::Lag;
 use crate::limits;
 
@@ -161,71 +160,43 @@ impl Queues {
     }
 }
 
-/// Reads one value of a queue, at a time of day in milliseconds.
-type Value = fn(&Numbers, u64) -> f64;
-
 /// The metrics that each work queue has.
-pub(super) const OF_EACH: &[(&Metric, Value)] = &[
-    (&names::QUEUE_READY, |n, _| n.ready as f64),
-    (&names::QUEUE_IN_FLIGHT, |n, _| n.in_flight as f64),
-    (&names::QUEUE_DELAYED, |n, _| n.delayed as f64),
-    (&names::QUEUE_PARKED, |n, _| n.parked as f64),
-    (&names::QUEUE_WAITING_DEAD_LETTERS, |n, _| {
-        n.waiting_dead_letters as f64
-    }),
-    (&names::QUEUE_BYTES, |n, _| n.bytes as f64),
-    (&names::QUEUE_OLDEST_READY_AGE, |n, now_ms| {
-        seconds_since(n.oldest_ready, now_ms)
-    }),
-    (&names::QUEUE_CONSUMERS, |n, _| n.consumers as f64),
-    (&names::QUEUE_FAILING, |n, _| n.failing as f64),
-    (&names::QUEUE_OLDEST_LEASE_AGE, |n, _| {
-        n.oldest_lease_age as f64 / 1e3
-    }),
-    (&names::QUEUE_PAUSED, |n, _| n.paused as f64),
-    (&names::QUEUE_PUBLISHED, |n, _| n.counters.published as f64),
-    (&names::QUEUE_PUBLISHED_BYTES, |n, _| {
-        n.counters.published_bytes as f64
-    }),
-    (&names::QUEUE_DELIVERED, |n, _| n.counters.granted as f64),
-    (&names::QUEUE_REDELIVERED, |n, _| {
-        n.counters.redelivered as f64
-    }),
-    (&names::QUEUE_ACKNOWLEDGED, |n, _| {
-        n.counters.acknowledged as f64
-    }),
-    (&names::QUEUE_LEASES_EXPIRED, |n, _| {
-        n.counters.leases_expired as f64
-    }),
-    (&names::QUEUE_DEAD_LETTERED_IN, |n, _| {
-        n.counters.dead_lettered_in as f64
-    }),
-    (&names::QUEUE_REDRIVEN_IN, |n, _| {
-        n.counters.redriven_in as f64
-    }),
-    (&names::QUEUE_DEAD_LETTERED_OUT, |n, _| {
-        n.counters.dead_lettered_out as f64
-    }),
-    (&names::QUEUE_EXPIRED, |n, _| n.counters.expired as f64),
-    (&names::QUEUE_DROPPED, |n, _| n.counters.dropped as f64),
-    (&names::QUEUE_PURGED, |n, _| n.counters.purged as f64),
-    (&names::QUEUE_MOVED, |n, _| n.counters.moved as f64),
-    (&names::QUEUE_KEYS, |n, _| n.keys as f64),
-    (&names::QUEUE_WAITING_FOR_KEY, |n, _| {
-        n.waiting_for_key as f64
-    }),
-    (&names::QUEUE_HELD_KEYS, |n, _| n.held_keys as f64),
-    (&names::QUEUE_DEDUPLICATION_IDS, |n, _| {
-        n.deduplication_ids as f64
-    }),
-    (&names::QUEUE_DEDUPLICATED, |n, _| {
-        n.counters.deduplicated as f64
-    }),
-];
+pub(super) const OF_EACH: Readings = readings! { |queue, now_ms|
+    QUEUE_READY: queue.ready,
+    QUEUE_IN_FLIGHT: queue.in_flight,
+    QUEUE_DELAYED: queue.delayed,
+    QUEUE_PARKED: queue.parked,
+    QUEUE_WAITING_DEAD_LETTERS: queue.waiting_dead_letters,
+    QUEUE_BYTES: queue.bytes,
+    QUEUE_OLDEST_READY_AGE: seconds_since(queue.oldest_ready, now_ms),
+    QUEUE_CONSUMERS: queue.consumers,
+    QUEUE_FAILING: queue.failing,
+    QUEUE_OLDEST_LEASE_AGE: queue.oldest_lease_age as f64 / 1e3,
+    QUEUE_PAUSED: queue.paused,
+    QUEUE_PUBLISHED: queue.counters.published,
+    QUEUE_PUBLISHED_BYTES: queue.counters.published_bytes,
+    QUEUE_DELIVERED: queue.counters.granted,
+    QUEUE_REDELIVERED: queue.counters.redelivered,
+    QUEUE_ACKNOWLEDGED: queue.counters.acknowledged,
+    QUEUE_LEASES_EXPIRED: queue.counters.leases_expired,
+    QUEUE_DEAD_LETTERED_IN: queue.counters.dead_lettered_in,
+    QUEUE_REDRIVEN_IN: queue.counters.redriven_in,
+    QUEUE_DEAD_LETTERED_OUT: queue.counters.dead_lettered_out,
+    QUEUE_EXPIRED: queue.counters.expired,
+    QUEUE_DROPPED: queue.counters.dropped,
+    QUEUE_PURGED: queue.counters.purged,
+    QUEUE_MOVED: queue.counters.moved,
+    QUEUE_KEYS: queue.keys,
+    QUEUE_WAITING_FOR_KEY: queue.waiting_for_key,
+    QUEUE_HELD_KEYS: queue.held_keys,
+    QUEUE_DEDUPLICATION_IDS: queue.deduplication_ids,
+    QUEUE_DEDUPLICATED: queue.counters.deduplicated,
+};
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::metrics::names::{self, Metric};
     use ticketrail_core::command::{
         Bootstrap, CreateGroup, CreateQueue, Publish, PublishRun, SetVersion, Timing,
     };

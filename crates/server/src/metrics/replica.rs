@@ -45,15 +45,13 @@ fn log(figures: &Figures, text: &mut Text) {
 }
 
 fn disk_use(found: DiskUse, text: &mut Text) {
-    text.begin(&n::LOG_FOLDER_BYTES);
-    for (what, bytes) in [
+    let uses = [
         ("log", found.log_bytes),
         ("live_bodies", found.live_bytes),
         ("dead_bodies", found.dead_bytes),
         ("spare", found.spare_bytes),
-    ] {
-        text.sample(&n::LOG_FOLDER_BYTES, &[what], bytes);
-    }
+    ];
+    text.each(&n::LOG_FOLDER_BYTES, uses);
     text.one(&n::BODIES_BYTES_MAX, found.stored_bytes_max);
 }
 

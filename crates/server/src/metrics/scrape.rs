@@ -12,9 +12,9 @@ use tokio::time::timeout;
 
 use super::exchanges::Exchanges;
 use super::node::{self, Machine};
-use super::numbers::{MonotonicSum, Numbers};
+use super::numbers::{MonotonicSum, Readings};
 use super::process::Process;
-use super::queues::{OF_EACH, Queues};
+use super::queues::{OF_EACH, Queues, Series};
 use super::quotas::Quotas;
 use super::streams::{OF_GROUPS, OF_STREAMS};
 use super::targets::Targets;
@@ -96,13 +96,7 @@ impl MetricSources {
         }
         text.one(&n::SCRAPE_HELD_SECONDS, queues.held.as_secs_f64());
         text.one(&n::SCRAPE_SECONDS, start.elapsed().as_secs_f64());
-        for (metric, value) in OF_EACH {
-            text.begin(metric);
-            for (labels, numbers) in queues.work.labelled() {
-                text.sample(metric, &labels[..2], value(numbers, now_ms));
-                send_if_full(&mut text, pieces).await?;
-            }
-        }
+        write_series(&queues.work, OF_EACH, now_ms, &mut text, pieces).await?;
         for (metric, samples) in workers::OF_EACH {
             text.begin(metric);
             for ([namespace, queue, _], numbers) in queues.work.labelled() {
@@ -110,17 +104,8 @@ impl MetricSources {
                 send_if_full(&mut text, pieces).await?;
             }
         }
-        for (series, metrics) in [(&queues.streams, OF_STREAMS), (&queues.groups, OF_GROUPS)] {
-            for (metric, value) in metrics {
-                text.begin(metric);
-                for (labels, numbers) in series.labelled() {
-                    if let Some(value) = value(numbers, now_ms) {
-                        text.sample(metric, &labels[..metric.labels.len()], value);
-                    }
-                    send_if_full(&mut text, pieces).await?;
-                }
-            }
-        }
+        write_series(&queues.streams, OF_STREAMS, now_ms, &mut text, pieces).await?;
+        write_series(&queues.groups, OF_GROUPS, now_ms, &mut text, pieces).await?;
         send(&mut text, pieces).await
     }
 
@@ -150,22 +135,13 @@ impl MetricSources {
 }
 
 fn sums(queues: &Queues, text: &mut Text) {
-    let Numbers {
-        ready,
-        in_flight,
-        delayed,
-        parked,
-        ..
-    } = queues.all;
-    text.begin(&n::MESSAGES);
-    for (state, count) in [
-        ("ready", ready),
-        ("in_flight", in_flight),
-        ("delayed", delayed),
-        ("parked", parked),
-    ] {
-        text.sample(&n::MESSAGES, &[state], count);
-    }
+    let states = [
+        ("ready", queues.all.ready),
+        ("in_flight", queues.all.in_flight),
+        ("delayed", queues.all.delayed),
+        ("parked", queues.all.parked),
+    ];
+    text.each(&n::MESSAGES, states);
     let (work, streams) = (&queues.work, &queues.streams);
     text.one(&n::QUEUES, work.count + streams.count);
     text.one(&n::QUEUES_SHOWN, work.shown.len() + streams.shown.len());
@@ -190,4 +166,23 @@ async fn send(text: &mut Text, pieces: &mpsc::Sender<Bytes>) -> Result<(), Gone>
         Ok(sent) => sent.map_err(|_| Gone),
         Err(_) => Err(Gone),
     }
+}
+
+async fn write_series(
+    series: &Series,
+    metrics: Readings,
+    now_ms: u64,
+    text: &mut Text,
+    pieces: &mpsc::Sender<Bytes>,
+) -> Result<(), Gone> {
+    for (metric, value) in metrics {
+        text.begin(metric);
+        for (labels, numbers) in series.labelled() {
+            if let Some(value) = value(numbers, now_ms) {
+                text.sample(metric, &labels[..metric.labels.len()], value);
+            }
+            send_if_full(text, pieces).await?;
+        }
+    }
+    Ok(())
 }

@@ -2,8 +2,7 @@
 
 use ticketrail_core::view::QueueView;
 
-use super::names::{self as n, Metric};
-use super::numbers::{Numbers, seconds_since};
+use super::numbers::{Readings, readings, seconds_since};
 
 /// What a stream keeps, and may keep.
 #[derive(Clone, Copy, Debug, Default)]
@@ -85,72 +84,45 @@ impl Lag {
     }
 }
 
-/// Reads one value at a time of day in milliseconds. Without one there is no sample.
-type Value = fn(&Numbers, u64) -> Option<f64>;
-
 /// The metrics that each stream has.
-pub(super) const OF_STREAMS: &[(&Metric, Value)] = &[
-    (&n::STREAM_MESSAGES, |s, _| count(s.kept.messages)),
-    (&n::STREAM_DELAYED, |s, _| count(s.delayed)),
-    (&n::STREAM_BYTES, |s, _| count(s.bytes)),
-    (&n::STREAM_OLDEST_AGE, |s, now_ms| {
-        Some(seconds_since(s.kept.oldest, now_ms))
-    }),
-    (&n::STREAM_RETENTION_BYTES, |s, _| count(s.kept.bytes_max?)),
-    (&n::STREAM_RETENTION_SECONDS, |s, _| {
-        Some(s.kept.age_max_ms? as f64 / 1e3)
-    }),
-    (&n::STREAM_GROUPS, |s, _| count(s.kept.groups)),
-    (&n::STREAM_PUBLISHED, |s, _| count(s.counters.published)),
-    (&n::STREAM_PUBLISHED_BYTES, |s, _| {
-        count(s.counters.published_bytes)
-    }),
-    (&n::STREAM_MOVED_IN, |s, _| {
-        count(s.counters.dead_lettered_in + s.counters.redriven_in)
-    }),
-    (&n::STREAM_CUT, |s, _| count(s.counters.cut)),
-    (&n::STREAM_PURGED, |s, _| count(s.counters.purged)),
-    (&n::STREAM_DEDUPLICATION_IDS, |s, _| {
-        count(s.deduplication_ids)
-    }),
-    (&n::STREAM_DEDUPLICATED, |s, _| {
-        count(s.counters.deduplicated)
-    }),
-];
+pub(super) const OF_STREAMS: Readings = readings! { |stream, now_ms|
+    STREAM_MESSAGES: stream.kept.messages,
+    STREAM_DELAYED: stream.delayed,
+    STREAM_BYTES: stream.bytes,
+    STREAM_OLDEST_AGE: seconds_since(stream.kept.oldest, now_ms),
+    STREAM_RETENTION_BYTES: stream.kept.bytes_max?,
+    STREAM_RETENTION_SECONDS: stream.kept.age_max_ms? as f64 / 1e3,
+    STREAM_GROUPS: stream.kept.groups,
+    STREAM_PUBLISHED: stream.counters.published,
+    STREAM_PUBLISHED_BYTES: stream.counters.published_bytes,
+    STREAM_MOVED_IN: stream.counters.dead_lettered_in + stream.counters.redriven_in,
+    STREAM_CUT: stream.counters.cut,
+    STREAM_PURGED: stream.counters.purged,
+    STREAM_DEDUPLICATION_IDS: stream.deduplication_ids,
+    STREAM_DEDUPLICATED: stream.counters.deduplicated,
+};
 
 /// The metrics that each group has.
-pub(super) const OF_GROUPS: &[(&Metric, Value)] = &[
-    (&n::GROUP_LAG, |g, _| count(g.lag.messages)),
-    (&n::GROUP_LAG_SECONDS, |g, now_ms| {
-        Some(seconds_since(g.lag.oldest, now_ms))
-    }),
-    (&n::GROUP_RETENTION_USED, |g, _| Some(g.lag.retention_used)),
-    (&n::GROUP_IN_FLIGHT, |g, _| count(g.in_flight)),
-    (&n::GROUP_DELAYED, |g, _| count(g.delayed)),
-    (&n::GROUP_PARKED, |g, _| count(g.parked)),
-    (&n::GROUP_FAILING, |g, _| count(g.failing)),
-    (&n::GROUP_KEYS, |g, _| count(g.keys)),
-    (&n::GROUP_WAITING_FOR_KEY, |g, _| count(g.waiting_for_key)),
-    (&n::GROUP_HELD_KEYS, |g, _| count(g.held_keys)),
-    (&n::GROUP_PAUSED, |g, _| count(g.paused)),
-    (&n::GROUP_WORKERS, |g, _| {
-        Some((g.workers.streams + g.workers.receivers) as f64)
-    }),
-    (&n::GROUP_DELIVERED, |g, _| count(g.counters.granted)),
-    (&n::GROUP_REDELIVERED, |g, _| count(g.counters.redelivered)),
-    (&n::GROUP_ACKNOWLEDGED, |g, _| {
-        count(g.counters.acknowledged)
-    }),
-    (&n::GROUP_DEAD_LETTERED_OUT, |g, _| {
-        count(g.counters.dead_lettered_out)
-    }),
-    (&n::GROUP_DROPPED, |g, _| count(g.counters.dropped)),
-    (&n::GROUP_EXPIRED, |g, _| count(g.counters.expired)),
-    (&n::GROUP_CUT, |g, _| count(g.counters.cut)),
-    (&n::GROUP_REPLAYED, |g, _| count(g.counters.replayed)),
-    (&n::GROUP_SKIPPED, |g, _| count(g.counters.skipped)),
-];
-
-fn count(number: u64) -> Option<f64> {
-    Some(number as f64)
-}
+pub(super) const OF_GROUPS: Readings = readings! { |group, now_ms|
+    GROUP_LAG: group.lag.messages,
+    GROUP_LAG_SECONDS: seconds_since(group.lag.oldest, now_ms),
+    GROUP_RETENTION_USED: group.lag.retention_used,
+    GROUP_IN_FLIGHT: group.in_flight,
+    GROUP_DELAYED: group.delayed,
+    GROUP_PARKED: group.parked,
+    GROUP_FAILING: group.failing,
+    GROUP_KEYS: group.keys,
+    GROUP_WAITING_FOR_KEY: group.waiting_for_key,
+    GROUP_HELD_KEYS: group.held_keys,
+    GROUP_PAUSED: group.paused,
+    GROUP_WORKERS: group.workers.streams + group.workers.receivers,
+    GROUP_DELIVERED: group.counters.granted,
+    GROUP_REDELIVERED: group.counters.redelivered,
+    GROUP_ACKNOWLEDGED: group.counters.acknowledged,
+    GROUP_DEAD_LETTERED_OUT: group.counters.dead_lettered_out,
+    GROUP_DROPPED: group.counters.dropped,
+    GROUP_EXPIRED: group.counters.expired,
+    GROUP_CUT: group.counters.cut,
+    GROUP_REPLAYED: group.counters.replayed,
+    GROUP_SKIPPED: group.counters.skipped,
+};

@@ -45,6 +45,18 @@ impl Text {
         self.sample(metric, &[], value);
     }
 
+    /// Writes a metric that has one label, with a sample for each value of the label.
+    pub(crate) fn each(
+        &mut self,
+        metric: &Metric,
+        samples: impl IntoIterator<Item = (impl Display, impl Display)>,
+    ) {
+        self.begin(metric);
+        for (label, value) in samples {
+            self.sample(metric, &[&label.to_string()], value);
+        }
+    }
+
     /// A metric without labels, where there is a value.
     pub(crate) fn maybe(&mut self, metric: &Metric, value: Option<impl Display>) {
         if let Some(value) = value {

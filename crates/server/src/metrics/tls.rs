@@ -29,9 +29,7 @@ pub(super) fn write(tls: &NodeTls, handshake_failures: (u64, u64), text: &mut Te
         (&n::PLAIN_CONNECTIONS, plain),
         (&n::TLS_HANDSHAKE_FAILURES, handshake_failures),
     ] {
-        text.begin(metric);
-        text.sample(metric, &["clients"], clients);
-        text.sample(metric, &["nodes"], nodes);
+        text.each(metric, [("clients", clients), ("nodes", nodes)]);
     }
 }
 

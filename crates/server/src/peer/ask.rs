@@ -208,23 +208,20 @@ fn unknown() -> Problem {
 
 fn to_peer(wanted: &MemberChange) -> Change {
     match wanted {
-        MemberChange::Add { node, address } => Change::Add(AddMember {
-            node_id: node.0,
-            client_address: address.client.clone(),
-            peer_address: address.peer.clone(),
-        }),
+        // The leader asks for the disk itself.
+        MemberChange::Add { node, address }
+        | MemberChange::Other(MembersRequest::Add { node, address, .. }) => {
+            Change::Add(AddMember {
+                node_id: node.0,
+                client_address: address.client.clone(),
+                peer_address: address.peer.clone(),
+            })
+        }
         MemberChange::Other(MembersRequest::Promote(node)) => Change::Promote(node.0),
         MemberChange::Other(MembersRequest::Demote(node)) => Change::Demote(node.0),
         MemberChange::Other(MembersRequest::Remove(node)) => Change::Remove(node.0),
         MemberChange::Other(MembersRequest::Transfer(to)) => {
             Change::Transfer(to.map_or(0, |to| to.0))
-        }
-        // The leader asks for the disk itself.
-        MemberChange::Other(MembersRequest::Add { node, address, .. }) => {
-            to_peer(&MemberChange::Add {
-                node: *node,
-                address: address.clone(),
-            })
         }
     }
 }

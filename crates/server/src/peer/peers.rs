@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -101,8 +101,7 @@ impl Peers {
 
     /// The dialer of each other member.
     pub(super) fn dialers(&self) -> Vec<(NodeId, Arc<Dialer>)> {
-        let links = self.0.links.read().unwrap_or_else(PoisonError::into_inner);
-        links
+        self.links()
             .iter()
             .map(|(node, link)| (*node, Arc::clone(&link.dialer)))
             .collect()
@@ -126,25 +125,13 @@ impl Peers {
 
     /// From now on, notifies this broker whenever a peer is heard from.
     pub(crate) fn serve(&self, broker: &Broker) {
-        *self
-            .0
-            .broker
-            .write()
-            .unwrap_or_else(PoisonError::into_inner) = Some(broker.clone());
+        *write(&self.0.broker) = Some(broker.clone());
     }
 
     /// Ends all links.
     pub(crate) fn close(&self) {
-        self.0
-            .links
-            .write()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clear();
-        *self
-            .0
-            .broker
-            .write()
-            .unwrap_or_else(PoisonError::into_inner) = None;
+        write(&self.0.links).clear();
+        *write(&self.0.broker) = None;
     }
 
     /// Who this node is.
@@ -164,14 +151,12 @@ impl Peers {
 
     /// Whether a node is a member, as far as this node knows.
     pub(crate) fn knows(&self, node: NodeId) -> bool {
-        let links = self.0.links.read().unwrap_or_else(PoisonError::into_inner);
-        links.contains_key(&node)
+        self.links().contains_key(&node)
     }
 
     /// All other members, as far as this node knows.
     pub(crate) fn others(&self) -> Vec<NodeId> {
-        let links = self.0.links.read().unwrap_or_else(PoisonError::into_inner);
-        links.keys().copied().collect()
+        self.links().keys().copied().collect()
     }
 
     /// A gRPC client for a peer.
@@ -196,7 +181,7 @@ impl Peers {
     /// # Errors
     /// The first invalid address. The other addresses are still applied.
     pub(crate) fn set_addresses(&self, addresses: &BTreeMap<NodeId, String>) -> Result<(), String> {
-        let mut links = self.0.links.write().unwrap_or_else(PoisonError::into_inner);
+        let mut links = write(&self.0.links);
         links.retain(|node, link| addresses.get(node) == Some(&link.dialer.address));
         let mut result = Ok(());
         for (node, address) in addresses {
@@ -296,13 +281,12 @@ impl Peers {
         self.link(node)
     }
 
+    fn links(&self) -> RwLockReadGuard<'_, BTreeMap<NodeId, Arc<PeerLink>>> {
+        self.0.links.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn link(&self, node: NodeId) -> Option<Arc<PeerLink>> {
-        self.0
-            .links
-            .read()
-            .unwrap_or_else(PoisonError::into_inner)
-            .get(&node)
-            .cloned()
+        self.links().get(&node).cloned()
     }
 
     /// An answer counts only when it is of the node that was asked.
@@ -428,39 +412,20 @@ async fn unary(
         return Err(TransportError::Unreachable { target, reason });
     }
     let mut client = link.client.clone();
+    macro_rules! call {
+        ($method:ident, $request:ident, $kind:ident) => {
+            (client.$method($request).await).map(|answer| PeerResponse::$kind(answer.into_inner()))
+        };
+    }
     let answer = match request {
-        PeerRequest::Vote(request) => client
-            .vote(request)
-            .await
-            .map(|answer| PeerResponse::Vote(answer.into_inner())),
-        PeerRequest::PreVote(request) => client
-            .pre_vote(request)
-            .await
-            .map(|answer| PeerResponse::PreVote(answer.into_inner())),
-        PeerRequest::TransferLeader(request) => client
-            .transfer_leader(request)
-            .await
-            .map(|answer| PeerResponse::TransferLeader(answer.into_inner())),
-        PeerRequest::ReadIndex(request) => client
-            .read_index(request)
-            .await
-            .map(|answer| PeerResponse::ReadIndex(answer.into_inner())),
-        PeerRequest::OfferSnapshot(request) => client
-            .offer_snapshot(request)
-            .await
-            .map(|answer| PeerResponse::OfferSnapshot(answer.into_inner())),
-        PeerRequest::OpenSnapshot(request) => client
-            .open_snapshot(request)
-            .await
-            .map(|answer| PeerResponse::OpenSnapshot(answer.into_inner())),
-        PeerRequest::ReadSnapshot(request) => client
-            .read_snapshot(request)
-            .await
-            .map(|answer| PeerResponse::ReadSnapshot(answer.into_inner())),
-        PeerRequest::CloseSnapshot(request) => client
-            .close_snapshot(request)
-            .await
-            .map(|answer| PeerResponse::CloseSnapshot(answer.into_inner())),
+        PeerRequest::Vote(request) => call!(vote, request, Vote),
+        PeerRequest::PreVote(request) => call!(pre_vote, request, PreVote),
+        PeerRequest::TransferLeader(request) => call!(transfer_leader, request, TransferLeader),
+        PeerRequest::ReadIndex(request) => call!(read_index, request, ReadIndex),
+        PeerRequest::OfferSnapshot(request) => call!(offer_snapshot, request, OfferSnapshot),
+        PeerRequest::OpenSnapshot(request) => call!(open_snapshot, request, OpenSnapshot),
+        PeerRequest::ReadSnapshot(request) => call!(read_snapshot, request, ReadSnapshot),
+        PeerRequest::CloseSnapshot(request) => call!(close_snapshot, request, CloseSnapshot),
         PeerRequest::AppendEntries(_) => {
             let reason = "entries go through their pipeline".to_owned();
             return Err(TransportError::Refused { target, reason });
@@ -537,6 +502,10 @@ impl Link for Peers {
         }
         .boxed()
     }
+}
+
+fn write<T>(lock: &RwLock<T>) -> RwLockWriteGuard<'_, T> {
+    lock.write().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -217,7 +217,9 @@ fn with_its_cause(error: RunError) -> RunError {
     }
 }
 
-fn wall_ms() -> u64 {
+/// This machine's time of day, in milliseconds since 1970.
+#[must_use]
+pub fn wall_ms() -> u64 {
     let since = SystemTime::now()
         .duration_since(UNIX_EPOCH)
         .unwrap_or_default();

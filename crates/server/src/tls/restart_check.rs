@@ -79,7 +79,7 @@ impl RestartCheck {
                 .transpose()
                 .map_err(ConfigError::Tls);
         };
-        let config = flags.clone().or(RawConfig::read(path)?).validate()?;
+        let config = flags.clone().over_file(RawConfig::read(path)?).validate()?;
         Ok(config.tls.map(|tls| tls.certificates))
     }
 }
