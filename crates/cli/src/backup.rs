@@ -2,27 +2,26 @@
 
 use std::path::{Path, PathBuf};
 use std::pin::{Pin, pin};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
-use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
 use ticketrail_client::proto::BackupBegun;
 use ticketrail_client::{Backup as BackupStream, BackupPart, Reason};
 use ticketrail_server::backup::{
     self, BackupContents, BackupError, BackupWriter, Identity, LogPosition, Overdue, RestoreError,
 };
+use ticketrail_server::wall_ms;
 use ticketrail_verbs::args::{Backup, BackupVerb, Restore};
 use ticketrail_verbs::failure::{Effect, Failure, Result};
 use ticketrail_verbs::process::signals;
 use ticketrail_verbs::show::{self, Show};
 use ticketrail_verbs::{Context, by_role};
-use ticketrail_views::text::units::{plural, show_about, show_bytes, show_count};
+use ticketrail_views::text::units::{count_of, show_about, show_bytes, show_count};
 use tokio::signal::unix::SignalKind;
 
 use crate::{environment, serve};
 
-/// How often progress is drawn.
-const DRAW_EVERY: Duration = Duration::from_millis(100);
+const PROGRESS: &str = "{spinner} {bar:30} {bytes} of about {total_bytes}   {bytes_per_sec}";
 
 /// What becomes of restored messages, by their state.
 const STATES: &str = "ready, delayed and parked messages are as they were, dead letters with their history; those that were in flight count \
@@ -98,7 +97,7 @@ async fn receive(
     let (owner, last) = what_of(begun);
     let create = move |to: &Path| BackupWriter::create_in(to, owner, last);
     let mut writer = on_disk(to, total_bytes, create).await?;
-    let bar = progress(total_bytes);
+    let bar = show::progress(Some(total_bytes), PROGRESS);
     loop {
         let part = tokio::select! {
             biased;
@@ -129,7 +128,7 @@ async fn receive(
             bar.inc(bytes as u64);
         }
     }
-    on_disk(to, total_bytes, move |_| writer.finish(now_ms())).await?;
+    on_disk(to, total_bytes, move |_| writer.finish(wall_ms())).await?;
     if let Some(bar) = bar {
         bar.finish_and_clear();
     }
@@ -212,7 +211,7 @@ pub(crate) async fn restore(show: Show, args: Restore) -> Result {
     let has_first_admin = config.users.first_admin.is_some();
     let (from, keep) = (args.from, args.keep_expired);
     let shown = format!("`{}`", from.display());
-    let restore = move || backup::restore(&config, &from, now_ms(), keep);
+    let restore = move || backup::restore(&config, &from, wall_ms(), keep);
     let done = tokio::task::spawn_blocking(restore).await;
     let done = done.map_err(|error| Failure::local("restoring", error))?;
     let restored = done.map_err(|error| match error {
@@ -283,10 +282,9 @@ fn warn_of_offsets(contents: &BackupContents) {
 fn users(count: u64, is_open: bool, has_first_admin: bool) -> Option<String> {
     let back = (count > 0).then(|| {
         format!(
-            "{} user{} came back with the rights and secrets of that time, also any that were deleted or ended since: check `ticketrail user list`\n\
+            "{} came back with the rights and secrets of that time, also any that were deleted or ended since: check `ticketrail user list`\n\
              tokens and passwords that were made since the backup do not work: `ticketrail user show NAME` lists those that do",
-            show_count(count),
-            plural(count)
+            count_of(count, "user")
         )
     });
     let first = has_first_admin.then_some(match is_open {
@@ -307,7 +305,7 @@ fn states(overdue: Overdue, keep: bool) -> String {
 
 /// What becomes of the messages that streams would have cut since the backup.
 fn past_age(overdue: Overdue, keep: bool) -> Option<String> {
-    let messages = format!("{} message{}", show_count(overdue.cut), plural(overdue.cut));
+    let messages = count_of(overdue.cut, "message");
     (overdue.cut > 0).then(|| match keep {
         true => format!(
             "kept: {messages} past the age limit of a stream; such a stream has no age limit until: ticketrail queue update NAME --keep-age DURATION"
@@ -324,9 +322,8 @@ fn states_of_queues(overdue: Overdue, keep: bool) -> String {
     match (count, keep) {
         (0, _) => STATES.to_owned(),
         (_, true) => format!(
-            "kept without a time to live: {} message{} whose time has ended since the backup\notherwise {STATES}",
-            show_count(count),
-            plural(count),
+            "kept without a time to live: {} whose time has ended since the backup\notherwise {STATES}",
+            count_of(count, "message")
         ),
         (_, false) => format!("{}\notherwise {STATES}", expiring(overdue)),
     }
@@ -334,12 +331,11 @@ fn states_of_queues(overdue: Overdue, keep: bool) -> String {
 
 fn expiring(overdue: Overdue) -> String {
     format!(
-        "warning: the time to live of {} message{} has ended since the backup; when the node starts, it drops {} and dead-letters {}\n  \
+        "warning: the time to live of {} has ended since the backup; when the node starts, it drops {} and dead-letters {}\n  \
          to keep them, empty the data folder and restore again with --keep-expired",
-        show_count(overdue.messages),
-        plural(overdue.messages),
+        count_of(overdue.messages, "message"),
         show_count(overdue.without_target),
-        show_count(overdue.messages - overdue.without_target),
+        show_count(overdue.messages - overdue.without_target)
     )
 }
 
@@ -352,15 +348,13 @@ fn in_words(contents: &BackupContents) -> String {
         ..
     } = contents;
     format!(
-        "{} message{} ({}) in {} queue{}, up to entry {} of cluster {:032x}, {} of files",
-        show_count(*messages),
-        plural(*messages),
+        "{} ({}) in {}, up to entry {} of cluster {:032x}, {} of files",
+        count_of(*messages, "message"),
         show_bytes(*message_bytes),
-        show_count(*queues),
-        plural(*queues),
+        count_of(*queues, "queue"),
         show_count(manifest.last.index),
         manifest.owner.cluster_id,
-        show_bytes(manifest.file_bytes()),
+        show_bytes(manifest.file_bytes())
     )
 }
 
@@ -385,24 +379,4 @@ fn as_json(contents: &BackupContents) -> Value {
         "message_bytes": contents.message_bytes,
         "file_bytes": manifest.file_bytes(),
     })
-}
-
-fn now_ms() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    since.map_or(0, |since| {
-        u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
-    })
-}
-
-fn progress(total_bytes: u64) -> Option<ProgressBar> {
-    if !show::stderr_is_terminal() {
-        return None;
-    }
-    let bar = ProgressBar::new(total_bytes);
-    let template = "{spinner} {bar:30} {bytes} of about {total_bytes}   {bytes_per_sec}";
-    if let Ok(style) = ProgressStyle::with_template(template) {
-        bar.set_style(style);
-    }
-    bar.enable_steady_tick(DRAW_EVERY);
-    Some(bar)
 }

@@ -37,7 +37,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use axum::middleware;
-use ticketrail_client::{Client, Error};
+use ticketrail_client::Client;
 use ticketrail_tls::Certificates;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
@@ -181,7 +181,7 @@ impl Console {
     ///
     /// # Errors
     /// An endpoint of the client is invalid, or the listener failed.
-    pub async fn serve(self, stop: impl Future<Output = ()>) -> Result<(), ServeError> {
+    pub async fn serve(self, stop: impl Future<Output = ()>) -> io::Result<()> {
         let playgrounds = Playgrounds::default();
         let suffix = CookieSuffix::new((self.listen, Vec::from_iter(self.client.endpoints())));
         let console = Arc::new(ConsoleState {
@@ -189,8 +189,8 @@ impl Console {
             record: Mutex::default(),
             nodes: self.nodes,
         });
-        let (logins, requires_tls) =
-            Logins::new(self.client, Arc::clone(&console), suffix.clone())?;
+        let (logins, requires_tls) = Logins::new(self.client, Arc::clone(&console), suffix.clone())
+            .map_err(io::Error::other)?;
         let logins = Arc::new(logins);
         let gate = Arc::new(Gate {
             guard: Guard::new(self.token, suffix),
@@ -219,7 +219,7 @@ impl Console {
         let routes = routes.into_make_service_with_connect_info::<Arrival>();
         let served = async { axum::serve(acceptor, routes).await };
         let result = tokio::select! {
-            served = served => served.map_err(ServeError::from),
+            served = served => served,
             () = stop => Ok(()),
             never = logins.keep_sweeping() => match never {},
             never = live::keep_recording(&self.recorders, &console.record) => match never {},
@@ -232,35 +232,3 @@ impl Console {
         result
     }
 }
-
-/// Why a console ended by itself.
-#[derive(Debug)]
-pub enum ServeError {
-    /// The client failed.
-    Client(Error),
-    /// The listener failed.
-    Io(io::Error),
-}
-
-impl From<Error> for ServeError {
-    fn from(error: Error) -> Self {
-        Self::Client(error)
-    }
-}
-
-impl From<io::Error> for ServeError {
-    fn from(error: io::Error) -> Self {
-        Self::Io(error)
-    }
-}
-
-impl std::fmt::Display for ServeError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Client(error) => error.fmt(f),
-            Self::Io(error) => error.fmt(f),
-        }
-    }
-}
-
-impl std::error::Error for ServeError {}

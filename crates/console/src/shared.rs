@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::{Arc, Mutex};
 
+use axum::Extension;
 use axum::http::StatusCode;
 use serde::Deserialize;
 use ticketrail_client::proto::Right;
@@ -22,6 +23,9 @@ pub(crate) struct Shared {
     pub(crate) cache: Cache,
     pub(crate) console: Arc<ConsoleState>,
 }
+
+/// The argument by which a handler gets the state of its request's login.
+pub(crate) type Caller = Extension<Arc<Shared>>;
 
 /// The state that all users of the console share.
 pub(crate) struct ConsoleState {

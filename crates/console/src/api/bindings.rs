@@ -1,10 +1,8 @@
 //! Bindings: listing, adding and removing them.
 
-use std::sync::Arc;
-
 use axum::extract::Query;
 use axum::routing::{get, post};
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use serde::Deserialize;
 use serde_json::json;
 use ticketrail_client::{Binding, BindingFilter, proto};
@@ -13,7 +11,7 @@ use ticketrail_views::json::binding;
 use super::done;
 use super::headers::Typed;
 use crate::http::answer::{Answer, Refused};
-use crate::shared::Shared;
+use crate::shared::Caller;
 
 pub(super) fn routes() -> Router {
     Router::new()
@@ -78,10 +76,7 @@ struct BindingsQuery {
     page_token: String,
 }
 
-async fn list(
-    Extension(shared): Extension<Arc<Shared>>,
-    Query(which): Query<BindingsQuery>,
-) -> Answer {
+async fn list(shared: Caller, Query(which): Query<BindingsQuery>) -> Answer {
     let key = format!("bindings {which:?}");
     let client = shared.of(&which.namespace);
     let filter = which.queue.map(BindingFilter::Queue);
@@ -102,13 +97,13 @@ struct One {
     binding: RawBinding,
 }
 
-async fn create(Extension(shared): Extension<Arc<Shared>>, Json(one): Json<One>) -> Answer {
+async fn create(shared: Caller, Json(one): Json<One>) -> Answer {
     let client = shared.of(&one.namespace);
     let created = client.create_binding(one.binding.binding()?).await?;
     Ok(Json(json!({ "already_existed": created.already_existed })))
 }
 
-async fn delete(Extension(shared): Extension<Arc<Shared>>, Json(one): Json<One>) -> Answer {
+async fn delete(shared: Caller, Json(one): Json<One>) -> Answer {
     let client = shared.of(&one.namespace);
     client.delete_binding(one.binding.binding()?).await?;
     done()

@@ -1,17 +1,15 @@
 //! The cluster: its leadership and, where the console can, starting and stopping nodes.
 
-use std::sync::Arc;
-
 use axum::http::StatusCode;
 use axum::routing::{get, post};
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use serde::Deserialize;
 use serde_json::json;
 use tokio::sync::oneshot;
 
 use super::done;
 use crate::http::answer::{Answer, Refused};
-use crate::shared::{NodeOrder, Shared};
+use crate::shared::{Caller, NodeOrder};
 
 pub(super) fn routes() -> Router {
     Router::new()
@@ -21,7 +19,7 @@ pub(super) fn routes() -> Router {
 }
 
 /// What this console can do, and where its pages begin.
-async fn console(Extension(shared): Extension<Arc<Shared>>) -> Answer {
+async fn console(shared: Caller) -> Answer {
     Ok(Json(json!({
         "namespace": shared.first_namespace().await,
         "starts_nodes": shared.console.nodes.is_some(),
@@ -34,7 +32,7 @@ struct NodeId {
     node: u64,
 }
 
-async fn lead(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<NodeId>) -> Answer {
+async fn lead(shared: Caller, Json(wanted): Json<NodeId>) -> Answer {
     let moved = shared.client.transfer_leadership(wanted.node).await?;
     Ok(Json(json!({ "leader": moved.leader_node_id })))
 }
@@ -46,7 +44,7 @@ struct Order {
     start: bool,
 }
 
-async fn order(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<Order>) -> Answer {
+async fn order(shared: Caller, Json(wanted): Json<Order>) -> Answer {
     let cannot = |message: &str| Refused::new(StatusCode::CONFLICT, "NO_SUCH_POWER", message);
     let Some(nodes) = &shared.console.nodes else {
         return Err(cannot(

@@ -1,10 +1,8 @@
 //! Who works on a queue and what they hold, and the end of their leases.
 
-use std::sync::Arc;
-
 use axum::extract::Query;
 use axum::routing::{get, post};
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use futures::try_join;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -13,7 +11,7 @@ use ticketrail_client::{Client, LeasesOf, Reason, Result};
 use ticketrail_views::json::{consumer, lease, time};
 
 use crate::http::answer::{Answer, Refused};
-use crate::shared::{QueueName, Shared};
+use crate::shared::{Caller, QueueName};
 
 /// The maximum number of consumers, and of lease holders, on a page.
 const SHOWN_MAX: u32 = 100;
@@ -24,7 +22,7 @@ pub(super) fn routes() -> Router {
         .route("/api/leases/end", post(end))
 }
 
-async fn show(Extension(shared): Extension<Arc<Shared>>, Query(of): Query<QueueName>) -> Answer {
+async fn show(shared: Caller, Query(of): Query<QueueName>) -> Answer {
     let fetch = async {
         let (client, group) = (shared.of(&of.namespace), shared.group(&of));
         let (workers, mut leases) = try_join!(workers(&client, &of), group.lease_holders())?;
@@ -69,7 +67,7 @@ struct End {
     everybody: bool,
 }
 
-async fn end(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<End>) -> Answer {
+async fn end(shared: Caller, Json(wanted): Json<End>) -> Answer {
     let group = shared.group(&wanted.of);
     let whose = match (&wanted.holder, wanted.everybody) {
         (None, true) => Some(LeasesOf::Everybody(true)),

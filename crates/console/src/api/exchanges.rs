@@ -1,12 +1,11 @@
 //! Exchanges: what is known of one, and creating, changing and deleting it.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::routing::{get, post};
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use futures::try_join;
 use serde::Deserialize;
 use serde_json::json;
@@ -22,7 +21,7 @@ use ticketrail_views::topology::plan;
 
 use super::{DRAWN_MAX, done};
 use crate::http::answer::{Answer, Refused};
-use crate::shared::Shared;
+use crate::shared::Caller;
 
 pub(super) fn routes() -> Router {
     Router::new()
@@ -40,7 +39,7 @@ struct ExchangeName {
     exchange: String,
 }
 
-async fn show(Extension(shared): Extension<Arc<Shared>>, Query(of): Query<ExchangeName>) -> Answer {
+async fn show(shared: Caller, Query(of): Query<ExchangeName>) -> Answer {
     let client = shared.of(&of.namespace);
     let key = format!("exchange {of:?}");
     shared.cached(key, look(&client, &of.exchange)).await
@@ -60,10 +59,7 @@ async fn look(client: &Client, name: &str) -> Answer {
 }
 
 /// The exchanges before and behind one. This lists all exchanges, so a page asks for it only after a change.
-async fn neighbours(
-    Extension(shared): Extension<Arc<Shared>>,
-    Query(of): Query<ExchangeName>,
-) -> Answer {
+async fn neighbours(shared: Caller, Query(of): Query<ExchangeName>) -> Answer {
     let (client, name) = (shared.of(&of.namespace), &of.exchange);
     let (own, to_it, all) = try_join!(
         client.list_bindings_page(Some(BindingFilter::Exchange(name.clone())), ""),
@@ -121,7 +117,7 @@ struct New {
     alternate_exchange: Option<String>,
 }
 
-async fn create(Extension(shared): Extension<Arc<Shared>>, Json(new): Json<New>) -> Answer {
+async fn create(shared: Caller, Json(new): Json<New>) -> Answer {
     let kind = ExchangeType::from_word(&new.r#type).ok_or_else(|| {
         let known: Vec<_> = ExchangeType::all().map(ExchangeType::word).collect();
         let text = format!("`type` must be one of {}", known.join(", "));
@@ -141,10 +137,7 @@ struct Alternate {
     alternate_exchange: Option<String>,
 }
 
-async fn set_alternate(
-    Extension(shared): Extension<Arc<Shared>>,
-    Json(wanted): Json<Alternate>,
-) -> Answer {
+async fn set_alternate(shared: Caller, Json(wanted): Json<Alternate>) -> Answer {
     let client = shared.of(&wanted.of.namespace);
     let changed = client.set_alternate_exchange(wanted.of.exchange, wanted.alternate_exchange);
     changed.await?;
@@ -163,7 +156,7 @@ struct Keep {
     preview: bool,
 }
 
-async fn keep(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<Keep>) -> Answer {
+async fn keep(shared: Caller, Json(wanted): Json<Keep>) -> Answer {
     let client = shared.of(&wanted.of.namespace);
     let request = ApplyTopologyRequest {
         topology: Some(keeping(&client, &wanted.of.exchange, &wanted.name).await?),
@@ -238,7 +231,7 @@ struct Delete {
     with_bindings: bool,
 }
 
-async fn delete(Extension(shared): Extension<Arc<Shared>>, Json(delete): Json<Delete>) -> Answer {
+async fn delete(shared: Caller, Json(delete): Json<Delete>) -> Answer {
     let client = shared.of(&delete.of.namespace);
     let deleted = client.delete_exchange(delete.of.exchange, delete.with_bindings);
     let bindings = deleted.await?.deleted_bindings;

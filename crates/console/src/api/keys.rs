@@ -1,10 +1,8 @@
 //! The keys that wait in a queue or a group.
 
-use std::sync::Arc;
-
 use axum::extract::Query;
 use axum::routing::get;
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use ticketrail_client::proto::{KeyOrder, ListKeysRequest, WaitingKey};
@@ -12,7 +10,7 @@ use ticketrail_views::json::key;
 
 use super::messages::exact::with_exact_ids;
 use crate::http::answer::Answer;
-use crate::shared::{QueueName, Shared};
+use crate::shared::{Caller, QueueName};
 
 pub(super) fn routes() -> Router {
     Router::new().route("/api/keys", get(list))
@@ -40,7 +38,7 @@ enum Show {
     Held,
 }
 
-async fn list(Extension(shared): Extension<Arc<Shared>>, Query(look): Query<KeysQuery>) -> Answer {
+async fn list(shared: Caller, Query(look): Query<KeysQuery>) -> Answer {
     let order = match look.show {
         Show::Wait | Show::Held => KeyOrder::LongestWait,
         Show::Count => KeyOrder::MostMessages,

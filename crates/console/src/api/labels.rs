@@ -1,16 +1,14 @@
 //! The labels of a namespace, a queue, an exchange or a binding.
 
-use std::sync::Arc;
-
 use axum::routing::post;
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use serde::Deserialize;
 use serde_json::json;
 use ticketrail_client::{Labelled, Labels};
 
 use super::bindings::RawBinding;
 use crate::http::answer::{Answer, Refused};
-use crate::shared::Shared;
+use crate::shared::Caller;
 
 pub(super) fn routes() -> Router {
     Router::new().route("/api/labels", post(change))
@@ -30,7 +28,7 @@ struct Change {
     remove: Vec<String>,
 }
 
-async fn change(Extension(shared): Extension<Arc<Shared>>, Json(change): Json<Change>) -> Answer {
+async fn change(shared: Caller, Json(change): Json<Change>) -> Answer {
     let of = match (change.queue, change.exchange, change.binding) {
         (None, None, None) => Labelled::Namespace,
         (Some(queue), None, None) => Labelled::Queue(queue),

@@ -4,12 +4,11 @@ mod selection;
 mod summary;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::routing::{get, post};
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use ticketrail_client::proto::{PeekRequest, RedriveDeadLettersRequest};
@@ -21,7 +20,7 @@ use super::messages::beginning;
 use super::messages::correction::Correction;
 use super::messages::exact::with_exact_ids;
 use crate::http::answer::{Answer, Refused};
-use crate::shared::{QueueName, Shared};
+use crate::shared::{Caller, QueueName};
 use selection::LetterFilter;
 
 /// The maximum number of letters scanned for their headers: enough to see what they have in common.
@@ -64,10 +63,7 @@ impl LettersQuery {
     }
 }
 
-async fn list(
-    Extension(shared): Extension<Arc<Shared>>,
-    Query(look): Query<LettersQuery>,
-) -> Answer {
+async fn list(shared: Caller, Query(look): Query<LettersQuery>) -> Answer {
     let request = PeekRequest {
         filter: look.filter()?,
         queue: look.of.queue,
@@ -85,10 +81,7 @@ async fn list(
 }
 
 /// Which headers the letters have, and how many have which value.
-async fn headers(
-    Extension(shared): Extension<Arc<Shared>>,
-    Query(look): Query<LettersQuery>,
-) -> Answer {
+async fn headers(shared: Caller, Query(look): Query<LettersQuery>) -> Answer {
     let client = shared.of(&look.of.namespace);
     let filter = look.filter()?;
     let mut keys: BTreeMap<String, BTreeMap<String, u64>> = BTreeMap::new();
@@ -144,7 +137,7 @@ struct Work {
     messages_per_second: Option<f64>,
 }
 
-async fn redrive(Extension(shared): Extension<Arc<Shared>>, Json(work): Json<Work>) -> Answer {
+async fn redrive(shared: Caller, Json(work): Json<Work>) -> Answer {
     let request = RedriveDeadLettersRequest {
         queue: work.of.queue,
         group: work.of.group,
@@ -157,7 +150,7 @@ async fn redrive(Extension(shared): Extension<Arc<Shared>>, Json(work): Json<Wor
     Ok(Json(job::json(&begun)))
 }
 
-async fn delete(Extension(shared): Extension<Arc<Shared>>, Json(work): Json<Work>) -> Answer {
+async fn delete(shared: Caller, Json(work): Json<Work>) -> Answer {
     let filter = work.which.filter()?;
     let begun = shared.group(&work.of).delete_dead_letters(filter).await?;
     Ok(Json(job::json(&begun)))
@@ -172,10 +165,7 @@ struct Replacement {
     to: Option<String>,
 }
 
-async fn replace(
-    Extension(shared): Extension<Arc<Shared>>,
-    Json(new): Json<Replacement>,
-) -> Answer {
+async fn replace(shared: Caller, Json(new): Json<Replacement>) -> Answer {
     let of = new.correction.of.clone();
     let client = shared.of(&of.namespace);
     let (letter, message) = new.correction.old_and_new(&client).await?;
@@ -190,10 +180,7 @@ async fn replace(
     Ok(Json(with_exact_ids(told)))
 }
 
-async fn jobs(
-    Extension(shared): Extension<Arc<Shared>>,
-    Query(of): Query<NamespaceName>,
-) -> Answer {
+async fn jobs(shared: Caller, Query(of): Query<NamespaceName>) -> Answer {
     let fetch = async {
         let jobs = shared.of(&of.namespace).jobs().await?;
         let jobs = jobs.iter().take(JOBS_MAX).map(job::json);
@@ -209,10 +196,7 @@ struct JobChange {
     change: String,
 }
 
-async fn change_job(
-    Extension(shared): Extension<Arc<Shared>>,
-    Json(wanted): Json<JobChange>,
-) -> Answer {
+async fn change_job(shared: Caller, Json(wanted): Json<JobChange>) -> Answer {
     let client = shared.of(&wanted.namespace);
     let changed = match wanted.change.as_str() {
         "pause" => client.pause_job(wanted.job).await?,

@@ -1,11 +1,10 @@
 //! The messages that an action would delete: how many, and which groups have not finished them.
 
 use std::cmp::Reverse;
-use std::sync::Arc;
 
 use axum::extract::Query;
 use axum::routing::get;
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use serde_json::{Value, json};
 use ticketrail_client::QueueSettings;
 use ticketrail_client::proto::topology_change::Subject;
@@ -14,7 +13,7 @@ use ticketrail_views::advice::retention::{self, Count, Limits, lower, unfinished
 use ticketrail_views::json::{duration, text};
 
 use crate::http::answer::{Answer, Refused};
-use crate::shared::{QueueName, Shared};
+use crate::shared::{Caller, QueueName, Shared};
 
 /// The maximum number of groups that are listed. Those that lose most come first.
 const GROUPS_NAMED_MAX: usize = 20;
@@ -24,10 +23,7 @@ pub(super) fn routes() -> Router {
 }
 
 /// What its groups lose when a stream is purged or deleted.
-async fn of_whole_stream(
-    Extension(shared): Extension<Arc<Shared>>,
-    Query(of): Query<QueueName>,
-) -> Answer {
+async fn of_whole_stream(shared: Caller, Query(of): Query<QueueName>) -> Answer {
     let client = shared.of(&of.namespace);
     let stream = client.get_queue(&of.queue).await?;
     let groups = client.list_groups(&of.queue).await?;

@@ -6,12 +6,10 @@ pub(super) mod events;
 pub(super) mod exact;
 mod lease;
 
-use std::sync::Arc;
-
 use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::routing::get;
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
@@ -22,7 +20,7 @@ use ticketrail_views::correction::type_name;
 use ticketrail_views::json::{dead_letter, message, route};
 
 use crate::http::answer::{Answer, Refused};
-use crate::shared::{QueueName, Shared};
+use crate::shared::{Caller, QueueName};
 use exact::{Exact, with_exact_ids};
 
 /// The number of messages on a page. Below: how much of each is shown.
@@ -61,7 +59,7 @@ struct PeekQuery {
     page_token: Option<String>,
 }
 
-async fn list(Extension(shared): Extension<Arc<Shared>>, Query(look): Query<PeekQuery>) -> Answer {
+async fn list(shared: Caller, Query(look): Query<PeekQuery>) -> Answer {
     let state = match look.state.as_deref().unwrap_or_default() {
         "" => None,
         "ready" => Some(MessageState::Ready),
@@ -131,7 +129,7 @@ struct One {
     offset: Option<Exact>,
 }
 
-async fn show(Extension(shared): Extension<Arc<Shared>>, Query(one): Query<One>) -> Answer {
+async fn show(shared: Caller, Query(one): Query<One>) -> Answer {
     let (client, of) = (shared.of(&one.of.namespace), &one.of);
     let found = find(&client, of, one.id.0, one.offset.map(u64::from)).await?;
     let content = Message::from(found.message.clone().unwrap_or_default());

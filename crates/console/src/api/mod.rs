@@ -18,23 +18,21 @@ mod search;
 mod settings;
 mod streams;
 mod topology;
-pub(crate) mod users;
-
-use std::sync::Arc;
+mod users;
 
 use axum::extract::{DefaultBodyLimit, Query};
 use axum::http::StatusCode;
 use axum::response::sse::{KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use serde::Deserialize;
 use serde_json::json;
 use ticketrail_client::{Code, Error};
 
 use crate::http::answer::{Answer, Refused};
 use crate::playground::{self, Playgrounds};
-use crate::shared::Shared;
+use crate::shared::Caller;
 
 /// A message of the largest size that there can be, as base64.
 const BODY_BYTES_MAX: usize = 24 << 20;
@@ -82,7 +80,7 @@ pub(crate) struct NamespaceName {
     pub(crate) namespace: String,
 }
 
-async fn live(Extension(shared): Extension<Arc<Shared>>) -> Result<Response, Refused> {
+async fn live(shared: Caller) -> Result<Response, Refused> {
     let events = Sse::new(shared.live()?.events()).keep_alive(KeepAlive::default());
     Ok(events.into_response())
 }
@@ -95,7 +93,7 @@ struct HistoryOf {
     span_ms: Option<u64>,
 }
 
-async fn history(Extension(shared): Extension<Arc<Shared>>, Query(of): Query<HistoryOf>) -> Answer {
+async fn history(shared: Caller, Query(of): Query<HistoryOf>) -> Answer {
     let span_ms = of.span_ms.unwrap_or(HISTORY_SPAN_MS);
     let (live, record) = (shared.live()?, &shared.console.record);
     Ok(Json(live.history(record, of.id, span_ms).await))

@@ -1,16 +1,14 @@
 //! Puts a line of "What needs you" aside, and takes that back.
 
-use std::sync::Arc;
-
 use axum::routing::post;
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use serde::Deserialize;
 use ticketrail_client::{Labelled, Labels};
 
 use super::done;
 use crate::http::answer::{Answer, Refused};
 use crate::live::{Kind, Snooze};
-use crate::shared::Shared;
+use crate::shared::{Caller, Shared};
 
 pub(super) fn routes() -> Router {
     Router::new()
@@ -35,10 +33,7 @@ struct PutAside {
     aside: Snooze,
 }
 
-async fn put_aside(
-    Extension(shared): Extension<Arc<Shared>>,
-    Json(wanted): Json<PutAside>,
-) -> Answer {
+async fn put_aside(shared: Caller, Json(wanted): Json<PutAside>) -> Answer {
     let PutAside { line, aside } = wanted;
     let (owner, key) = line.label()?;
     let text = aside.text(line.kind, shared.live()?.at());
@@ -47,7 +42,7 @@ async fn put_aside(
     relabel(&shared, &line, owner, set, Vec::new()).await
 }
 
-async fn take_back(Extension(shared): Extension<Arc<Shared>>, Json(line): Json<Line>) -> Answer {
+async fn take_back(shared: Caller, Json(line): Json<Line>) -> Answer {
     let (owner, key) = line.label()?;
     relabel(&shared, &line, owner, Labels::new(), vec![key]).await
 }

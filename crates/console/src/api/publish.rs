@@ -1,10 +1,9 @@
 //! A message that somebody wrote into a form.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::routing::post;
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use serde::Deserialize;
 use serde_json::json;
 use ticketrail_client::{Message, Publication};
@@ -13,7 +12,7 @@ use ticketrail_views::json::route;
 use super::headers::Headers;
 use super::messages::Body;
 use crate::http::answer::{Answer, Refused};
-use crate::shared::Shared;
+use crate::shared::Caller;
 
 pub(super) fn routes() -> Router {
     Router::new().route("/api/publish", post(publish))
@@ -50,7 +49,7 @@ struct Content {
     ttl_seconds: Option<f64>,
 }
 
-async fn publish(Extension(shared): Extension<Arc<Shared>>, Json(new): Json<New>) -> Answer {
+async fn publish(shared: Caller, Json(new): Json<New>) -> Answer {
     let (exchange, key) = (&new.exchange, &new.routing_key);
     let publication = Publication::to_exchange(exchange, key, new.content.message()?);
     let client = shared.of(&new.namespace);

@@ -1,10 +1,8 @@
 //! Queues: what is known of one, what leads to it, and what an operator does with it.
 
-use std::sync::Arc;
-
 use axum::extract::Query;
 use axum::routing::{get, post};
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use futures::try_join;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -19,7 +17,7 @@ use ticketrail_views::topology::plan;
 
 use super::{DRAWN_MAX, done, losses, settings};
 use crate::http::answer::{Answer, Refused};
-use crate::shared::{QueueName, Shared};
+use crate::shared::{Caller, QueueName};
 
 pub(super) fn routes() -> Router {
     Router::new()
@@ -32,7 +30,7 @@ pub(super) fn routes() -> Router {
         .route("/api/queue/delete", post(delete))
 }
 
-async fn show(Extension(shared): Extension<Arc<Shared>>, Query(of): Query<QueueName>) -> Answer {
+async fn show(shared: Caller, Query(of): Query<QueueName>) -> Answer {
     let client = shared.of(&of.namespace);
     let key = format!("queue {of:?}");
     shared.cached(key, look(&client, &of)).await
@@ -85,7 +83,7 @@ struct New {
     settings: Map<String, Value>,
 }
 
-async fn create(Extension(shared): Extension<Arc<Shared>>, Json(new): Json<New>) -> Answer {
+async fn create(shared: Caller, Json(new): Json<New>) -> Answer {
     let mut wanted = QueueSettings::default();
     if new.stream {
         wanted.set_kind(QueueKind::Stream);
@@ -98,10 +96,7 @@ async fn create(Extension(shared): Extension<Arc<Shared>>, Json(new): Json<New>)
     ))
 }
 
-async fn change_settings(
-    Extension(shared): Extension<Arc<Shared>>,
-    Json(mut wanted): Json<Change>,
-) -> Answer {
+async fn change_settings(shared: Caller, Json(mut wanted): Json<Change>) -> Answer {
     let (client, name) = (shared.of(&wanted.of.namespace), &wanted.of.queue);
     let group = (!wanted.of.group.is_empty()).then(|| shared.group(&wanted.of));
     let of_queue = client.get_queue(name).await?.settings.unwrap_or_default();
@@ -179,12 +174,12 @@ async fn difference(
     }))
 }
 
-async fn pause(Extension(shared): Extension<Arc<Shared>>, Json(of): Json<QueueName>) -> Answer {
+async fn pause(shared: Caller, Json(of): Json<QueueName>) -> Answer {
     shared.group(&of).pause().await?;
     done()
 }
 
-async fn resume(Extension(shared): Extension<Arc<Shared>>, Json(of): Json<QueueName>) -> Answer {
+async fn resume(shared: Caller, Json(of): Json<QueueName>) -> Answer {
     shared.group(&of).resume().await?;
     done()
 }
@@ -197,7 +192,7 @@ struct Purge {
     include_delayed: bool,
 }
 
-async fn purge(Extension(shared): Extension<Arc<Shared>>, Json(purge): Json<Purge>) -> Answer {
+async fn purge(shared: Caller, Json(purge): Json<Purge>) -> Answer {
     let client = shared.of(&purge.of.namespace);
     let purged = client.purge_queue(purge.of.queue, purge.include_delayed);
     Ok(Json(json!({ "purged": purged.await?.purged })))
@@ -212,7 +207,7 @@ struct Delete {
     only_if_empty: bool,
 }
 
-async fn delete(Extension(shared): Extension<Arc<Shared>>, Json(delete): Json<Delete>) -> Answer {
+async fn delete(shared: Caller, Json(delete): Json<Delete>) -> Answer {
     let client = shared.of(&delete.of.namespace);
     let deleted = match delete.only_if_empty {
         true => client.delete_empty_queue(delete.of.queue).await?,

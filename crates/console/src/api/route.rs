@@ -1,9 +1,7 @@
 //! Which way a message would go, and why it would reach no queue.
 
-use std::sync::Arc;
-
 use axum::routing::post;
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use ticketrail_client::{Message, Publication};
@@ -12,7 +10,7 @@ use ticketrail_views::json::{binding, route};
 
 use super::headers::Headers;
 use crate::http::answer::Answer;
-use crate::shared::Shared;
+use crate::shared::Caller;
 
 pub(super) fn routes() -> Router {
     Router::new().route("/api/route", post(explain))
@@ -31,10 +29,7 @@ struct TrialMessage {
     headers: Headers,
 }
 
-async fn explain(
-    Extension(shared): Extension<Arc<Shared>>,
-    Json(thought): Json<TrialMessage>,
-) -> Answer {
+async fn explain(shared: Caller, Json(thought): Json<TrialMessage>) -> Answer {
     let message = thought.headers.on(Message::default())?;
     let (exchange, key) = (&thought.exchange, &thought.routing_key);
     let client = shared.of(&thought.namespace);

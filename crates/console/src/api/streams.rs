@@ -1,11 +1,10 @@
 //! Streams and their consumer groups: a look at what a stream keeps, and how a group is shown, created, moved and deleted.
 
-use std::sync::Arc;
 use std::time::SystemTime;
 
 use axum::extract::Query;
 use axum::routing::{get, post};
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use prost_types::Timestamp;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -17,7 +16,7 @@ use super::messages::beginning;
 use super::messages::exact::Exact;
 use super::{done, settings};
 use crate::http::answer::{Answer, Refused};
-use crate::shared::{QueueName, Shared};
+use crate::shared::{Caller, QueueName};
 
 /// The number of messages on a page.
 const PAGE_SIZE: u32 = 50;
@@ -66,10 +65,7 @@ struct ReadQuery {
     start: String,
 }
 
-async fn messages(
-    Extension(shared): Extension<Arc<Shared>>,
-    Query(look): Query<ReadQuery>,
-) -> Answer {
+async fn messages(shared: Caller, Query(look): Query<ReadQuery>) -> Answer {
     let start: Position = serde_json::from_str(&look.start)
         .map_err(|error| Refused::field("start", &format!("`start`: {error}")))?;
     let (client, stream) = (shared.of(&look.of.namespace), &look.of.queue);
@@ -105,7 +101,7 @@ async fn read(client: &Client, stream: &str, start: StreamPosition) -> Result<Re
     client.read_stream_page(request).await
 }
 
-async fn show(Extension(shared): Extension<Arc<Shared>>, Query(of): Query<QueueName>) -> Answer {
+async fn show(shared: Caller, Query(of): Query<QueueName>) -> Answer {
     let fetch = async { Ok(Json(group::json(&shared.group(&of).get().await?))) };
     shared.cached(format!("group {of:?}"), fetch).await
 }
@@ -120,7 +116,7 @@ struct New {
     settings: Map<String, Value>,
 }
 
-async fn create(Extension(shared): Extension<Arc<Shared>>, Json(new): Json<New>) -> Answer {
+async fn create(shared: Caller, Json(new): Json<New>) -> Answer {
     let mut wanted = QueueSettings::default();
     settings::change(&mut wanted, &new.settings)?;
     let (client, start) = (shared.of(&new.of.namespace), new.start.read("start")?);
@@ -143,7 +139,7 @@ struct Seek {
     preview: bool,
 }
 
-async fn seek(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<Seek>) -> Answer {
+async fn seek(shared: Caller, Json(wanted): Json<Seek>) -> Answer {
     let (named, to) = (shared.group(&wanted.of), wanted.to.read("to")?);
     let sought = match wanted.preview {
         true => named.preview_seek(to).await?,
@@ -152,7 +148,7 @@ async fn seek(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<Seek
     Ok(Json(group::seek_json(&sought)))
 }
 
-async fn delete(Extension(shared): Extension<Arc<Shared>>, Json(of): Json<QueueName>) -> Answer {
+async fn delete(shared: Caller, Json(of): Json<QueueName>) -> Answer {
     shared.group(&of).delete().await?;
     done()
 }

@@ -2,12 +2,11 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::Cursor;
-use std::sync::Arc;
 
 use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::routing::{get, post};
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
@@ -21,7 +20,7 @@ use ticketrail_views::topology::{Declared, Document, plan};
 
 use super::{DRAWN_MAX, NamespaceName, losses};
 use crate::http::answer::{Answer, Refused};
-use crate::shared::Shared;
+use crate::shared::Caller;
 
 /// The maximum number of pages of bindings that are searched for bindings between exchanges.
 const BINDING_PAGES_MAX: usize = 4;
@@ -34,10 +33,7 @@ pub(super) fn routes() -> Router {
         .route("/api/topology/import", post(import))
 }
 
-async fn show(
-    Extension(shared): Extension<Arc<Shared>>,
-    Query(of): Query<NamespaceName>,
-) -> Answer {
+async fn show(shared: Caller, Query(of): Query<NamespaceName>) -> Answer {
     let client = shared.of(&of.namespace);
     let key = format!("topology {of:?}");
     shared.cached(key, look(&client)).await
@@ -70,10 +66,7 @@ async fn look(client: &Client) -> Answer {
 }
 
 /// The names of all namespaces, and the one to show with its labels and its quota.
-async fn namespaces(
-    Extension(shared): Extension<Arc<Shared>>,
-    Query(shown): Query<Shown>,
-) -> Answer {
+async fn namespaces(shared: Caller, Query(shown): Query<Shown>) -> Answer {
     let all = shared.client.list_namespaces().await?;
     let name = match shown.namespace {
         Some(name) => name,
@@ -104,10 +97,7 @@ struct Shown {
     namespace: Option<String>,
 }
 
-async fn export(
-    Extension(shared): Extension<Arc<Shared>>,
-    Query(of): Query<NamespaceName>,
-) -> Answer {
+async fn export(shared: Caller, Query(of): Query<NamespaceName>) -> Answer {
     let topology = shared.of(&of.namespace).export_topology().await?;
     Ok(Json(json!({
         "queues": topology.queues.len(),
@@ -129,7 +119,7 @@ struct Import {
     agreed: Option<String>,
 }
 
-async fn import(Extension(shared): Extension<Arc<Shared>>, Json(import): Json<Import>) -> Answer {
+async fn import(shared: Caller, Json(import): Json<Import>) -> Answer {
     let declared = read(&import.file).await?;
     let topology = declared.topology.clone();
     let objects = topology.queues.len() + topology.exchanges.len() + topology.bindings.len();

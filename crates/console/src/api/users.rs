@@ -2,25 +2,25 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::Query;
 use axum::routing::get;
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use futures::try_join;
 use prost_types::Timestamp;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use ticketrail_client::proto::{
-    AccessCount, AuditEntry, GetLoginActivityResponse, ListAuditEntriesRequest, Permission, Secret,
-    SecretKind, SecretUse, User,
+    AccessCount, AuditEntry, GetLoginActivityResponse, ListAuditEntriesRequest, Secret, SecretKind,
+    SecretUse, User,
 };
+use ticketrail_views::json::user::{audit_entry_json, permission_json};
 use ticketrail_views::json::{text, time};
 use tokio::time::Instant;
 
 use crate::http::answer::{Answer, Refused};
-use crate::shared::Shared;
+use crate::shared::Caller;
 
 /// The maximum number of users, and of refusals, on a page.
 const SHOWN_MAX: usize = 200;
@@ -35,15 +35,6 @@ pub(super) fn routes() -> Router {
         .route("/api/refusals", get(refusals))
 }
 
-pub(crate) fn permission(one: &Permission) -> Value {
-    json!({
-        "right": one.right().word(),
-        "namespace": one.namespace,
-        "name": one.name,
-        "group": text(&one.group),
-    })
-}
-
 #[derive(Debug, Deserialize)]
 struct Named {
     /// A part of a name when listing users; a whole name when listing refusals.
@@ -51,7 +42,7 @@ struct Named {
     user: String,
 }
 
-async fn users(Extension(shared): Extension<Arc<Shared>>, Query(of): Query<Named>) -> Answer {
+async fn users(shared: Caller, Query(of): Query<Named>) -> Answer {
     let client = &shared.client;
     let fetch = async {
         let (mut all, activity) = try_join!(client.users(), client.login_activity(""))?;
@@ -82,7 +73,7 @@ fn user(user: &User, uses: &BTreeMap<&str, &SecretUse>) -> Value {
         "description": user.description,
         "disabled": user.disabled,
         "max_connections": user.max_connections,
-        "permissions": Vec::from_iter(user.permissions.iter().map(permission)),
+        "permissions": Vec::from_iter(user.permissions.iter().map(permission_json)),
         "secrets": Vec::from_iter(secrets),
     })
 }
@@ -104,7 +95,7 @@ fn secret(secret: &Secret, used: Option<&SecretUse>) -> Value {
     })
 }
 
-async fn refusals(Extension(shared): Extension<Arc<Shared>>, Query(of): Query<Named>) -> Answer {
+async fn refusals(shared: Caller, Query(of): Query<Named>) -> Answer {
     let fetch = async {
         let activity = shared.client.login_activity(&of.user).await?;
         Ok(Json(json!({
@@ -124,7 +115,7 @@ fn added_up<'a>(counts: impl Iterator<Item = &'a AccessCount>) -> Vec<Value> {
             "user": text(&one.user),
             "host": one.host,
             "program": one.program,
-            "wanted": one.wanted.as_ref().map(permission),
+            "wanted": one.wanted.as_ref().map(permission_json),
             "login_failure": text(&one.login_failure),
         });
         let (_, count, last) = sums.entry(line.to_string()).or_insert((line, 0, None));
@@ -163,7 +154,7 @@ struct Filter {
     page_token: String,
 }
 
-async fn audit(Extension(shared): Extension<Arc<Shared>>, Query(filter): Query<Filter>) -> Answer {
+async fn audit(shared: Caller, Query(filter): Query<Filter>) -> Answer {
     let mut request = ListAuditEntriesRequest {
         user: filter.user,
         namespace: filter.namespace,
@@ -199,17 +190,9 @@ fn timestamp(field: &str, text: Option<String>) -> Result<Option<Timestamp>, Ref
     })
 }
 
+/// Pages get an empty detail as a text, not as null.
 fn entry(entry: &AuditEntry) -> Value {
-    json!({
-        "number": entry.number,
-        "time": time(entry.time.as_ref()),
-        "user": entry.user,
-        "address": entry.address,
-        "node_id": entry.node_id,
-        "action": entry.action,
-        "namespace": text(&entry.namespace),
-        "name": text(&entry.name),
-        "group": text(&entry.group),
-        "detail": entry.detail,
-    })
+    let mut object = audit_entry_json(entry);
+    object["detail"] = entry.detail.as_str().into();
+    object
 }

@@ -11,11 +11,11 @@ use axum::{Extension, Json, Router};
 use serde::Deserialize;
 use serde_json::json;
 use ticketrail_client::Login;
+use ticketrail_views::json::user::permission_json;
 use tokio::time::Instant;
 
 use super::sessions::Key;
 use super::{Logins, Visitor, lock, require_privacy};
-use crate::api::users::permission;
 use crate::http::acceptor::Arrival;
 use crate::http::answer::Refused;
 use crate::http::credentials::fresh_token;
@@ -49,7 +49,7 @@ async fn show(
         Visitor::Former => ("over", None),
     };
     let user = shared.and_then(|shared| shared.login_status.borrow().user.clone());
-    let permissions = |all: &[_]| Vec::from_iter(all.iter().map(permission));
+    let permissions = |all: &[_]| Vec::from_iter(all.iter().map(permission_json));
     let told = json!({
         "state": state,
         "user": user.as_ref().map(|user| &user.name),

@@ -21,14 +21,14 @@ use axum::http::StatusCode;
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use futures::stream;
 use serde::Deserialize;
 use serde_json::json;
 use ticketrail_client::StreamPosition;
 
 use crate::http::answer::{Answer, Refused};
-use crate::shared::Shared;
+use crate::shared::{Caller, Shared};
 use session::Session;
 use settings::Settings;
 
@@ -133,7 +133,7 @@ impl SettingsQuery {
 
 async fn play(
     State(all): State<Playgrounds>,
-    Extension(shared): Extension<Arc<Shared>>,
+    shared: Caller,
     Query(wanted): Query<SettingsQuery>,
 ) -> Result<Response, Refused> {
     shared.require_admin("create the namespace of a playground")?;
@@ -160,7 +160,7 @@ struct SettingsChange {
 
 async fn turn(
     State(all): State<Playgrounds>,
-    Extension(shared): Extension<Arc<Shared>>,
+    shared: Caller,
     Json(turned): Json<SettingsChange>,
 ) -> Answer {
     turned.settings.check()?;
@@ -175,7 +175,7 @@ struct SessionId {
 
 async fn send_urgent(
     State(all): State<Playgrounds>,
-    Extension(shared): Extension<Arc<Shared>>,
+    shared: Caller,
     Json(of): Json<SessionId>,
 ) -> Answer {
     all.session_of(&shared, of.id)?.send_urgent();
@@ -185,7 +185,7 @@ async fn send_urgent(
 /// Moves the first group of the playground's stream back to the start.
 async fn replay(
     State(all): State<Playgrounds>,
-    Extension(shared): Extension<Arc<Shared>>,
+    shared: Caller,
     Json(of): Json<SessionId>,
 ) -> Answer {
     let play = all.session_of(&shared, of.id)?.play();
@@ -211,11 +211,7 @@ struct Own {
 }
 
 /// Sends one message through the playground's exchange, and returns the indexes of the queues that it reached.
-async fn send_own(
-    State(all): State<Playgrounds>,
-    Extension(shared): Extension<Arc<Shared>>,
-    Json(own): Json<Own>,
-) -> Answer {
+async fn send_own(State(all): State<Playgrounds>, shared: Caller, Json(own): Json<Own>) -> Answer {
     let headers = own.headers.iter();
     let headers = Vec::from_iter(headers.map(|(key, value)| (key.as_str(), value.as_str())));
     if plan::label(&own.key, &headers).len() > LABEL_BYTES_MAX {
@@ -232,10 +228,7 @@ async fn send_own(
     Ok(Json(json!({ "queues": queues })))
 }
 
-async fn show_code(
-    Extension(shared): Extension<Arc<Shared>>,
-    Query(wanted): Query<SettingsQuery>,
-) -> Answer {
+async fn show_code(shared: Caller, Query(wanted): Query<SettingsQuery>) -> Answer {
     let settings = wanted.read()?;
     let top = code::how_to_connect(&shared.client);
     Ok(Json(json!({

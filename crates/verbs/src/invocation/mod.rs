@@ -56,10 +56,15 @@ impl Context {
             .connect_lazy(endpoint)
     }
 
-    /// Prints a remark unless the output is JSON. The commands in it get this one's cluster and namespace.
+    /// Prints a remark. The commands in it get this one's cluster and namespace.
+    pub(crate) fn remark(&self, text: &str) {
+        remark(&command_line::in_same_place(text, &self.global));
+    }
+
+    /// Prints such a remark unless the output is JSON.
     pub(crate) fn advise(&self, text: &str) {
         if !self.show.is_json() {
-            remark(&command_line::in_same_place(text, &self.global));
+            self.remark(text);
         }
     }
 

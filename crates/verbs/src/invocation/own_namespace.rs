@@ -50,9 +50,7 @@ impl Context {
                 "you have no permission in namespace `default`, only in {names}: choose one with --namespace"
             ),
         };
-        if !self.show.is_json() {
-            show::remark(&text);
-        }
+        self.show.note(&text);
         Ok(self)
     }
 

@@ -5,8 +5,7 @@ use ticketrail_client::proto::SettingChange;
 
 use super::source::Source;
 use crate::invocation::Context;
-use crate::invocation::command_line::in_same_place;
-use crate::show::{self, change};
+use crate::show::change;
 
 /// What an existing queue or group has, after "with".
 pub(crate) fn in_words(tuned: &[SettingChange]) -> String {
@@ -28,6 +27,6 @@ pub(crate) fn advise(context: &Context, source: &Source, tuned: &[SettingChange]
             "the operator's values stay; change them with `{}`",
             source.command("update")
         );
-        show::remark(&in_same_place(&text, &context.global));
+        context.remark(&text);
     }
 }

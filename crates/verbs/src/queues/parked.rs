@@ -3,14 +3,13 @@
 use ticketrail_client::QueueStats;
 use ticketrail_client::proto::Queue;
 use ticketrail_views::settings::holds;
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::{count_of, show_count};
 
 use super::fate::parked;
 use super::source::Source;
 use super::target::{Target, obstacle};
 use crate::invocation::Context;
-use crate::invocation::command_line::in_same_place;
-use crate::show::{self, quoted};
+use crate::show::quoted;
 
 /// Says of a queue that messages are parked in it, if there are any, and what they wait for.
 pub(crate) async fn tell(context: &Context, source: &Source, queue: &Queue, stats: &QueueStats) {
@@ -24,8 +23,8 @@ pub(crate) async fn tell(context: &Context, source: &Source, queue: &Queue, stat
         Some(target) if until.is_none() => format!("on the way from {source} to {target}"),
         _ => parked(source, until.as_deref()),
     };
-    let text = format!("{} {place}", messages(count));
-    show::remark(&in_same_place(&text, &context.global));
+    let text = format!("{} {place}", count_of(count, "message"));
+    context.remark(&text);
 }
 
 /// What the dead letters of a queue wait for, where their target does not take them.
@@ -61,7 +60,7 @@ fn reason(source: &Source, target: Option<Target<'_>>, until: Option<&str>) -> S
 /// One line for many queues: their names, and how many messages are parked in each.
 pub(crate) fn summary<'a>(queues: impl Iterator<Item = (&'a str, u64)>) -> Option<String> {
     let parking: Vec<(&str, u64)> = queues.filter(|(_, parked)| *parked > 0).collect();
-    let parked = messages(parking.iter().map(|(_, parked)| parked).sum());
+    let parked = count_of(parking.iter().map(|(_, parked)| parked).sum(), "message");
     match &parking[..] {
         [] => None,
         [(name, _)] => Some(format!(
@@ -73,10 +72,6 @@ pub(crate) fn summary<'a>(queues: impl Iterator<Item = (&'a str, u64)>) -> Optio
             many.len()
         )),
     }
-}
-
-fn messages(count: u64) -> String {
-    format!("{} message{}", show_count(count), plural(count))
 }
 
 /// Says how many keys are held, if any are.

@@ -10,7 +10,7 @@ use ticketrail_views::json::text;
 use ticketrail_views::text::units::show_count;
 
 use super::user::permission_in_words;
-use super::{name, second, table_of, time_json};
+use super::{name, or_dash, second, table_of, time_json};
 
 /// How often one user made one kind of request from one host, summed over all nodes.
 #[derive(Debug)]
@@ -81,17 +81,16 @@ pub(crate) fn silent(activity: &LoginActivity) -> Option<String> {
 
 /// `what`: the title of the last column. `with_user`: they are not all of one user.
 pub(crate) fn table(totals: &[Total], what: &str, with_user: bool) -> String {
-    let or_dash = |value: &str| text(value).map_or_else(|| "-".to_owned(), name);
     let rows = totals.iter().map(|Total { count, .. }| {
         [
             second(count.last_at.as_ref()),
             if with_user {
-                or_dash(&count.user)
+                or_dash(name(&count.user))
             } else {
                 String::new()
             },
-            or_dash(&count.host),
-            or_dash(&count.program),
+            or_dash(name(&count.host)),
+            or_dash(name(&count.program)),
             show_count(count.count),
             match &count.wanted {
                 Some(wanted) => permission_in_words(wanted),

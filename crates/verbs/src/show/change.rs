@@ -3,7 +3,7 @@
 use ticketrail_client::proto::topology_change::Subject;
 use ticketrail_client::proto::{ChangeKind, SettingChange, TopologyChange};
 use ticketrail_views::settings::written_name;
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::count_of;
 
 use super::{binding, name};
 
@@ -29,11 +29,7 @@ pub(crate) fn line(change: &TopologyChange) -> String {
     };
     let mut told: Vec<String> = change.settings.iter().map(setting).collect();
     if change.messages > 0 {
-        told.push(format!(
-            "has {} message{}",
-            show_count(change.messages),
-            plural(change.messages)
-        ));
+        told.push(format!("has {}", count_of(change.messages, "message")));
     }
     match told.is_empty() {
         true => format!("{sign} {subject}"),
@@ -79,8 +75,7 @@ pub(crate) fn counted(changes: &[TopologyChange], kind: ChangeKind) -> String {
         .into_iter()
         .zip(counts)
         .filter(|(_, count)| *count > 0);
-    let counted =
-        counted.map(|(word, count)| format!("{} {word}{}", show_count(count), plural(count)));
+    let counted = counted.map(|(word, count)| count_of(count, word));
     counted.collect::<Vec<_>>().join(", ")
 }
 

@@ -5,7 +5,7 @@ use ticketrail_client::proto::{QueueConsumer, QueueConsumers};
 use ticketrail_views::json::consumer::{kind, program};
 use ticketrail_views::text::units::{show_about, show_count};
 
-use super::{name, time};
+use super::{name, or_dash, time};
 
 pub(crate) use ticketrail_views::json::consumer::of_queue_json as json;
 
@@ -38,15 +38,11 @@ pub(crate) fn text(workers: &QueueConsumers, clock: Clock) -> Option<String> {
 }
 
 fn row(consumer: &QueueConsumer, clock: Clock) -> [String; 7] {
-    let or_dash = |text: &str| match text {
-        "" => "-".to_owned(),
-        text => name(text),
-    };
     let since = consumer.since.as_ref();
     [
-        or_dash(&consumer.name),
-        or_dash(program(consumer)),
-        or_dash(&consumer.client),
+        or_dash(name(&consumer.name)),
+        or_dash(name(program(consumer))),
+        or_dash(name(&consumer.client)),
         kind(consumer).to_owned(),
         since.map_or_else(|| "-".to_owned(), |time| show_about(clock.since(time))),
         format!("{:.1}", consumer.delivered_per_second),

@@ -9,7 +9,9 @@ use ticketrail_client::proto::{DeadLetterGroup, PeekedMessage, Properties};
 use ticketrail_client::{
     Clock, DeadLetterSummary, DeathReason, DeathRecord, FailureKind, Message, last_death,
 };
-use ticketrail_views::text::units::{plural, show_about, show_bytes, show_count, show_duration};
+use ticketrail_views::text::units::{
+    count_of, plural, show_about, show_bytes, show_count, show_duration,
+};
 
 use super::group::{cell, in_sentence};
 use super::message::{self, header_text};
@@ -146,7 +148,7 @@ fn added_up<'a, K: Eq + Hash>(
 }
 
 pub(crate) fn letters(count: u64) -> String {
-    format!("{} dead letter{}", show_count(count), plural(count))
+    count_of(count, "dead letter")
 }
 
 /// A dead letter in full, for people: its details, history and body.

@@ -1,7 +1,7 @@
 //! Failed deliveries: how many, and how and why the last one failed. A reason is any consumer's text, so it is never printed as it is.
 
 use ticketrail_client::{FailureKind, Failures};
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::count_of;
 
 use super::message::shorten;
 use super::name;
@@ -44,7 +44,7 @@ fn counted(failures: &Failures, last: &str) -> String {
 
 fn times(failures: &Failures) -> String {
     let count = failures.count.into();
-    format!("failed {} time{}", show_count(count), plural(count))
+    format!("failed {}", count_of(count, "time"))
 }
 
 fn in_words(kind: FailureKind) -> &'static str {

@@ -2,7 +2,7 @@
 
 use ticketrail_client::proto::{Group, Queue};
 use ticketrail_views::settings::Owner;
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::{count_of, show_count};
 
 use super::{about, key, name, queue, quoted, time};
 
@@ -80,10 +80,7 @@ pub(crate) fn pairs(
     pairs.extend([
         gap(),
         count(("position", group.next_offset)),
-        (
-            "lag",
-            format!("{} message{}", show_count(group.lag), plural(group.lag)),
-        ),
+        ("lag", count_of(group.lag, "message")),
         ("lag time", lag_time(group)),
     ]);
     pairs.extend((group.lag > 0).then(|| count(("oldest pending", group.oldest_pending_offset))));

@@ -33,7 +33,7 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use comfy_table::{CellAlignment, Table, presets};
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::{ProgressBar, ProgressState, ProgressStyle};
 use serde_json::Value;
 use ticketrail_views::text::units;
 
@@ -76,6 +76,13 @@ impl Show {
         }
     }
 
+    /// Prints a remark unless the output is JSON.
+    pub(crate) fn note(self, text: &str) {
+        if !self.is_json() {
+            remark(text);
+        }
+    }
+
     pub(crate) fn line(self, text: &str) -> io::Result<()> {
         write(text.as_bytes(), b"\n")
     }
@@ -113,14 +120,24 @@ pub fn stderr_is_terminal() -> bool {
     io::stderr().is_terminal()
 }
 
-/// A progress spinner.
+/// A progress spinner with a message.
 pub(crate) fn spinner() -> Option<ProgressBar> {
+    progress(None, "{spinner} {msg}")
+}
+
+/// A progress display, if the standard error is a terminal. Besides indicatif's keys, the template may use `{rate}`.
+pub fn progress(total: Option<u64>, template: &str) -> Option<ProgressBar> {
     if !stderr_is_terminal() {
         return None;
     }
-    let bar = ProgressBar::new_spinner();
-    if let Ok(style) = ProgressStyle::with_template("{spinner} {msg}") {
-        bar.set_style(style);
+    let bar = total.map_or_else(ProgressBar::new_spinner, ProgressBar::new);
+    if let Ok(style) = ProgressStyle::with_template(template) {
+        let rate = |state: &ProgressState, text: &mut dyn std::fmt::Write| {
+            let rate = units::show_count(state.per_sec().round() as u64);
+            // Writing to a string does not fail.
+            let _ = write!(text, "{rate}/s");
+        };
+        bar.set_style(style.with_key("rate", rate));
     }
     bar.enable_steady_tick(DRAW_EVERY);
     Some(bar)
@@ -201,6 +218,14 @@ pub(crate) fn second(time: Option<&prost_types::Timestamp>) -> String {
 
 pub(crate) fn about(value: Option<&prost_types::Duration>) -> String {
     duration(value).map_or_else(|| "-".to_owned(), units::show_about)
+}
+
+/// A cell of a table, with a dash in the place of an empty text.
+pub(crate) fn or_dash(text: String) -> String {
+    match text.is_empty() {
+        true => "-".to_owned(),
+        false => text,
+    }
 }
 
 #[cfg(test)]

@@ -191,22 +191,14 @@ fn state(queue: &Queue, stats: &QueueStats) -> String {
     if let Some(kept) = &queue.stream {
         return stream::state(kept);
     }
-    let mut words = Vec::new();
-    if queue.exclusive {
-        words.push("exclusive");
-    }
-    if queue.paused {
-        words.push("paused");
-    }
-    if refuses_messages(queue, stats) {
-        words.push("full");
-    }
-    if queue.dead_letter_blocked {
-        words.push("messages parked");
-    }
-    if stats.held_keys > 0 {
-        words.push("keys held");
-    }
+    let words = [
+        queue.exclusive.then_some("exclusive"),
+        queue.paused.then_some("paused"),
+        refuses_messages(queue, stats).then_some("full"),
+        queue.dead_letter_blocked.then_some("messages parked"),
+        (stats.held_keys > 0).then_some("keys held"),
+    ];
+    let words: Vec<&str> = words.into_iter().flatten().collect();
     if words.is_empty() {
         "open".to_owned()
     } else {

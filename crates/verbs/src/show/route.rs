@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ticketrail_client::proto::binding::Destination;
 use ticketrail_client::proto::route_step::Step;
 use ticketrail_client::proto::{ExplainRouteResponse, RouteStep};
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::{count_of, show_count};
 
 use super::{binding, name};
 
@@ -43,9 +43,8 @@ fn queues(route: &ExplainRouteResponse) -> String {
     }
     let get = if count == 1 { "gets" } else { "get" };
     format!(
-        "{} queue{} {get} it: {}",
-        show_count(count),
-        plural(count),
+        "{} {get} it: {}",
+        count_of(count, "queue"),
         names.join(", ")
     )
 }

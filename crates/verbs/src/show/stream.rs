@@ -4,7 +4,7 @@ use ticketrail_client::proto::StreamState;
 use ticketrail_client::{QueueSettings, QueueStats};
 use ticketrail_views::settings::Owner;
 use ticketrail_views::text::times::show_with_zone;
-use ticketrail_views::text::units::{plural, show_bytes, show_count, show_duration};
+use ticketrail_views::text::units::{count_of, show_bytes, show_count, show_duration};
 
 use super::{duration, key, limits};
 
@@ -22,7 +22,7 @@ pub(super) fn in_short(settings: &QueueSettings) -> String {
 /// The state of a stream in a few words: `stream, 2 groups`.
 pub(super) fn state(stream: &StreamState) -> String {
     let groups = u64::from(stream.groups);
-    format!("stream, {} group{}", show_count(groups), plural(groups))
+    format!("stream, {}", count_of(groups, "group"))
 }
 
 pub(super) fn pairs(

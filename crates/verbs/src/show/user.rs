@@ -6,9 +6,10 @@ use serde_json::{Value, json};
 use ticketrail_client::Clock;
 use ticketrail_client::proto::{Permission, Right, Secret, SecretKind, SecretUse, User};
 use ticketrail_views::json::text;
+use ticketrail_views::json::user::permission_json;
 use ticketrail_views::text::units::plural;
 
-use super::{name, quoted, second, table_of, table_with_optional, time_json};
+use super::{name, or_dash, quoted, second, table_of, table_with_optional, time_json};
 
 pub(crate) use ticketrail_client::ANONYMOUS;
 
@@ -130,13 +131,6 @@ pub(crate) fn permissions(user: &User) -> String {
 }
 
 pub(crate) fn list(users: &[User], clock: Clock) -> String {
-    let or_dash = |text: String| {
-        if text.is_empty() {
-            "-".to_owned()
-        } else {
-            text
-        }
-    };
     let rows = users.iter().map(|user| {
         [
             name(&user.name),
@@ -236,15 +230,6 @@ pub(crate) fn json(user: &User) -> Value {
 
 pub(crate) fn permissions_json(permissions: &[Permission]) -> Value {
     permissions.iter().map(permission_json).collect()
-}
-
-pub(crate) fn permission_json(permission: &Permission) -> Value {
-    json!({
-        "right": permission.right().word(),
-        "namespace": permission.namespace,
-        "name": permission.name,
-        "group": text(&permission.group),
-    })
 }
 
 #[cfg(test)]

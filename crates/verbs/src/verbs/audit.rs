@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use prost_types::Timestamp;
-use serde_json::{Value, json};
 use ticketrail_client::Error;
 use ticketrail_client::proto::{AccessCount, AuditEntry, ListAuditEntriesRequest};
 use ticketrail_views::json::text;
+use ticketrail_views::json::user::audit_entry_json;
 use ticketrail_views::text::units::show_count;
 use tokio::time::sleep;
 
@@ -16,7 +16,7 @@ use crate::failure::Result;
 use crate::invocation::Context;
 use crate::invocation::rights::matches;
 use crate::show::access::{self, Total, order};
-use crate::show::{self, name, second, time_json};
+use crate::show::{self, name, or_dash, second};
 
 const FOLLOW_EVERY: Duration = Duration::from_secs(1);
 const PAGE_SIZE_MAX: u32 = 1_000;
@@ -117,21 +117,20 @@ fn print(
     let entries = newest_first.iter().rev();
     if context.show.is_json() {
         for entry in entries {
-            context.show.json(&object(entry))?;
+            context.show.json(&audit_entry_json(entry))?;
         }
         return Ok(());
     }
-    let or_dash = |value: &str| text(value).map_or_else(|| "-".to_owned(), name);
     let rows = entries.map(|entry| {
         [
             second(entry.time.as_ref()),
-            or_dash(&entry.user),
-            or_dash(&entry.address),
-            or_dash(&entry.action),
-            or_dash(&entry.namespace),
+            or_dash(name(&entry.user)),
+            or_dash(name(&entry.address)),
+            or_dash(name(&entry.action)),
+            or_dash(name(&entry.namespace)),
             match text(&entry.group) {
                 Some(group) => format!("{} (group {})", name(&entry.name), name(group)),
-                None => or_dash(&entry.name),
+                None => or_dash(name(&entry.name)),
             },
             name(&entry.detail),
         ]
@@ -182,21 +181,6 @@ fn print_table(context: &Context, table: &str, with_titles: bool) -> Result {
         Some((_, rows)) => Ok(context.show.line(if with_titles { table } else { rows })?),
         None => Ok(()),
     }
-}
-
-fn object(entry: &AuditEntry) -> Value {
-    json!({
-        "number": entry.number,
-        "time": time_json(entry.time.as_ref()),
-        "user": entry.user,
-        "address": entry.address,
-        "node_id": entry.node_id,
-        "action": entry.action,
-        "namespace": text(&entry.namespace),
-        "name": text(&entry.name),
-        "group": text(&entry.group),
-        "detail": text(&entry.detail),
-    })
 }
 
 fn tell_cut(context: &Context, args: &Audit) {

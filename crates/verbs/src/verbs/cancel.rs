@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::json;
 use ticketrail_client::proto::{PeekRequest, Right};
 use ticketrail_client::{MessageFilter, MessageState, Reason};
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::{count_of, plural, show_count};
 
 use super::queue::each_message;
 use crate::args::{Cancel, Ids};
@@ -52,11 +52,7 @@ pub(super) async fn run(context: &Context, args: Cancel) -> Result {
     }
     let missing = context.client.cancel_delayed(queue, wanted).await?;
     let cancelled = count.saturating_sub(missing.len()) as u64;
-    let sentence = format!(
-        "{} message{} cancelled",
-        show_count(cancelled),
-        plural(cancelled)
-    );
+    let sentence = format!("{} cancelled", count_of(cancelled, "message"));
     let object = json!({ "cancelled": cancelled, "missing": missing });
     context.show.done(&sentence, &object)?;
     match missing.is_empty() {
@@ -194,9 +190,8 @@ fn too_late(missing: &[u64]) -> String {
     let count = missing.len() as u64;
     let were = if count == 1 { "it was" } else { "they were" };
     format!(
-        "it is too late for {} message{}, or {were} cancelled before, or never delayed: {}",
-        show_count(count),
-        plural(count),
+        "it is too late for {}, or {were} cancelled before, or never delayed: {}",
+        count_of(count, "message"),
         listed(missing)
     )
 }

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use ticketrail_client::{Error, ExchangeSettings, Labelled, Labels};
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::count_of;
 
 use crate::args::Exchange;
 use crate::failure::{Failure, Result};
@@ -133,11 +133,7 @@ async fn delete(context: &Context, name: &str, with_bindings: bool) -> Result {
     let count = response.deleted_bindings;
     let with = match count {
         0 => String::new(),
-        count => format!(
-            ", and {} binding{} with it",
-            show_count(count),
-            plural(count)
-        ),
+        count => format!(", and {} with it", count_of(count, "binding")),
     };
     let object = json!({ "exchange": name, "deleted": true, "deleted_bindings": count });
     Ok(context

@@ -5,13 +5,12 @@ use std::cmp::Reverse;
 use serde_json::json;
 use ticketrail_client::proto::LeaseHolder;
 use ticketrail_client::{Error, LeasesOf, Reason};
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::{count_of, show_count};
 
 use super::queue;
 use crate::args::{Lease, Whose};
 use crate::failure::{Failure, Result};
 use crate::invocation::Context;
-use crate::invocation::command_line::in_same_place;
 use crate::queues::source::Source;
 use crate::show::{self, lease, quoted};
 
@@ -62,7 +61,7 @@ async fn list(context: &Context, queue: Option<&Source>) -> Result {
     }
     super::namespace::warn_of_quota(context).await;
     let text = in_words(&held, others, queue);
-    show::remark(&in_same_place(&text, &context.global));
+    context.remark(&text);
     Ok(())
 }
 
@@ -152,11 +151,7 @@ fn in_words(held: &[Held], others: u64, queue: Option<&Source>) -> String {
         0 => String::new(),
         others => format!(", and {} others hold some", show_count(others)),
     };
-    format!(
-        "{} message{} held{others}; to {how}",
-        show_count(messages),
-        plural(messages)
-    )
+    format!("{} held{others}; to {how}", count_of(messages, "message"))
 }
 
 async fn end(context: &Context, source: &Source, whose: &Whose) -> Result {
@@ -171,9 +166,8 @@ async fn end(context: &Context, source: &Source, whose: &Whose) -> Result {
     };
     let ended = calls.end_leases(of).await?;
     let sentence = format!(
-        "{} message{} taken back{from}, and ready again in {source}",
-        show_count(ended),
-        plural(ended)
+        "{} taken back{from}, and ready again in {source}",
+        count_of(ended, "message")
     );
     let object = json!({ "queue": source.queue, "ended": ended });
     Ok(context.show.done(&sentence, &object)?)

@@ -1,8 +1,8 @@
 //! Dead letters: messages, with who gave them up and why.
 
-use serde_json::{Value, json};
+use serde_json::Value;
 use ticketrail_client::last_death;
-use ticketrail_client::proto::{DeadLetterGroup, PeekedMessage};
+use ticketrail_client::proto::PeekedMessage;
 
 use super::{message, text, time};
 
@@ -17,21 +17,4 @@ pub fn json(letter: &PeekedMessage) -> Value {
         .and_then(|death| time(death.last_time.as_ref()))
         .into();
     object
-}
-
-/// The dead letters that were given up by the same queue for the same reason, and that failed alike.
-pub fn group_json(group: &DeadLetterGroup) -> Value {
-    let reasons = group.failure_reasons.iter();
-    let reasons = reasons.map(|one| json!({ "reason": one.reason, "count": one.count }));
-    json!({
-        "source_queue": group.source_queue,
-        "source_group": text(&group.source_group),
-        "reason": message::reason(group.reason()),
-        "count": group.count,
-        "first_time": time(group.first_time.as_ref()),
-        "last_time": time(group.last_time.as_ref()),
-        "failure_kind": (group.failure_kind != 0).then(|| message::failure_kind(group.failure_kind())),
-        "failure_pattern": group.failure_pattern,
-        "failure_reasons": reasons.collect::<Vec<_>>(),
-    })
 }

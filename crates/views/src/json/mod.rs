@@ -15,6 +15,7 @@ pub mod node;
 pub mod queue;
 pub mod route;
 pub mod settings;
+pub mod user;
 
 use serde_json::Value;
 

@@ -136,6 +136,11 @@ pub fn show_count(count: u64) -> String {
     text
 }
 
+/// A count with its noun: `1 message`, `12,345 messages`.
+pub fn count_of(count: u64, noun: &str) -> String {
+    format!("{} {noun}{}", show_count(count), plural(count))
+}
+
 /// `s` where there are more than one, or none.
 pub fn plural(count: u64) -> &'static str {
     if count == 1 { "" } else { "s" }

@@ -2,10 +2,9 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
+use axum::Json;
 use axum::extract::Query;
-use axum::{Extension, Json};
 use serde_json::{Value, json};
 use ticketrail_client::DeadLetterSummary;
 use ticketrail_client::proto::{DeadLetterGroup, FailureKind};
@@ -13,7 +12,7 @@ use ticketrail_views::json::{message, text, time};
 
 use super::LettersQuery;
 use crate::http::answer::{Answer, Refused};
-use crate::shared::Shared;
+use crate::shared::{Caller, Shared};
 
 /// How many of the largest groups are returned.
 const GROUPS_MAX: usize = 50;
@@ -21,10 +20,7 @@ const GROUPS_MAX: usize = 50;
 const SOURCES_MAX: usize = 100;
 
 /// The groups, and the sums over all of them.
-pub(super) async fn whole(
-    Extension(shared): Extension<Arc<Shared>>,
-    Query(look): Query<LettersQuery>,
-) -> Answer {
+pub(super) async fn whole(shared: Caller, Query(look): Query<LettersQuery>) -> Answer {
     let summary = summarize(&shared, &look).await?;
     let all = &summary.groups;
     let groups = all.iter().take(GROUPS_MAX).map(|one| group_json(one, all));
@@ -41,10 +37,7 @@ pub(super) async fn whole(
 }
 
 /// The number of letters and their largest group, for pages that ask again and again.
-pub(super) async fn brief(
-    Extension(shared): Extension<Arc<Shared>>,
-    Query(look): Query<LettersQuery>,
-) -> Answer {
+pub(super) async fn brief(shared: Caller, Query(look): Query<LettersQuery>) -> Answer {
     let asked = (&look.of, &look.which);
     let key = format!("letters/brief {asked:?}");
     let fetch = async {

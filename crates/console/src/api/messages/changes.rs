@@ -1,10 +1,8 @@
 //! What an operator does with one message of any queue or group: correct it, move it, delete it.
 
-use std::sync::Arc;
-
 use axum::http::StatusCode;
 use axum::routing::post;
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use serde::Deserialize;
 use serde_json::json;
 use ticketrail_client::proto::{
@@ -16,7 +14,7 @@ use super::correction::Correction;
 use super::exact::{Exact, with_exact_ids};
 use crate::api::done;
 use crate::http::answer::{Answer, Refused};
-use crate::shared::{QueueName, Shared};
+use crate::shared::{Caller, QueueName};
 
 pub(super) fn routes() -> Router {
     Router::new()
@@ -72,10 +70,7 @@ impl MessageRef {
     }
 }
 
-async fn replace(
-    Extension(shared): Extension<Arc<Shared>>,
-    Json(wanted): Json<Correction>,
-) -> Answer {
+async fn replace(shared: Caller, Json(wanted): Json<Correction>) -> Answer {
     let of = wanted.of.clone();
     let client = shared.of(&of.namespace);
     let (old, new) = wanted.old_and_new(&client).await?;
@@ -101,7 +96,7 @@ struct Move {
     to: String,
 }
 
-async fn move_to(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<Move>) -> Answer {
+async fn move_to(shared: Caller, Json(wanted): Json<Move>) -> Answer {
     let Move { message, to } = wanted;
     let request = MoveMessagesRequest {
         queue: message.of.queue.clone(),
@@ -115,10 +110,7 @@ async fn move_to(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<M
     message.answer(moved.outcomes().next())
 }
 
-async fn delete(
-    Extension(shared): Extension<Arc<Shared>>,
-    Json(message): Json<MessageRef>,
-) -> Answer {
+async fn delete(shared: Caller, Json(message): Json<MessageRef>) -> Answer {
     let request = DeleteMessagesRequest {
         queue: message.of.queue.clone(),
         group: message.of.group.clone(),

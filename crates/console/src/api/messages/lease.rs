@@ -1,10 +1,8 @@
 //! Ending the lease of one message. The cluster ends leases by their holder, so a page must say beforehand how many end with it.
 
-use std::sync::Arc;
-
 use axum::http::StatusCode;
 use axum::routing::post;
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use ticketrail_client::proto::{LeaseHolder, MessageEventKind, PeekedMessage};
@@ -13,7 +11,7 @@ use ticketrail_client::{Client, LeasesOf, MessageState};
 use super::changes::MessageRef;
 use super::find;
 use crate::http::answer::{Answer, Refused};
-use crate::shared::{QueueName, Shared};
+use crate::shared::{Caller, QueueName};
 
 pub(super) fn routes() -> Router {
     Router::new().route("/api/message/end-lease", post(end))
@@ -99,7 +97,7 @@ struct End {
     client: Option<String>,
 }
 
-async fn end(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<End>) -> Answer {
+async fn end(shared: Caller, Json(wanted): Json<End>) -> Answer {
     let MessageRef { of, id, offset } = wanted.message;
     let client = shared.of(&of.namespace);
     let found = find(&client, &of, id.0, Some(offset.0)).await?;

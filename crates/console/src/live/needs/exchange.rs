@@ -5,8 +5,9 @@
 use std::collections::BTreeMap;
 
 use ticketrail_client::proto::Exchange;
+use ticketrail_views::text::units::{count_of, show_count};
 
-use super::sentence::{Sentence, count, many};
+use super::sentence::Sentence;
 use super::{Kind, Need, Snooze, Subject, Weight};
 use crate::live::epoch_ms;
 
@@ -77,7 +78,7 @@ impl Loss {
             labels,
             ..
         } = &self.exchange;
-        let what = format!(" lost {} that reached no queue", many(*lost, "message"));
+        let what = format!(" lost {} that reached no queue", count_of(*lost, "message"));
         let sentence = Sentence::default().says("The exchange ").name(name);
         let sentence = sentence.says(what);
         let sentence = match (self.earlier, self.last_at) {
@@ -86,7 +87,10 @@ impl Loss {
                 .clock(watched_since),
             (0, Some(last)) => sentence.says(", the last at ").clock(last),
             (earlier, Some(last)) => sentence
-                .says(format!(": {} since ", count(lost.saturating_sub(earlier))))
+                .says(format!(
+                    ": {} since ",
+                    show_count(lost.saturating_sub(earlier))
+                ))
                 .clock(watched_since)
                 .says(", the last at ")
                 .clock(last),

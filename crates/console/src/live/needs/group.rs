@@ -1,9 +1,10 @@
 //! The troubles of a consumer group: those of a work queue, and what retention takes from it.
 
 use ticketrail_views::overview::{GroupRow, QueueRow};
+use ticketrail_views::text::units::count_of;
 
 use super::queue::QueueMemory;
-use super::sentence::{Sentence, many};
+use super::sentence::Sentence;
 use super::{Kind, Need, Snooze, Subject, Weight};
 
 /// A group is about to lose messages when its oldest one has used up this share of the stream's retention.
@@ -42,7 +43,7 @@ impl GroupMemory {
 
         let mut needs = self.queue.note(&group.row, at, passed_ms);
         if cut > 0 {
-            let lost = many(cut, "message");
+            let lost = count_of(cut, "message");
             let (weight, words) = match is_losing {
                 true => (Weight::Grave, "is losing messages: retention has cut"),
                 false => (Weight::Notable, "has lost messages: retention has cut"),
@@ -51,7 +52,7 @@ impl GroupMemory {
             needs.push(need(stream, Kind::Cut, weight, cut, words));
         }
         if !is_losing && self.near_ms.is_some_and(|ms| ms >= NEAR_CUT_MS) {
-            let behind = many(group.lag, "message");
+            let behind = count_of(group.lag, "message");
             let words =
                 format!(" is {behind} behind: retention will soon cut what it is not done with");
             needs.push(need(stream, Kind::NearCut, Weight::Grave, group.lag, words));

@@ -3,10 +3,11 @@
 use ticketrail_client::OverflowPolicy;
 use ticketrail_client::proto::{FailingMessage, FailureKind};
 use ticketrail_views::overview::QueueRow;
+use ticketrail_views::text::units::{count_of, show_count};
 
 use super::drops::{Dropped, Drops};
 use super::growth::{Growth, Reading, Speed};
-use super::sentence::{Sentence, count, many, waits};
+use super::sentence::{Sentence, waits};
 use super::{Kind, MessageAt, Need, Snooze, Subject, Weight};
 use crate::live::workers::Worker;
 
@@ -162,7 +163,7 @@ impl<'a> Seen<'a> {
     fn full(&self) -> Need {
         let row = self.row;
         let messages = row.ready + row.in_flight + row.delayed + row.parked;
-        let held = many(messages, "message");
+        let held = count_of(messages, "message");
         let sentence = self.it(format!(" is full with {held}: producers have to wait"));
         self.need(Kind::Full, Weight::Grave, messages, sentence)
     }
@@ -199,7 +200,7 @@ impl<'a> Seen<'a> {
         let held = self.row.stats.held_keys;
         let words = match held {
             1 => " holds a key: its message was given up, and the later ones wait until somebody acts".to_owned(),
-            _ => format!(" holds {} keys: a message of each was given up, and the later ones wait until somebody acts", count(held)),
+            _ => format!(" holds {} keys: a message of each was given up, and the later ones wait until somebody acts", show_count(held)),
         };
         self.need(Kind::HeldKeys, Weight::Grave, held, self.it(words))
     }
@@ -207,7 +208,7 @@ impl<'a> Seen<'a> {
     fn grows(&self, speed: Speed) -> Need {
         let (growth, done, unit) = speed.in_whole_numbers();
         let workers = self.its_workers("does", "do");
-        let [growth, done, came] = [growth, done, growth + done].map(count);
+        let [growth, done, came] = [growth, done, growth + done].map(show_count);
         let why = match self.row.settings.messages_per_second {
             Some(limit) if speed.done >= NEAR_LIMIT * limit => {
                 ", as its delivery rate allows no more"
@@ -223,9 +224,9 @@ impl<'a> Seen<'a> {
         let failures = first.failures.clone().unwrap_or_default();
         let which = match failing {
             1 => "a message that fails".to_owned(),
-            _ => format!("{} messages that fail", count(failing)),
+            _ => format!("{} messages that fail", show_count(failing)),
         };
-        let times = many(failures.count.into(), "time");
+        let times = count_of(failures.count.into(), "time");
         let words = format!(" has {which} again and again: message {id} failed {times}");
         let sentence = self.it(words);
         let sentence = match failures.kind() {
@@ -249,13 +250,13 @@ impl<'a> Seen<'a> {
             OverflowPolicy::DropHead => ": they are over its limit, or workers reject them",
             _ => ": its workers reject them",
         };
-        let words = format!(" has dropped {} since ", many(dropped.all(), "message"));
+        let words = format!(" has dropped {} since ", count_of(dropped.all(), "message"));
         let sentence = self.it(words).clock(dropped.since).says(why);
         self.need(Kind::Drops, Weight::Notable, dropped.all(), sentence)
     }
 
     fn dead_letters(&self) -> Need {
-        let letters = many(self.letters, "dead letter");
+        let letters = count_of(self.letters, "dead letter");
         let sentence = self.it(format!(" has {letters}: messages that were given up"));
         self.need(Kind::DeadLetters, Weight::Notable, self.letters, sentence)
     }
@@ -265,7 +266,7 @@ impl<'a> Seen<'a> {
         match self.row.consumers {
             0 => format!("its workers {several}"),
             1 => format!("its worker {one}"),
-            workers => format!("its {} workers {several}", count(workers.into())),
+            workers => format!("its {} workers {several}", show_count(workers.into())),
         }
     }
 

@@ -4,8 +4,9 @@ use std::collections::HashMap;
 
 use ticketrail_client::proto::Namespace;
 use ticketrail_views::overview::QueueRow;
+use ticketrail_views::text::units::show_count;
 
-use super::sentence::{Sentence, count};
+use super::sentence::Sentence;
 use super::{Kind, Need, Subject, Weight};
 
 pub(in crate::live) fn of_quotas(namespaces: &[Namespace], queues: &[QueueRow]) -> Vec<Need> {
@@ -54,7 +55,7 @@ fn of_bytes(used: u64, max: u64, mean_bytes: u64) -> Option<(Weight, String)> {
 fn of_count(used: u64, max: u64, things: &str) -> Option<(Weight, String)> {
     let words = format!(
         " has filled its quota of {things} ({}): no more can be created",
-        count(max)
+        show_count(max)
     );
     (max > 0 && used >= max).then_some((Weight::Minor, words))
 }

@@ -1,6 +1,7 @@
 //! A sentence in parts, because only a page knows its reader's time zone, and how to keep users' text apart from ours.
 
 use serde::Serialize;
+use ticketrail_views::text::units::count_of;
 
 /// A sentence as a list of parts, which the page formats.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
@@ -72,22 +73,8 @@ impl Sentence {
     }
 }
 
-/// `2,700`.
-pub(super) fn count(number: u64) -> String {
-    match number {
-        0..1_000 => number.to_string(),
-        _ => format!("{},{:03}", count(number / 1_000), number % 1_000),
-    }
-}
-
-/// `1 message`, `2,700 messages`.
-pub(super) fn many(number: u64, word: &str) -> String {
-    let plural = if number == 1 { "" } else { "s" };
-    format!("{} {word}{plural}", count(number))
-}
-
 /// `1 message waits`, `2,700 messages wait`.
 pub(super) fn waits(messages: u64) -> String {
     let verb = if messages == 1 { "waits" } else { "wait" };
-    format!("{} {verb}", many(messages, "message"))
+    format!("{} {verb}", count_of(messages, "message"))
 }

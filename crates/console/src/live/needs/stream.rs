@@ -3,8 +3,9 @@
 use std::collections::VecDeque;
 
 use ticketrail_views::overview::QueueRow;
+use ticketrail_views::text::units::count_of;
 
-use super::sentence::{Sentence, many};
+use super::sentence::Sentence;
 use super::{Kind, Need, Snooze, Subject, Weight};
 
 /// How often a stream's size is sampled. An hour of samples is kept.
@@ -41,7 +42,7 @@ impl StreamMemory {
         if still_to_come.into_iter().flatten().any(|more| more <= free) {
             return None;
         }
-        let hours = many((free / per_second / 3_600.0).ceil().max(1.0) as u64, "hour");
+        let hours = count_of((free / per_second / 3_600.0).ceil().max(1.0) as u64, "hour");
         let words =
             format!(" fills a disk within {hours} if it goes on growing: then nobody can publish");
         let sentence = Sentence::about(&row.name).says(words);

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use ticketrail_client::proto::{Group, Group as GroupInfo, Queue};
 use ticketrail_client::{Error, QueueStats, Reason};
 use ticketrail_views::advice::retention::{Count, Precision, unfinished};
-use ticketrail_views::text::units::{plural, show_count, show_duration};
+use ticketrail_views::text::units::{count_of, plural, show_count, show_duration};
 
 use super::source::Source;
 use crate::args::Consent;
@@ -249,11 +249,7 @@ impl Loss {
         let others = others.into_iter().filter(|(count, _)| *count > 0);
         let others = others.map(|(count, why)| {
             let count = count as u64;
-            format!(
-                "  and {} group{} that {why}",
-                show_count(count),
-                plural(count)
-            )
+            format!("  and {} that {why}", count_of(count, "group"))
         });
         named.chain(others).collect()
     }
@@ -296,8 +292,7 @@ pub(crate) fn tell_cut(groups: &[GroupInfo]) {
         ),
     };
     show::remark(&format!(
-        "{who} missed {} message{}, which retention or a purge cut first",
-        show_count(count),
-        plural(count)
+        "{who} missed {}, which retention or a purge cut first",
+        count_of(count, "message")
     ));
 }

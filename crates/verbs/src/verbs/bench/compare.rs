@@ -22,104 +22,54 @@ enum Better {
 }
 
 /// What is compared: a name for people, where it is in the file, and which way is better.
-const FIGURES: [(&str, &str, Better); 22] = [
-    ("messages/s", "/measured/messages_per_second", Higher),
-    ("MB/s", "/measured/megabytes_per_second", Higher),
-    (
+fn each_figure(mut add: impl FnMut(&str, &str, Better)) {
+    add("messages/s", "/measured/messages_per_second", Higher);
+    add("MB/s", "/measured/megabytes_per_second", Higher);
+    add(
         "filled with, messages/s",
         "/measured/fill_messages_per_second",
         Higher,
-    ),
-    (
-        "publish to confirm, p50 ms",
-        "/measured/confirm_ms/p50",
-        Lower,
-    ),
-    (
-        "publish to confirm, p99 ms",
-        "/measured/confirm_ms/p99",
-        Lower,
-    ),
-    (
-        "publish to confirm, p99.9 ms",
-        "/measured/confirm_ms/p999",
-        Lower,
-    ),
-    (
-        "publish to confirm, max ms",
-        "/measured/confirm_ms/max",
-        Lower,
-    ),
-    (
-        "publish to delivery, p50 ms",
-        "/measured/deliver_ms/p50",
-        Lower,
-    ),
-    (
-        "publish to delivery, p99 ms",
-        "/measured/deliver_ms/p99",
-        Lower,
-    ),
-    (
-        "publish to delivery, p99.9 ms",
-        "/measured/deliver_ms/p999",
-        Lower,
-    ),
-    (
-        "publish to delivery, max ms",
-        "/measured/deliver_ms/max",
-        Lower,
-    ),
-    (
-        "ack to confirm, p50 ms",
-        "/measured/acknowledge_ms/p50",
-        Lower,
-    ),
-    (
-        "ack to confirm, p99 ms",
-        "/measured/acknowledge_ms/p99",
-        Lower,
-    ),
-    (
-        "ack to confirm, p99.9 ms",
-        "/measured/acknowledge_ms/p999",
-        Lower,
-    ),
-    (
-        "ack to confirm, max ms",
-        "/measured/acknowledge_ms/max",
-        Lower,
-    ),
-    (
+    );
+    for (latency, key) in [
+        ("publish to confirm", "confirm_ms"),
+        ("publish to delivery", "deliver_ms"),
+        ("ack to confirm", "acknowledge_ms"),
+    ] {
+        for quantile in ["p50", "p99", "p99.9", "max"] {
+            let pointer = format!("/measured/{key}/{}", quantile.replace('.', ""));
+            add(&format!("{latency}, {quantile} ms"), &pointer, Lower);
+        }
+    }
+    add(
         "nodes' CPU us per message",
         "/measured/server_cpu_us_per_message",
         Lower,
-    ),
-    (
+    );
+    add(
         "memory of the largest node, MiB",
         "/measured/server_resident_mib_max",
         Lower,
-    ),
-    (
+    );
+    add(
         "own CPU us per message",
         "/measured/client_cpu_us_per_message",
         Lower,
-    ),
-    (
+    );
+    add(
         "written to disk per byte",
         "/measured/written_per_byte",
         Lower,
-    ),
-    ("refused for load", "/totals/refused_for_load", Lower),
-    ("told to pause", "/totals/told_to_pause", Lower),
-    ("redelivered", "/totals/redelivered", Lower),
-];
+    );
+    add("refused for load", "/totals/refused_for_load", Lower);
+    add("told to pause", "/totals/told_to_pause", Lower);
+    add("redelivered", "/totals/redelivered", Lower);
+}
 
 /// One figure of both results.
 #[derive(Debug, Clone, PartialEq)]
 struct Compared {
-    figure: &'static str,
-    pointer: &'static str,
+    figure: String,
+    pointer: String,
     a: f64,
     b: f64,
     /// b / a; none where a is 0.
@@ -180,19 +130,19 @@ fn read(path: &Path) -> Result<Value> {
 }
 
 fn compare(a: &Value, b: &Value) -> Vec<Compared> {
-    let figures = FIGURES.iter().filter_map(|(figure, pointer, better)| {
-        let a = a.pointer(pointer)?.as_f64()?;
-        let b = b.pointer(pointer)?.as_f64()?;
-        Some(Compared {
-            figure,
-            pointer,
+    let mut compared = Vec::new();
+    each_figure(|figure, pointer, better| {
+        let read = |result: &Value| result.pointer(pointer)?.as_f64();
+        compared.extend(read(a).zip(read(b)).map(|(a, b)| Compared {
+            figure: figure.to_owned(),
+            pointer: pointer.to_owned(),
             a,
             b,
             ratio: (a != 0.0).then(|| b / a),
-            better: judge(a, b, *better),
-        })
+            better: judge(a, b, better),
+        }));
     });
-    figures.collect()
+    compared
 }
 
 fn judge(a: f64, b: f64, better: Better) -> &'static str {
@@ -226,7 +176,7 @@ fn table(compared: &[Compared]) -> String {
     let mut table = show::table(&["FIGURE", "#A", "#B", "#B / A", "BETTER"]);
     for one in compared {
         table.add_row([
-            one.figure.to_owned(),
+            one.figure.clone(),
             number(one.a),
             number(one.b),
             one.ratio
@@ -282,7 +232,7 @@ mod tests {
         let compared = compare(&result(1_000.0, 4.0, 16), &result(2_000.0, 8.0, 16));
         let told: Vec<_> = compared
             .iter()
-            .map(|one| (one.figure, one.ratio, one.better))
+            .map(|one| (one.figure.as_str(), one.ratio, one.better))
             .collect();
         let expected = [
             ("messages/s", Some(2.0), "b"),

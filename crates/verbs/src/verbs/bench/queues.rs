@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use ticketrail_client::{Client, Error, QueueSettings, QueueStats};
+use ticketrail_views::advice::retention::unfinished;
 use tokio::time::Instant;
 
 use super::plan::Plan;
@@ -78,7 +79,7 @@ impl Queues {
             if !reuse {
                 return Err(exists(name));
             }
-            if held(&stats) > 0 || stats.consumers > 0 {
+            if unfinished(&stats) > 0 || stats.consumers > 0 {
                 return Err(Failure::Refused(format!(
                     "queue `{name}` is in use: --reuse takes empty queues without consumers, because it \
                      acknowledges all that it gets"
@@ -138,7 +139,7 @@ impl Queues {
             sum.published += now.published.saturating_sub(before.published);
             sum.acknowledged += now.acknowledged.saturating_sub(before.acknowledged);
             sum.granted += now.granted.saturating_sub(before.granted);
-            sum.held += held(now);
+            sum.held += unfinished(now);
         }
         Ok(sum)
     }
@@ -187,10 +188,6 @@ fn patience(error: &Error) -> Duration {
         "CONNECT_FAILED" | "NO_LEADER" => DELETE_UNANSWERED,
         _ => DELETE_WITHIN,
     }
-}
-
-fn held(stats: &QueueStats) -> u64 {
-    stats.ready + stats.delayed + stats.in_flight + stats.parked
 }
 
 fn exists(name: &str) -> Failure {

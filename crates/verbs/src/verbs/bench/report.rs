@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use serde_json::{Value, json};
 use ticketrail_client::proto::GetClusterResponse;
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::{count_of, show_count};
 
 use super::counts::Counts;
 use super::load::Measured;
@@ -95,9 +95,8 @@ pub(super) fn lost(counts: &Counts) -> Result {
     match counts.lost.load(Relaxed) {
         0 => Ok(()),
         lost => Err(Failure::Refused(format!(
-            "{} acknowledgement{} came after the lease was over: a lower --prefetch or --rate keeps up",
-            show_count(lost),
-            plural(lost)
+            "{} came after the lease was over: a lower --prefetch or --rate keeps up",
+            count_of(lost, "acknowledgement")
         ))),
     }
 }
@@ -209,7 +208,7 @@ fn totals(json: &Value) -> String {
         ("tried again for other reasons", total("retried")),
     ];
     for (what, times) in again.into_iter().filter(|(_, times)| *times > 0) {
-        let times = format!("{} time{}", show_count(times), plural(times));
+        let times = count_of(times, "time");
         text.push_str(&format!(", {what} {times}"));
     }
     let broker = &json["broker"];

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use ticketrail_tls::{Certificate, time_text};
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::count_of;
 
 use super::node_file::NodeFile;
 use super::{CaFolder, DAY, to_json};
@@ -72,7 +72,7 @@ fn state(not_before: SystemTime, not_after: SystemTime, now: SystemTime) -> Stri
     match left.as_secs() / DAY.as_secs() {
         _ if now < not_before => format!("not valid before {}", time_text(not_before)),
         0 => format!("expires {}", time_text(not_after)),
-        days => format!("{} day{} left", show_count(days), plural(days)),
+        days => format!("{} left", count_of(days, "day")),
     }
 }
 

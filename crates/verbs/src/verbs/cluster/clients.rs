@@ -6,12 +6,12 @@ use futures::future::join_all;
 use serde_json::{Value, json};
 use ticketrail_client::Error;
 use ticketrail_client::proto::{Client, ClientConsumer, ClientDestination, ListClientsResponse};
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::{count_of, show_count};
 
 use crate::failure::Result;
 use crate::invocation::Context;
 use crate::show::user::ANONYMOUS;
-use crate::show::{self, about, duration, hex, name};
+use crate::show::{self, about, duration, hex, name, or_dash};
 
 /// How long one node may take.
 const NODE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -92,11 +92,7 @@ pub(super) async fn run(
         (None, Some(to)) => format!(" publishing to `{}`", name(to)),
         (None, None) => String::new(),
     };
-    show::remark(&format!(
-        "{} connection{}{of}{more}",
-        show_count(count),
-        plural(count)
-    ));
+    show::remark(&format!("{}{of}{more}", count_of(count, "connection")));
     Ok(())
 }
 
@@ -118,13 +114,6 @@ fn cells(
     let publishes: Vec<String> = destinations
         .map(|one| destination(one, namespace))
         .collect();
-    let or_dash = |text: String| {
-        if text.is_empty() {
-            "-".to_owned()
-        } else {
-            text
-        }
-    };
     [
         node.to_string(),
         client.address.clone(),

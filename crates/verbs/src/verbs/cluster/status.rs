@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use ticketrail_client::Reason;
 use ticketrail_client::proto::{DiskUse, GetClusterResponse, PublishesRefused};
 use ticketrail_views::overview::{self, Answers, KnownNode, tls_policy};
-use ticketrail_views::text::units::{plural, show_bytes, show_count};
+use ticketrail_views::text::units::{count_of, show_bytes, show_count};
 
 use super::openness;
 use super::upgrade::Upgrade;
@@ -308,9 +308,8 @@ fn tls_remarks(newest: &GetClusterResponse, rows: &[KnownNode<'_>]) -> Vec<Strin
         .sum();
     if plain > 0 {
         remarks.push(format!(
-            "{} client connection{} without TLS: see `ticketrail cluster tls`",
-            show_count(plain),
-            plural(plain)
+            "{} without TLS: see `ticketrail cluster tls`",
+            count_of(plain, "client connection")
         ));
     }
     remarks

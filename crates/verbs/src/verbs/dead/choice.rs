@@ -7,8 +7,8 @@ use ticketrail_client::proto::{PeekRequest, PeekedMessage};
 use ticketrail_client::{DeadLetterSummary, MessageFilter};
 use ticketrail_views::text::units::show_count;
 
+use super::Context;
 use super::list::look;
-use super::{Context, remark};
 use crate::args::OneLetter;
 use crate::failure::{Effect, Failure, Result};
 use crate::invocation::command_line::again;
@@ -93,7 +93,7 @@ pub(super) async fn named(
         let text = format!(
             "{count} dead letters have the id {id}, and all are selected; --offset chooses one{places}"
         );
-        remark(context, &text);
+        context.remark(&text);
     }
     Ok(!found.is_empty())
 }

@@ -12,7 +12,7 @@ use ticketrail_views::correction::{changed, of_type, type_name};
 use ticketrail_views::text::line_ends;
 use tokio::process::Command;
 
-use super::{Context, choice, remark};
+use super::{Context, choice};
 use crate::args::Edit;
 use crate::failure::{Failure, Result};
 use crate::invocation::consent;
@@ -75,7 +75,7 @@ pub(super) async fn run(context: &Context, args: &Edit) -> Result {
     }
     context.show.done(&sentence, &object)?;
     if (in_place || !source.group.is_empty()) && !context.show.is_json() {
-        remark(context, &effect_in_group(&origin, in_place));
+        context.remark(&effect_in_group(&origin, in_place));
     }
     Ok(())
 }
@@ -111,10 +111,7 @@ fn tell_new_types(context: &Context, old: &Message, args: &Edit) {
         let new = args.headers.iter().rfind(|(changed, _)| changed == key);
         if new.is_some_and(|(_, text)| of_type(&value, text).is_none()) {
             let was = type_name(&value);
-            remark(
-                context,
-                &format!("header `{key}` was {was}, and is sent as text"),
-            );
+            context.remark(&format!("header `{key}` was {was}, and is sent as text"));
         }
     }
 }

@@ -106,34 +106,18 @@ pub(super) fn typed(filter: &LetterFilter) -> String {
     });
     let kinds = filter.failure_kinds.iter();
     let kinds = kinds.map(|by| format!("--failure-kind {}", failure_kind(kind(*by))));
+    let (older, newer) = (filter.older_than, filter.newer_than);
     let others = [
-        filter
-            .from
-            .as_ref()
-            .map(|queue| format!("--from {}", quoted(queue))),
-        filter
-            .from_group
-            .as_ref()
-            .map(|group| format!("--from-group {}", quoted(group))),
-        filter
-            .older_than
-            .map(|age| format!("--older-than {}", show_duration(age))),
-        filter
-            .newer_than
-            .map(|age| format!("--newer-than {}", show_duration(age))),
-        filter
-            .text
-            .as_ref()
-            .map(|text| format!("--text {}", quoted(text))),
-        filter
-            .failure
-            .as_ref()
-            .map(|text| format!("--failure {}", quoted(text))),
-        filter
-            .failure_pattern
-            .as_ref()
-            .map(|text| format!("--failure-pattern {}", quoted(text))),
+        ("--from", &filter.from),
+        ("--from-group", &filter.from_group),
+        ("--older-than", &older.map(show_duration)),
+        ("--newer-than", &newer.map(show_duration)),
+        ("--text", &filter.text),
+        ("--failure", &filter.failure),
+        ("--failure-pattern", &filter.failure_pattern),
     ];
+    let others =
+        others.map(|(option, value)| Some(format!("{option} {}", quoted(value.as_ref()?))));
     let all = ids
         .chain(offsets)
         .chain(reasons)

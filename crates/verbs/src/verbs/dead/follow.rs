@@ -7,7 +7,7 @@ use ticketrail_client::proto::{Job, JobKind};
 use ticketrail_client::{CancellationToken, JobState};
 use ticketrail_views::text::units::{show_count, show_duration};
 
-use super::{Context, remark};
+use super::Context;
 use crate::failure::{Effect, Failure, Result};
 use crate::invocation::command_line::in_same_place;
 use crate::process::signals;
@@ -105,7 +105,7 @@ fn tell(context: &Context, ended: &Job, done: &str, count: u64) -> Result {
     if ended.kind() == JobKind::Redrive && ended.moved > 0 && !context.show.is_json() {
         let text =
             format!("undo it for messages that are not delivered yet: ticketrail dead undo {id}");
-        remark(context, &text);
+        context.remark(&text);
     }
     if ended.state() == JobState::Cancelled {
         let text = format!("job {id} was cancelled before it was done");
@@ -187,7 +187,7 @@ impl Progress<'_> {
         } else if let Some(waits) = &waits
             && told != Some(waits)
         {
-            remark(self.context, &format!("job {} {waits}", job.id));
+            self.context.remark(&format!("job {} {waits}", job.id));
         }
         self.wait = waits.map(|text| Wait::new(text, job.moved, before));
         let waited = self.wait.as_ref().map(|wait| wait.since.elapsed());

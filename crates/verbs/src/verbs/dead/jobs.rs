@@ -2,7 +2,7 @@
 
 use ticketrail_client::proto::Job;
 
-use super::{Context, remark};
+use super::Context;
 use crate::failure::Result;
 use crate::show::job;
 
@@ -17,7 +17,7 @@ pub(super) async fn list(context: &Context, count: usize) -> Result {
     }
     if jobs.is_empty() {
         let text = "no job has worked on dead letters yet: ticketrail dead redrive QUEUE";
-        remark(context, text);
+        context.remark(text);
         return Ok(());
     }
     Ok(context

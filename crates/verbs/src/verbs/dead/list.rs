@@ -4,7 +4,7 @@ use ticketrail_client::proto::PeekRequest;
 use ticketrail_client::{DeadLetterSummary, Error, MessageFilter, MessageState};
 use ticketrail_views::text::units::show_count;
 
-use super::{Context, choice, filter, remark};
+use super::{Context, choice, filter};
 use crate::args::{LetterFilter, OneLetter};
 use crate::failure::{Effect, Failure, Result};
 use crate::queues::parked;
@@ -61,7 +61,7 @@ pub(super) async fn list(
         ));
     }
     if are_parked && let Some(why) = parked::why(context, source).await {
-        remark(context, &why);
+        context.remark(&why);
     }
     let (name, typed) = (source.typed(), filter::typed(filter));
     let id = first.map_or_else(
@@ -73,7 +73,7 @@ pub(super) async fn list(
          send back:      ticketrail dead redrive {name}{typed}\n  \
          delete:         ticketrail dead delete {name}{typed}"
     );
-    remark(context, &hints);
+    context.remark(&hints);
     if failures.len() > 1 {
         show::remark(
             "  choose by the failure: add --failure TEXT, --failure-pattern PATTERN or --failure-kind KIND",
@@ -92,7 +92,7 @@ pub(super) async fn show(context: &Context, source: &Source, which: &OneLetter) 
             "send it back: ticketrail dead redrive {name} --id {id} --offset {offset}; \
              changed: ticketrail dead edit {name} {id} --offset {offset}"
         );
-        remark(context, &hints);
+        context.remark(&hints);
     }
     Ok(())
 }
@@ -136,16 +136,13 @@ fn tell_more(context: &Context, summary: &DeadLetterSummary, shown: u32) {
     if all > u64::from(shown) {
         let (first, many) = (show_count(shown.into()), show_count(all));
         let text = format!("the first {first} of {many} are shown: -n {all} shows all");
-        remark(context, &text);
+        context.remark(&text);
     }
 }
 
 /// Reports how many dead letters there are, from where and why, and how many cannot be moved.
 pub(super) fn tell(context: &Context, source: &Source, summary: &DeadLetterSummary) {
-    remark(
-        context,
-        &dead_letter::counted(summary, &source.queue, &source.group),
-    );
+    context.remark(&dead_letter::counted(summary, &source.queue, &source.group));
     if summary.in_flight > 0 {
         let (are, stay) = match summary.in_flight {
             1 => ("is", "stays"),
@@ -156,7 +153,7 @@ pub(super) fn tell(context: &Context, source: &Source, summary: &DeadLetterSumma
             show_count(summary.in_flight),
             source.typed()
         );
-        remark(context, &text);
+        context.remark(&text);
     }
 }
 
@@ -165,7 +162,7 @@ pub(super) async fn tell_none(context: &Context, source: &Source, filter: &Lette
     if !filter::typed(filter).is_empty() {
         let all = counted(context, source, None).await?;
         if all.count() > 0 {
-            remark(context, &format!("no dead letter in {source} fits"));
+            context.remark(&format!("no dead letter in {source} fits"));
             tell(context, source, &all);
             return Ok(());
         }
@@ -187,6 +184,6 @@ pub(super) async fn tell_none(context: &Context, source: &Source, filter: &Lette
         ),
         _ => String::new(),
     };
-    remark(context, &format!("{source} has no dead letters{elsewhere}"));
+    context.remark(&format!("{source} has no dead letters{elsewhere}"));
     Ok(())
 }

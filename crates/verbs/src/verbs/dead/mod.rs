@@ -11,9 +11,7 @@ mod work;
 use crate::args::{Consent, Dead};
 use crate::failure::Result;
 use crate::invocation::Context;
-use crate::invocation::command_line::in_same_place;
 use crate::queues::source::Source;
-use crate::show;
 
 pub(super) async fn run(context: &Context, verb: Dead) -> Result {
     match verb {
@@ -54,9 +52,4 @@ pub(super) async fn run(context: &Context, verb: Dead) -> Result {
         Dead::Resume { job } => jobs::resume(context, job).await,
         Dead::Cancel { job } => jobs::cancel(context, job).await,
     }
-}
-
-/// Prints a remark whose suggested commands target the same cluster and namespace.
-fn remark(context: &Context, text: &str) {
-    show::remark(&in_same_place(text, &context.global));
 }

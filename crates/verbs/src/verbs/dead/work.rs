@@ -7,7 +7,7 @@ use ticketrail_client::{
 };
 
 use super::list::{counted, tell, tell_none};
-use super::{Context, choice, filter, follow, remark};
+use super::{Context, choice, filter, follow};
 use crate::args::{Consent, LetterFilter, Redrive};
 use crate::failure::{Effect, Failure, Result};
 use crate::invocation::consent;
@@ -185,10 +185,7 @@ pub(super) async fn undo(context: &Context, job_id: u64) -> Result {
     }
     if matches!(redrive.state(), JobState::Running | JobState::Paused) {
         match context.client.cancel_job(job_id).await {
-            Ok(_) => remark(
-                context,
-                &format!("job {job_id} is cancelled: it sends no more"),
-            ),
+            Ok(_) => context.remark(&format!("job {job_id} is cancelled: it sends no more")),
             // The job has already ended.
             Err(error) if error.reason() == "JOB_ENDED" => {}
             Err(error) => return Err(error.into()),

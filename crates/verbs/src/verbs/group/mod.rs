@@ -7,7 +7,7 @@ use ticketrail_client::proto::Group as GroupInfo;
 use ticketrail_client::{Error, Reason};
 use ticketrail_views::settings::{self, QueueChanges, QueueOptions};
 use ticketrail_views::text::position::Position;
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::{count_of, show_count};
 
 use super::queue::{self, Workers};
 use crate::args::{Consent, Group};
@@ -118,7 +118,7 @@ async fn list(context: &Context, stream: Option<&str>) -> Result {
         return Ok(());
     }
     if groups.is_empty() {
-        remark(context, &none_yet(stream));
+        context.advise(&none_yet(stream));
         return Ok(());
     }
     let receivers = |group: &GroupInfo| workers.receivers(group.incarnation);
@@ -145,12 +145,9 @@ async fn show(context: &Context, source: &Source) -> Result {
     let stats = group.stats.unwrap_or_default();
     if let Some(failing) = &group.first_failing {
         let (name, id) = (source.typed(), failing.message_id);
-        remark(
-            context,
-            &format!(
-                "to skip the failing message in this group: ticketrail message delete {name} {id}"
-            ),
-        );
+        context.advise(&format!(
+            "to skip the failing message in this group: ticketrail message delete {name} {id}"
+        ));
     }
     tell_cut(&[group]);
     parked::tell(context, source, &as_queue, &stats).await;
@@ -227,11 +224,7 @@ async fn delete(context: &Context, source: &Source, consent: Consent) -> Result 
     );
     let with = match parked {
         0 => String::new(),
-        _ => format!(
-            ", and {} parked message{} with it",
-            show_count(parked),
-            plural(parked)
-        ),
+        _ => format!(", and {} with it", count_of(parked, "parked message")),
     };
     let object = json!({
         "stream": source.queue,
@@ -252,15 +245,10 @@ async fn delete(context: &Context, source: &Source, consent: Consent) -> Result 
             "a new group would get every message from offset {offset} on, also those that this one had finished, and no earlier one: {create}"
         ),
     };
-    remark(context, &advice);
+    context.advise(&advice);
     Ok(())
 }
 
 fn before_anything(error: Error) -> Failure {
     Failure::from(error).with_effect(Effect::Nothing)
-}
-
-/// Prints a remark whose suggested commands target the same cluster and namespace.
-fn remark(context: &Context, text: &str) {
-    context.advise(text);
 }

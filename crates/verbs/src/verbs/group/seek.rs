@@ -4,9 +4,9 @@ use ticketrail_client::Reason;
 use ticketrail_client::proto::{Group, SeekGroupResponse};
 use ticketrail_views::text::position::Position;
 use ticketrail_views::text::times;
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::{count_of, show_count};
 
-use super::{before_anything, remark};
+use super::before_anything;
 use crate::args::Seek;
 use crate::failure::{Failure, Result};
 use crate::invocation::{Context, consent};
@@ -20,7 +20,7 @@ pub(super) async fn run(context: &Context, args: &Seek) -> Result {
     let to = position::meant(context, &source.queue, args.to).await?;
     // A time that was typed may have no zone or no day.
     if let (Position::Time(_), Some(time)) = (args.to, position::time_shown(to)) {
-        remark(context, &format!("--to means {time}"));
+        context.advise(&format!("--to means {time}"));
     }
     let before = match calls.get().await {
         // The seek is refused, too, and names the right that it needs.
@@ -60,9 +60,7 @@ pub(super) async fn run(context: &Context, args: &Seek) -> Result {
     if moved.previous_offset != moved.offset {
         // The group has forgotten what it had finished and which keys waited, so a seek back is no undo.
         let (seek, before) = (source.command("seek"), moved.previous_offset);
-        remark(
-            context,
-            &format!(
+        context.advise(&format!(
                 "a seek cannot be undone; see what going back would repeat and skip: {seek} --to {before} --dry-run"
             ),
         );
@@ -87,9 +85,8 @@ fn warn(group: &Group, seek: &SeekGroupResponse) {
     let held = group.stats.map_or(0, |stats| stats.held_keys);
     if held > 0 {
         show::remark(&format!(
-            "warning: this seek frees {} held key{}: a parked message before offset {} stays parked, and the later messages of its key are delivered without it",
-            show_count(held),
-            plural(held),
+            "warning: this seek frees {}: a parked message before offset {} stays parked, and the later messages of its key are delivered without it",
+            count_of(held, "held key"),
             show_count(seek.offset)
         ));
     }
@@ -107,7 +104,7 @@ fn in_words(group: &str, seek: &SeekGroupResponse, time: Option<String>, is_done
             (true, 1) => one,
             (true, _) => many,
         };
-        (count > 0).then(|| format!("{} message{} {verb}", show_count(count), plural(count)))
+        (count > 0).then(|| format!("{} {verb}", count_of(count, "message")))
     };
     let effects = [
         counted(

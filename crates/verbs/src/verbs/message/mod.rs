@@ -3,12 +3,11 @@
 mod remove;
 mod search;
 
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::{count_of, plural, show_count};
 
 use crate::args::Message;
 use crate::failure::{Effect, Failure, Result};
 use crate::invocation::Context;
-use crate::invocation::command_line::in_same_place;
 use crate::show::{self, event};
 
 pub(super) async fn run(context: &Context, verb: Message) -> Result {
@@ -48,15 +47,10 @@ async fn events(context: &Context, id: u64) -> Result {
         ),
         false => format!("node {node} knows the events{since}"),
     };
-    remark(context, &text);
+    context.remark(&text);
     Ok(())
 }
 
-/// Prints a remark whose suggested commands target the same cluster and namespace.
-fn remark(context: &Context, text: &str) {
-    show::remark(&in_same_place(text, &context.global));
-}
-
 fn messages(count: u64) -> String {
-    format!("{} message{}", show_count(count), plural(count))
+    count_of(count, "message")
 }

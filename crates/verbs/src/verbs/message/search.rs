@@ -4,7 +4,7 @@ use indicatif::ProgressBar;
 use ticketrail_client::proto::{MessageMatch, SearchMessagesRequest};
 use ticketrail_views::text::units::show_count;
 
-use super::{Context, messages, remark};
+use super::{Context, messages};
 use crate::args::Search;
 use crate::failure::{Effect, Failure, Result};
 use crate::process::signals;
@@ -58,7 +58,7 @@ pub(super) async fn run(context: &Context, args: &Search) -> Result {
         let id = &args.text;
         let text =
             format!("if that is an id, see what became of it: ticketrail message events {id}");
-        remark(context, &text);
+        context.remark(&text);
     }
     Ok(())
 }

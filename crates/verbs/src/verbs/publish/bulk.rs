@@ -3,9 +3,9 @@
 use std::pin::pin;
 use std::time::{Duration, Instant};
 
-use indicatif::{ProgressBar, ProgressState, ProgressStyle};
+use indicatif::ProgressBar;
 use ticketrail_client::{Confirm, Error, Producer};
-use ticketrail_views::text::units::{plural, show_about, show_count};
+use ticketrail_views::text::units::{count_of, show_about, show_count};
 use tokio::signal::unix::SignalKind;
 use tokio::sync::mpsc;
 
@@ -26,8 +26,7 @@ const CONFIRMS_AHEAD: usize = 4_096;
 const CONFIRMED_WITHIN: Duration = Duration::from_secs(2);
 /// How often to check whether publishing has stalled.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// How often progress is drawn.
-const DRAW_EVERY: Duration = Duration::from_millis(100);
+const PROGRESS: &str = "{spinner} {human_pos} stored   {rate}{msg}";
 
 pub(super) async fn publish(context: &Context, args: &Publish, records: Records) -> Result {
     let opened = resume_check::open(context, args).await?;
@@ -55,7 +54,7 @@ pub(super) async fn publish(context: &Context, args: &Publish, records: Records)
         .await?;
     let started = Instant::now();
     let (confirms, waiting) = mpsc::channel(CONFIRMS_AHEAD);
-    let bar = progress();
+    let bar = show::progress(None, PROGRESS);
     let has_ids = keys::has_ids(&args.keys);
     let counting = tokio::spawn(count(waiting, delayed::is_any(args), has_ids, bar.clone()));
     let (sent, by, counted) = {
@@ -226,11 +225,7 @@ fn report(
         Some(exchange) => format!("through `{exchange}`"),
         None => format!("in `{}`", args.key),
     };
-    let mut sentence = format!(
-        "{} message{} stored {place}",
-        show_count(stored),
-        plural(stored)
-    );
+    let mut sentence = format!("{} stored {place}", count_of(stored, "message"));
     if stored > 0 {
         let rate = show_count(rate.round() as u64);
         let ready = delayed::in_words(args);
@@ -279,21 +274,4 @@ impl Seen {
         }
         *self = Self { stored, full };
     }
-}
-
-/// A progress display with a count and a rate.
-fn progress() -> Option<ProgressBar> {
-    if !show::stderr_is_terminal() {
-        return None;
-    }
-    let bar = ProgressBar::new_spinner();
-    if let Ok(style) = ProgressStyle::with_template("{spinner} {human_pos} stored   {rate}{msg}") {
-        let rate = |state: &ProgressState, text: &mut dyn std::fmt::Write| {
-            // Writing to a string does not fail.
-            let _ = write!(text, "{}/s", show_count(state.per_sec().round() as u64));
-        };
-        bar.set_style(style.with_key("rate", rate));
-    }
-    bar.enable_steady_tick(DRAW_EVERY);
-    Some(bar)
 }

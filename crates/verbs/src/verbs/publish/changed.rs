@@ -4,9 +4,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use bytes::Bytes;
 use futures::{StreamExt, stream};
-use ticketrail_client::proto::Refusal;
-use ticketrail_client::{Code, Error, Reason};
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_client::{Code, Reason};
+use ticketrail_views::text::units::{count_of, show_count};
 
 use super::correction::shortened;
 use super::resume_check::{Changed, ProducerState};
@@ -87,12 +86,11 @@ impl ProducerState<'_> {
     pub(super) fn shorter(&self, found: u64) -> Failure {
         let stored = self.producer.last_sequence();
         let refusal = refusal(&format!(
-            "`{}` has stored {} message{} before, and {} has only {}",
+            "`{}` has stored {} before, and {} has only {}",
             self.name(),
-            show_count(stored),
-            plural(stored),
+            count_of(stored, "message"),
             source(self.args),
-            show_count(found.saturating_sub(self.args.skip)),
+            show_count(found.saturating_sub(self.args.skip))
         ));
         refusal
             .hint("if it is still being written or copied, run the same command again when it is whole")
@@ -154,13 +152,8 @@ impl ProducerState<'_> {
 
 /// An error with the reason that the cluster returns for a different message under an old sequence.
 fn refusal(what: &str) -> Failure {
-    let refusal = Refusal {
-        code: Code::FailedPrecondition as i32,
-        reason: Reason::SequenceReused.as_str().to_owned(),
-        message: format!("{what}; nothing was published"),
-        ..Refusal::default()
-    };
-    Error::from(&refusal).into()
+    let (code, reason) = (Code::FailedPrecondition, Reason::SequenceReused.as_str());
+    Failure::of_reason(code, reason, format!("{what}; nothing was published"))
 }
 
 /// A body in one line. A partial character is shown as bytes, and a long body by its two ends.

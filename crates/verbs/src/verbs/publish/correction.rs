@@ -45,22 +45,18 @@ impl ProducerState<'_> {
                 .await?;
             let id = published.unwrap_or_default().message_id;
             let place = place.in_words(self.args);
-            self.remark(&format!("{place} is published as it is now: message {id}"));
+            self.context
+                .show
+                .note(&format!("{place} is published as it is now: message {id}"));
         }
         for number in &self.args.correct {
             if all.iter().all(|changed| changed.place.number != *number) {
-                self.remark(&format!(
+                self.context.show.note(&format!(
                     "--correct {number} publishes nothing: that message is stored as it is, is unfinished, or is too old to be compared"
                 ));
             }
         }
         Ok(all.len() as u64)
-    }
-
-    fn remark(&self, text: &str) {
-        if !self.context.show.is_json() {
-            show::remark(text);
-        }
     }
 
     /// The name includes part of the producer's id, so a name that is deleted and reused has no corrections.

@@ -8,8 +8,6 @@ use ticketrail_views::text::units::{show_about, show_duration};
 use super::Context;
 use crate::args::{Ids, Publish};
 use crate::failure::Result;
-use crate::invocation::command_line::in_same_place;
-use crate::show;
 
 /// The maximum number of id ranges in a remark.
 const TOLD_MAX: usize = 20;
@@ -92,7 +90,7 @@ pub(super) fn tell(context: &Context, args: &Publish, ids: &Waiting) {
         "until then {them} can be cancelled: ticketrail cancel {}",
         ids.in_words()
     );
-    show::remark(&in_same_place(&text, &context.global));
+    context.remark(&text);
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use std::path::Path;
 use bytes::Bytes;
 use serde_json::{Value, json};
 use ticketrail_client::{Error, Message, Publication, Published, Reason};
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::count_of;
 
 use crate::args::Publish;
 use crate::failure::{Failure, Result};
@@ -156,9 +156,8 @@ fn stored(args: &Publish, published: &Published) -> String {
             format!("message {id} reached no queue through `{exchange}`, and was dropped")
         }
         Some(exchange) => format!(
-            "message {id} stored in {} queue{} through `{exchange}`{ready}",
-            show_count(queues.into()),
-            plural(queues.into())
+            "message {id} stored in {} through `{exchange}`{ready}",
+            count_of(queues.into(), "queue")
         ),
     }
 }

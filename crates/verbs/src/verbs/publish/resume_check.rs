@@ -4,7 +4,7 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesOrdered;
 use ticketrail_client::{OpenedProducer, ProducerExpectation, Published, Reason};
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::count_of;
 
 use super::input::{Input, InputPosition};
 use super::resume_advice::refused;
@@ -221,9 +221,8 @@ pub(super) fn tell(context: &Context, args: &Publish, stored_before: u64) {
     show::remark(&match stored_before {
         0 => format!("`{name}` is a new name: nothing was published under it before"),
         _ => format!(
-            "{} message{} had been stored before",
-            show_count(stored_before),
-            plural(stored_before)
+            "{} had been stored before",
+            count_of(stored_before, "message")
         ),
     });
 }

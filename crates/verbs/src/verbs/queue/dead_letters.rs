@@ -9,7 +9,6 @@ use ticketrail_views::settings::holds;
 use ticketrail_views::text::units::show_count;
 
 use crate::invocation::Context;
-use crate::invocation::command_line::in_same_place;
 use crate::invocation::rights::may_here;
 use crate::queues::target::Target;
 use crate::show::{self, quoted};
@@ -34,12 +33,12 @@ pub(super) async fn look_at(context: &Context, queue: &str, target: Target<'_>) 
             return;
         }
         if context.client.get_exchange(target).await.is_ok() {
-            return remark(context, &is_exchange(queue, target));
+            return context.remark(&is_exchange(queue, target));
         }
         there = context.client.list_queues().await.unwrap_or_default();
     }
     let names = there.iter().map(|queue| queue.name.as_str());
-    remark(context, &in_words(queue, target, names));
+    context.remark(&in_words(queue, target, names));
 }
 
 /// Warns if a queue drops the messages that consumers reject.
@@ -75,7 +74,7 @@ async fn look_at_exchange(context: &Context, queue: &str, exchange: &str) {
         _ => return,
     };
     let text = format!("{what}: dead letters stay in `{queue}`, parked, until: {command}");
-    remark(context, &text);
+    context.remark(&text);
 }
 
 /// Looks at the targets of all queues that a file declares, whether they are there yet or not.
@@ -97,7 +96,7 @@ pub(in crate::verbs) async fn look_at_declared(context: &Context, topology: &Top
     let names: BTreeSet<&str> = names.chain(declared).collect();
     let odd = odd_targets(queues, &names);
     for (queue, target) in odd.iter().take(TOLD_MAX) {
-        remark(context, &in_words(queue, target, names.iter().copied()));
+        context.remark(&in_words(queue, target, names.iter().copied()));
     }
     if odd.len() > TOLD_MAX {
         let more = show_count((odd.len() - TOLD_MAX) as u64);
@@ -155,10 +154,6 @@ fn in_words<'a>(queue: &str, target: &str, names: impl Iterator<Item = &'a str>)
         meant.unwrap_or_default(),
         quoted(target)
     )
-}
-
-fn remark(context: &Context, text: &str) {
-    show::remark(&in_same_place(text, &context.global));
 }
 
 #[cfg(test)]

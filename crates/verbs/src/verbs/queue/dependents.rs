@@ -7,7 +7,6 @@ use ticketrail_client::proto::{Exchange, Queue};
 use ticketrail_views::text::units::show_count;
 
 use crate::invocation::Context;
-use crate::invocation::command_line::in_same_place;
 use crate::queues::target::Target;
 use crate::show::{self, quoted};
 
@@ -41,7 +40,7 @@ pub(super) async fn look_at(context: &Context, queue: &str, exchanges: &BTreeSet
         remarks.extend(empty_alternates(&all, exchanges));
     }
     for remark in remarks {
-        show::remark(&in_same_place(&remark, &context.global));
+        context.remark(&remark);
     }
 }
 

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use ticketrail_client::proto::Queue;
 use ticketrail_client::{Clock, QueueSettings, QueueStats};
+use ticketrail_views::advice::retention::unfinished;
 use ticketrail_views::overview::ask_members;
 use ticketrail_views::text::units::{show_about, show_bytes, show_count};
 
@@ -207,10 +208,7 @@ fn traffic(queue: &Queue, present_per_second: f64, clock: Clock) -> Traffic {
     let stats: QueueStats = queue.stats.unwrap_or_default();
     let (bytes, held) = match queue.stream {
         Some(stream) => (stream.bytes, stats.kept),
-        None => (
-            stats.bytes,
-            stats.ready + stats.delayed + stats.in_flight + stats.parked,
-        ),
+        None => (stats.bytes, unfinished(&stats)),
     };
     Traffic {
         queue: queue.name.clone(),

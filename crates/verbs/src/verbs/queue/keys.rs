@@ -3,7 +3,7 @@
 use ticketrail_client::proto::{ListKeysRequest, WaitingKey};
 use ticketrail_client::{KeyOrder, QueueSettings, QueueStats};
 use ticketrail_views::settings::{QueueOptions, holds};
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::{count_of, show_count};
 
 use crate::args::{KeySort, Keys};
 use crate::failure::Result;
@@ -115,9 +115,8 @@ pub(in crate::verbs) fn all_wait(
         _ => "wait for earlier ones of their keys",
     };
     let text = format!(
-        "{} message{} of {source} {wait}: ticketrail queue keys {}",
-        show_count(count),
-        plural(count),
+        "{} of {source} {wait}: ticketrail queue keys {}",
+        count_of(count, "message"),
         source.typed()
     );
     Some(in_same_place(&text, &context.global))

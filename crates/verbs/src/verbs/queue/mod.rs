@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use ticketrail_client::proto::Queue as QueueInfo;
 use ticketrail_client::{Error, Labelled, Labels, QueueKind, QueueStats};
 use ticketrail_views::settings::{self, QueueChanges, QueueOptions, Update};
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::{count_of, show_count};
 
 use crate::args::{Consent, Queue};
 use crate::failure::{Failure, Result};
@@ -135,26 +135,23 @@ pub(super) async fn counted(context: &Context) -> Result<Vec<(QueueInfo, QueueSt
             break;
         }
     }
-    let counted: Vec<(QueueInfo, Option<QueueStats>)> = futures::stream::iter(queues)
+    let counted: Vec<Option<(QueueInfo, QueueStats)>> = futures::stream::iter(queues)
         .map(|mut queue: QueueInfo| async move {
             // A node of release 0.1.0 omits the counts.
             if let Some(stats) = queue.stats.take() {
-                return Ok((queue, Some(stats)));
+                return Ok(Some((queue, stats)));
             }
             match context.client.queue_stats(&queue.name).await {
-                Ok(stats) => Ok((queue, Some(stats))),
+                Ok(stats) => Ok(Some((queue, stats))),
                 // Deleted since it was listed.
-                Err(error) if error.reason() == "QUEUE_NOT_FOUND" => Ok((queue, None)),
+                Err(error) if error.reason() == "QUEUE_NOT_FOUND" => Ok(None),
                 Err(error) => Err(error),
             }
         })
         .buffered(STATS_AT_ONCE)
         .try_collect()
         .await?;
-    let counted = counted.into_iter();
-    Ok(counted
-        .filter_map(|(queue, stats)| Some((queue, stats?)))
-        .collect())
+    Ok(counted.into_iter().flatten().collect())
 }
 
 async fn list(context: &Context) -> Result {
@@ -353,8 +350,7 @@ fn gone_with_it(messages: u64, bindings: u64, groups: u64) -> String {
         ("group", groups),
     ];
     let counts = counts.into_iter().filter(|(_, count)| *count > 0);
-    let counts =
-        counts.map(|(what, count)| format!("{} {what}{}", show_count(count), plural(count)));
+    let counts = counts.map(|(what, count)| count_of(count, what));
     match counts.collect::<Vec<_>>() {
         counts if counts.is_empty() => String::new(),
         counts => format!(", and {} with it", counts.join(" and ")),
@@ -372,9 +368,8 @@ async fn purge(context: &Context, name: String, include_delayed: bool, consent: 
     let response = context.client.purge_queue(&name, include_delayed).await?;
     let count = response.purged;
     let sentence = format!(
-        "{} message{} removed from `{name}`{}",
-        show_count(count),
-        plural(count),
+        "{} removed from `{name}`{}",
+        count_of(count, "message"),
         stream::for_groups(response.groups)
     );
     // The command has succeeded, so a failure of this lookup is ignored.

@@ -1,10 +1,9 @@
 //! Why the single active consumer of a queue gets nothing.
 
 use ticketrail_client::proto::Queue;
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::count_of;
 
 use crate::invocation::Context;
-use crate::invocation::command_line::in_same_place;
 use crate::queues::source::Source;
 use crate::show::{self, about, quoted};
 
@@ -27,10 +26,9 @@ pub(in crate::verbs) async fn tell_blocked(context: &Context, source: &Source, q
         None => format!("ticketrail lease end {name} --all"),
     };
     let text = format!(
-        "{source} has a single active consumer, which gets nothing while a receive has leased {} message{}, for up to {}; if nobody works on that: {end}",
-        show_count(holder.messages),
-        plural(holder.messages),
-        about(holder.lease_remaining.as_ref()),
+        "{source} has a single active consumer, which gets nothing while a receive has leased {}, for up to {}; if nobody works on that: {end}",
+        count_of(holder.messages, "message"),
+        about(holder.lease_remaining.as_ref())
     );
-    show::remark(&in_same_place(&text, &context.global));
+    context.remark(&text);
 }

@@ -3,12 +3,11 @@
 use ticketrail_client::proto::Queue;
 use ticketrail_client::{QueueSettings, QueueStats};
 use ticketrail_views::settings::QueueOptions;
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::count_of;
 
 use super::workers::Workers;
 use crate::failure::{Failure, Result};
 use crate::invocation::Context;
-use crate::invocation::command_line::in_same_place;
 use crate::queues::loss::tell_cut;
 use crate::show::{self, quoted};
 
@@ -48,9 +47,8 @@ pub(super) async fn show(context: &Context, queue: &Queue, stats: &QueueStats) -
     let page = context.client.list_groups_page(&queue.name, "");
     let (page, workers) = tokio::join!(page, Workers::ask(context, None));
     let mut groups = page?.groups;
-    let remark = |text: &str| show::remark(&in_same_place(text, &context.global));
     if groups.is_empty() {
-        remark(&show::group::none_yet(Some(&queue.name)));
+        context.remark(&show::group::none_yet(Some(&queue.name)));
         return Ok(());
     }
     let has_more = groups.len() > GROUPS_SHOWN_MAX;
@@ -59,7 +57,7 @@ pub(super) async fn show(context: &Context, queue: &Queue, stats: &QueueStats) -
     context.show.line(&format!("\n{table}"))?;
     tell_cut(&groups);
     if has_more {
-        remark(&format!(
+        context.remark(&format!(
             "there are more groups: ticketrail group list {}",
             quoted(&queue.name)
         ));
@@ -71,6 +69,6 @@ pub(super) async fn show(context: &Context, queue: &Queue, stats: &QueueStats) -
 pub(super) fn for_groups(groups: u32) -> String {
     match u64::from(groups) {
         0 => String::new(),
-        count => format!(", for its {} group{}", show_count(count), plural(count)),
+        count => format!(", for its {}", count_of(count, "group")),
     }
 }

@@ -2,9 +2,10 @@
 
 use serde_json::json;
 use ticketrail_client::proto::{Permission, Right, UpdateUserRequest};
+use ticketrail_views::json::user::permission_json;
 
 use super::patterns::{ExistingNames, check_not_expanded, doubts, is_file};
-use super::{anonymous, before_any_change, named, remark};
+use super::{anonymous, before_any_change, named};
 use crate::args::{By, Global, Permissions, Rights};
 use crate::failure::{Failure, Result};
 use crate::invocation::Context;
@@ -55,16 +56,13 @@ pub(super) async fn allow(context: &Context, args: &Permissions) -> Result {
         .into_iter()
         .chain(doubts(&new))
     {
-        remark(context, &text);
+        context.remark(&text);
     }
     if before.disabled {
-        remark(
-            context,
-            &format!(
-                "{user} is disabled: ticketrail user enable {}",
-                quoted(&args.name)
-            ),
-        );
+        context.remark(&format!(
+            "{user} is disabled: ticketrail user enable {}",
+            quoted(&args.name)
+        ));
     }
     Ok(())
 }
@@ -200,7 +198,7 @@ pub(super) async fn disallow(context: &Context, args: &Permissions) -> Result {
     object["still_allowed_by"] = shown::permissions_json(&remaining);
     context.show.done(&sentence, &object)?;
     for text in &still {
-        remark(context, text);
+        context.remark(text);
     }
     if removed.is_empty() {
         let anywhere = Revocation::new(args, None);
@@ -214,7 +212,7 @@ pub(super) async fn disallow(context: &Context, args: &Permissions) -> Result {
                 "{user} has it in another namespace, `{}`; to end that: {command}",
                 show::name(grant.namespace)
             );
-            remark(context, &text);
+            context.remark(&text);
         }
     }
     if args.name == ANONYMOUS {
@@ -342,10 +340,10 @@ pub(super) async fn explain(
     };
     let object = json!({
         "user": name,
-        "wanted": shown::permission_json(&wanted),
+        "wanted": permission_json(&wanted),
         "allowed": answer.allowed,
         "disabled": answer.disabled,
-        "permission": nearest.map(shown::permission_json),
+        "permission": nearest.map(permission_json),
     });
     Ok(context
         .show

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 use ticketrail_client::proto::{Permission, Right, User};
 
-use super::remark;
 use crate::failure::Result;
 use crate::invocation::Context;
 use crate::invocation::command_line::in_same_place;
@@ -113,7 +112,7 @@ pub(super) fn tell_way_back(context: &Context, removed: &[Permission]) {
     }
     for grant in grants(removed) {
         let command = grant.command("allow", ANONYMOUS, &context.global.namespace);
-        remark(context, &format!("to take it back: {command}"));
+        context.remark(&format!("to take it back: {command}"));
     }
 }
 

@@ -13,7 +13,7 @@ use ticketrail_views::text::units::plural;
 
 use super::file::{InFile, UsersFile};
 use super::patterns::{ExistingNames, doubts};
-use super::{before_any_change, named, remark};
+use super::{before_any_change, named};
 use crate::failure::{Failure, Result};
 use crate::invocation::Context;
 use crate::show::user::{ANONYMOUS, grants};
@@ -48,7 +48,7 @@ pub(super) async fn apply(context: &Context, path: &Path, dry_run: bool) -> Resu
         let text = format!(
             "{user} is disabled, and stays so, since the file has no `disabled` for it: ticketrail user enable {name}"
         );
-        remark(context, &text);
+        context.remark(&text);
     }
     let changes = plan(&declared, &users, &me.user.unwrap_or_default().name);
     // All changes come before any output, since a reader that has gone ends the command.
@@ -77,9 +77,7 @@ pub(super) async fn apply(context: &Context, path: &Path, dry_run: bool) -> Resu
         (_, false) => format!("{count} user{} changed", plural(count)),
     })?;
     if !dry_run && changes.iter().any(|change| change.before.is_none()) {
-        remark(
-            context,
-            "a new user has no secret yet: ticketrail user rotate NAME, or ticketrail user password NAME",
+        context.remark("a new user has no secret yet: ticketrail user rotate NAME, or ticketrail user password NAME",
         );
     }
     Ok(())

@@ -14,7 +14,6 @@ use ticketrail_client::proto::{SecretUse, UpdateUserRequest};
 
 use crate::args::User;
 use crate::failure::{Effect, Failure, Result};
-use crate::invocation::command_line::in_same_place;
 use crate::invocation::{Context, consent};
 use crate::show::user::ANONYMOUS;
 use crate::show::{self, access, quoted, time_json, user as shown};
@@ -85,11 +84,6 @@ pub(super) async fn run(context: &Context, verb: User) -> Result {
 /// How sentences name a user.
 fn named(user: &str) -> String {
     format!("user `{}`", show::name(user))
-}
-
-/// A remark whose commands go to the same cluster.
-fn remark(context: &Context, text: &str) {
-    show::remark(&in_same_place(text, &context.global));
 }
 
 /// Converts the error of a read that precedes any change.

@@ -10,7 +10,7 @@ use ticketrail_client::proto::{
 use ticketrail_client::{Login, Reason};
 use ticketrail_views::text::units::plural;
 
-use super::{before_any_change, named, remark};
+use super::{before_any_change, named};
 use crate::args::{CreateUser, Origin, Rotate};
 use crate::contexts::Token;
 use crate::failure::{Failure, Result};
@@ -82,10 +82,9 @@ pub(super) async fn create(context: &Context, args: CreateUser) -> Result {
     }
     if !context.show.is_json() {
         let user = quoted(&user.name);
-        remark(
-            context,
-            &format!("it may do nothing yet: ticketrail user allow {user} RIGHT PATTERN"),
-        );
+        context.remark(&format!(
+            "it may do nothing yet: ticketrail user allow {user} RIGHT PATTERN"
+        ));
     }
     Ok(())
 }
@@ -140,9 +139,7 @@ pub(super) async fn rotate(context: &Context, args: Rotate) -> Result {
                 "the earlier token {id} still works; to end it: ticketrail user end-secret {user} {id}"
             ),
         };
-        if !context.show.is_json() {
-            remark(context, &text);
-        }
+        context.advise(&text);
         if old.ends_at.is_some() && is_in_context(context, id) {
             show::remark(
                 "warning: your context has that token; give it the new one: ticketrail login --token",
@@ -208,9 +205,9 @@ fn hand_over(
         let what = "the cluster made a token, but it is lost: make another with `ticketrail user rotate`; standard output";
         Failure::local(what, error)
     })?;
-    if !context.show.is_json() {
-        show::remark(&format!("{printed}; it is not shown again"));
-    }
+    context
+        .show
+        .note(&format!("{printed}; it is not shown again"));
     Ok(())
 }
 
@@ -266,7 +263,7 @@ pub(super) async fn password(context: &Context, user: String) -> Result {
         let text = format!(
             "its token {id} of {made} still works; an administrator can end it: ticketrail user end-secret {user} {id}"
         );
-        remark(context, &text);
+        context.remark(&text);
     }
     Ok(())
 }
