@@ -78,26 +78,27 @@ pub use cluster::members::{LAG_ENTRIES_MAX, MembersAnswer, MembersRequest, Stand
 pub use cluster::view::{ClusterView, NodeView};
 pub use consumer::{Consumer, ConsumerEnd, ConsumerEvent, OpenedConsumer};
 pub use consuming::delivery_ids;
-pub use consuming::public::{corrected_from, death_records};
 pub use consuming::requests::{ClientInfo, ReceiveRequest};
 pub use consuming::workers::{
     QueueWorkers, ServedQueue, Worker, WorkerCounts, WorkerQuery, WorkerReport, WorkerScope,
 };
 pub use contents::events::{MessageEvent, MessageEventKind, MessageEvents};
 pub use contents::filter::MessageFilter;
-pub use contents::keys::{KeyOrder, KeyQuery, ListedKey, ListedKeys};
+pub use contents::keys::{KeyOrder, KeyQuery, ListedKeys};
 pub use contents::leases::LeaseHolders;
-pub use contents::peek::{PeekedMessage, PeekedPart};
+pub use contents::peek::{PeekPage, PeekQuery, PeekedMessage, PeekedPart};
 pub use contents::reader::PeekFilter;
 pub use contents::search::{MessageMatch, Offered, SearchAgenda, SearchScope, Searched};
-pub use dead_letters::{DeadLetterGroup, DeadLetterSummary, FailureGroup, Replacing};
+pub use dead_letters::{DeadLetterGroup, DeadLetterSummary, FailureGroup, JobRequest, Replacing};
 pub use hub::recent_losses::{Loss, Losses};
 pub use input::batch::MessageLimits;
 pub use input::message::{NewMessage, check_headers, read_message};
+pub use input::names::{GroupRef, Name, Namespace, QueueName, QueueRef};
 pub use input::namespace::namespace_or_default;
 pub use input::search_text::{SearchText, TextMatch};
 pub use input::settlement::delivery_ids_of;
 pub use input::trace::{Trace, is_traceparent, traceparent_of};
+pub use input::valid::{PageSize, Valid};
 pub use input::{check, limits, queue_settings};
 pub use log::peers::PeerProcess;
 pub use log::proposer::ACKS_HELD_MAX;
@@ -121,11 +122,9 @@ pub use streams::read::{ReadStream, StreamPage};
 pub use ticketrail_proto::error::Problem;
 pub use ticketrail_raft::HistogramCounts;
 pub use topology::explain_route::ExplainedRoute;
-pub use topology::{
-    ApplyOptions, ChangeKind, DeclaredGroup, DeclaredTopology, DeletedQueue, QueueInfo,
-    SettingChange, Subject, TopologyChange,
-};
+pub use topology::{ApplyOptions, DeclaredGroup, DeclaredTopology, DeletedQueue, Page, QueueInfo};
 pub use users::audit::{AuditPage, AuditQuery};
 pub use users::changes::{ChangedUser, NewUser};
 pub use users::explain::ExplainedAccess;
+pub use users::requests::SecretDelay;
 pub use users::secrets::{SecretRequest, WantedSecret};

@@ -61,13 +61,34 @@ pub enum MemberChange {
     Other(MembersRequest),
 }
 
+/// A change that has passed [`MemberChange::checked`].
+pub struct ValidMemberChange(pub(crate) MemberChange);
+
 impl MemberChange {
-    /// Adds a node or changes its addresses, if both are `host:port`.
-    pub fn add(node: NodeId, client: String, peer: String) -> Result<Self, Problem> {
-        check_address("client_address", &client)?;
-        check_address("peer_address", &peer)?;
+    /// Checks the node's id, and that its addresses are `host:port`.
+    pub fn checked(self) -> Result<ValidMemberChange, Problem> {
+        use MembersRequest::{Add, Demote, Promote, Remove, Transfer};
+        let (node, address) = match &self {
+            Self::Add { node, address } | Self::Other(Add { node, address, .. }) => {
+                (Some(*node), Some(address))
+            }
+            Self::Other(Promote(node) | Demote(node) | Remove(node)) => (Some(*node), None),
+            Self::Other(Transfer(to)) => (*to, None),
+        };
+        if node == Some(NodeId(0)) {
+            return Err(Problem::invalid_field("node_id", "1 or more"));
+        }
+        if let Some(address) = address {
+            check_address("client_address", &address.client)?;
+            check_address("peer_address", &address.peer)?;
+        }
+        Ok(ValidMemberChange(self))
+    }
+
+    /// Adds a node, or changes its addresses.
+    pub fn add(node: NodeId, client: String, peer: String) -> Self {
         let address = PeerAddress { peer, client };
-        Ok(Self::Add { node, address })
+        Self::Add { node, address }
     }
 
     /// The node that may ask for this change itself.

@@ -22,7 +22,7 @@
 //! | `metrics` | counters of calls and connections |
 //! | `spans` | spans of messages for a collector of traces |
 //! | `access` | the login of a connection, and who may make a call |
-//! | `clients` | who is connected, and the log line for a client that removes something |
+//! | `clients` | who is connected |
 //! | `listen` | accepting connections, and their limits |
 //! | `cluster` | what the gateway needs of the server |
 //! | `gateway` | [`Gateway`]: the gate, health, the phases of a stop, calls about the cluster |

@@ -4,8 +4,6 @@ use std::time::Duration;
 
 use ticketrail_broker::limits as broker;
 
-/// Consumers of one queue that `ListConsumers` lists at most, and by default for a queue that it names.
-pub const CONSUMERS_LISTED_MAX: u32 = 1_000;
 /// How long another node is given to report its consumers.
 pub(crate) const WORKER_REPORT_WAIT_MAX: Duration = Duration::from_millis(500);
 

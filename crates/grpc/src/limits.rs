@@ -5,29 +5,15 @@ use std::time::Duration;
 use ticketrail_broker::limits as broker;
 
 pub(crate) use ticketrail_gateway::limits::{
-    BACKUP_PIECE_BYTES, CALL_TIME_MAX, CONSUMERS_LISTED_MAX, DEADLINE_DEFAULT, KEEPALIVE_INTERVAL,
-    LAST_FRAMES_MAX, METADATA_BYTES_MAX, RETRY_AFTER, SLOW_READER_MAX, STREAM_WINDOW_BYTES,
-    request_bytes_max,
+    BACKUP_PIECE_BYTES, CALL_TIME_MAX, DEADLINE_DEFAULT, KEEPALIVE_INTERVAL, LAST_FRAMES_MAX,
+    METADATA_BYTES_MAX, RETRY_AFTER, SLOW_READER_MAX, STREAM_WINDOW_BYTES, request_bytes_max,
 };
 
-/// Consumers per queue that `ListConsumers` lists by default when it covers many queues.
-pub(crate) const CONSUMERS_LISTED_DEFAULT: u32 = 3;
-
-/// Default page size of a list.
-pub(crate) const PAGE_DEFAULT: u32 = 100;
-/// Default page size of a `Peek`.
-pub(crate) const PEEK_PAGE_DEFAULT: u32 = 20;
-/// Largest page.
-pub(crate) const PAGE_MAX: u32 = 1_000;
 /// The size at which a page of users ends.
 pub(crate) const USERS_PAGE_BYTES: usize = 1 << 20;
-/// Maximum size of the tag and length of an item in an answer.
-pub(crate) const FIELD_BYTES: usize = 6;
+
 /// Maximum holders of a queue's messages that are reported; those with the most messages are chosen.
 pub(crate) const HOLDERS_MAX: usize = 1_000;
-/// Maximum size of the queues, exchanges and bindings that are declared together, or shown as a declaration. The result
-/// then fits into an answer that any client accepts.
-pub(crate) const TOPOLOGY_BYTES_MAX: usize = 3 << 20;
 
 /// Bytes of an answer passed to HTTP/2 at a time: the initial window of clients.
 pub(crate) const ANSWER_PIECE_BYTES: usize = 64 << 10;
@@ -36,8 +22,6 @@ pub(crate) const ANSWER_PIECE_BYTES: usize = 64 << 10;
 pub(crate) const FRAMES_WAITING_MAX: usize = 4;
 /// Maximum confirms that are sent together when several are available.
 pub(crate) const CONFIRMS_TOGETHER_MAX: usize = 64;
-/// Messages that a `Peek` looks up at a time.
-pub(crate) const PEEK_AT_ONCE: usize = 16;
 
 /// Time taken off a client's deadline, so that our answer still reaches it.
 pub(crate) const DEADLINE_MARGIN: Duration = Duration::from_millis(5);
@@ -51,9 +35,6 @@ pub(crate) const WATCH_INTERVAL_DEFAULT: Duration = Duration::from_secs(1);
 /// The shortest watch interval that a client may request.
 pub(crate) const WATCH_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
-/// Maximum deleted queues and exchanges that the log names when a topology is applied.
-pub(crate) const DELETED_NAMED_MAX: usize = 100;
-
 /// HTTP/2 window of a client's connection: above those of all its streams together, so that streams that
 /// wait for their share hold nothing else up, such as settles.
 pub(crate) const CONNECTION_WINDOW_BYTES: u32 = CONNECTION_STREAMS_MAX * STREAM_WINDOW_BYTES;
@@ -65,9 +46,7 @@ pub(crate) const CONNECTION_STREAMS_MAX: u32 = 1_024;
 pub(crate) const GREETING_BYTES: usize = 24 + 9;
 
 const _: () = {
-    assert!(TOPOLOGY_BYTES_MAX < broker::ANSWER_BYTES_MAX);
     assert!(2 * BACKUP_PIECE_BYTES < ENCODED_BYTES_MAX);
-    assert!(PAGE_DEFAULT <= PAGE_MAX && PEEK_PAGE_DEFAULT <= PAGE_MAX);
     assert!(broker::RECEIVE_WAIT_MAX.as_secs() < DEADLINE_DEFAULT.as_secs());
     assert!(CONNECTION_WINDOW_BYTES / STREAM_WINDOW_BYTES == CONNECTION_STREAMS_MAX);
     assert!(CONNECTION_WINDOW_BYTES <= i32::MAX as u32);

@@ -14,9 +14,9 @@
 //! | `failure` | the reasons of failed deliveries, and their patterns |
 //! | `receipt` | the signed name of a lease |
 //! | `settings` | the table that joins the public, the stored and the core's form of each setting of a queue |
+//! | `stored` | commands, entries and rows as bytes, and back |
 //! | `public` | values of the core in the form that clients get |
 //! | `error` | refusals, in a client's words |
-//! | `stored` | commands, entries and rows as bytes, and back |
 //! | `checklist` | support for the tests that find a forgotten setting or type of exchange |
 //!
 //! Start reading at `proto/ticketrail/v1/message.proto`, then [`error`] and, for what is on disk,

@@ -1,11 +1,14 @@
 //! Values of the core in the form that clients get.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use bytes::Bytes;
 use ticketrail_core as core;
 use ticketrail_core::settings::Role;
 
 use crate::settings::{duration, scalars_to_public};
+use crate::stored::header_value_of;
 use crate::v1;
 
 const _: () = assert!(ticketrail_api::REASON_BYTES_MAX == core::limits::REASON_BYTES_MAX);
@@ -284,5 +287,64 @@ pub fn settle_outcome(status: core::SettleStatus) -> v1::SettleOutcome {
         core::SettleStatus::LeaseLost => v1::SettleOutcome::LeaseLost,
         core::SettleStatus::NotFound => v1::SettleOutcome::NotFound,
         core::SettleStatus::Invalid => v1::SettleOutcome::Invalid,
+    }
+}
+
+/// An id of ours on the wire.
+#[must_use]
+pub fn id(id: u128) -> Bytes {
+    Bytes::copy_from_slice(&id.to_be_bytes())
+}
+
+/// A queue's revision on the wire.
+#[must_use]
+pub fn etag(revision: u64) -> String {
+    format!("r{revision}")
+}
+
+/// The labels whose keys start with `prefix`, as a client sees them.
+#[must_use]
+pub fn labels(labels: &core::Labels, prefix: &str) -> BTreeMap<String, String> {
+    let wanted = labels.iter().filter(|(key, _)| key.starts_with(prefix));
+    wanted
+        .map(|(key, text)| (key.to_owned(), text.to_owned()))
+        .collect()
+}
+
+/// A binding as a client sees it, but for its labels.
+#[must_use]
+pub fn binding(binding: &core::Binding) -> v1::Binding {
+    let rule = &binding.rule;
+    let header = |header: &core::HeaderMatch| v1::HeaderMatch {
+        key: header.name.clone(),
+        value: header.value.as_deref().and_then(header_value_of),
+    };
+    let matched = match (rule.headers.is_empty(), rule.any) {
+        (true, _) => v1::HeadersMatch::Unspecified,
+        (false, true) => v1::HeadersMatch::Any,
+        (false, false) => v1::HeadersMatch::All,
+    };
+    v1::Binding {
+        exchange: binding.exchange.clone(),
+        destination: Some(match &binding.to {
+            core::Destination::Queue(name) => v1::binding::Destination::Queue(name.clone()),
+            core::Destination::Exchange(name) => v1::binding::Destination::ToExchange(name.clone()),
+        }),
+        routing_key: rule.key.clone(),
+        headers: rule.headers.iter().map(header).collect(),
+        r#match: matched as i32,
+        labels: BTreeMap::new(),
+    }
+}
+
+/// The settings of an exchange.
+#[must_use]
+pub fn exchange_settings(
+    kind: core::ExchangeType,
+    alternate_exchange: Option<&str>,
+) -> v1::ExchangeSettings {
+    v1::ExchangeSettings {
+        r#type: exchange_type(kind).into(),
+        alternate_exchange: alternate_exchange.unwrap_or_default().to_owned(),
     }
 }

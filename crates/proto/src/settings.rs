@@ -64,7 +64,9 @@ impl From<store::NumberChange> for Option<u64> {
     }
 }
 
-pub(crate) fn duration(ms: u64) -> Duration {
+/// A duration that is given in milliseconds.
+#[must_use]
+pub fn duration(ms: u64) -> Duration {
     Duration {
         seconds: (ms / 1_000).cast_signed(),
         nanos: (ms % 1_000) as i32 * 1_000_000,

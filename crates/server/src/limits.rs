@@ -6,8 +6,8 @@ use ticketrail_broker::limits as broker;
 use ticketrail_core::limits as core;
 
 pub(crate) use ticketrail_gateway::limits::{
-    CALL_TIME_MAX, CONSUMERS_LISTED_MAX, KEEPALIVE_INTERVAL, METADATA_BYTES_MAX, PROGRAM_CHARS_MAX,
-    RETRY_AFTER, STRANGER_TELL, STREAM_WINDOW_BYTES, request_bytes_max,
+    CALL_TIME_MAX, KEEPALIVE_INTERVAL, METADATA_BYTES_MAX, PROGRAM_CHARS_MAX, RETRY_AFTER,
+    STRANGER_TELL, STREAM_WINDOW_BYTES, request_bytes_max,
 };
 
 /// The largest body that the configuration may allow.

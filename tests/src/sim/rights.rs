@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use ticketrail_broker::internals::{Pipeline, attach};
-use ticketrail_broker::{Credentials, NewUser, OnBehalf, SecretRequest, Source, WantedSecret};
+use ticketrail_broker::{Credentials, NewUser, SecretRequest, Source, Valid, WantedSecret};
 use ticketrail_core::command::UpdateUser;
 use ticketrail_core::{Permission, Right, STATE_VERSION};
 use ticketrail_proto::error::Reason;
@@ -20,6 +20,8 @@ use super::clients::plain_settings;
 use super::network::Reachable;
 use super::run::{Options, on_virtual_time};
 use super::world::World;
+use crate::sim::handle::Handle;
+use crate::sim::names;
 
 const USER: &str = "billing";
 const QUEUE: &str = "invoices";
@@ -93,8 +95,13 @@ async fn round(world: &mut World, changer: &Reachable, token: &str) -> Vec<Ended
 }
 
 /// Returns the user's token.
-async fn create_queue_and_user(admin: OnBehalf) -> String {
-    let created = admin.create_queue("", QUEUE, plain_settings(), deadline());
+async fn create_queue_and_user(admin: Handle) -> String {
+    let created = admin.create_queue(
+        names::name("", QUEUE),
+        admin.valid(plain_settings()),
+        Valid::no_labels(),
+        deadline(),
+    );
     created.await.expect("the queue is created");
     let user = NewUser {
         name: USER.to_owned(),
@@ -106,7 +113,7 @@ async fn create_queue_and_user(admin: OnBehalf) -> String {
         }),
         max_connections: 0,
     };
-    let created = admin.create_user(user, deadline()).await;
+    let created = admin.create_user(admin.valid(user), deadline()).await;
     let user = created.expect("the user is created").value;
     user.token.expect("it has a token")
 }
@@ -119,7 +126,10 @@ async fn change(node: &Reachable, allow: Vec<Permission>, disallow: Vec<Permissi
         ..UpdateUser::default()
     };
     let changed = on(node, |admin| async move {
-        admin.update_user(update, deadline()).await.map(drop)
+        admin
+            .update_user(admin.valid(update), deadline())
+            .await
+            .map(drop)
     });
     changed.await.expect("the rights are changed");
 }
@@ -128,7 +138,7 @@ async fn change(node: &Reachable, allow: Vec<Permission>, disallow: Vec<Permissi
 async fn open_streams(node: &Reachable, token: &str) -> JoinHandle<[Instant; 2]> {
     let token = token.to_owned();
     let opened = on(node, |admin| async move {
-        let (broker, address) = (admin.broker(), ([127, 0, 0, 1], 1).into());
+        let (broker, address) = (&admin.node, ([127, 0, 0, 1], 1).into());
         let source = Arc::new(Source::network(address, true));
         let caller = broker.log_in(Credentials::Token(&token), &source, deadline());
         let user = broker.on_behalf_of(&caller.await.expect("the token fits"));
@@ -161,12 +171,12 @@ fn consume_request() -> v1::ConsumeOpen {
 }
 
 /// Runs a call as a task of a node, with every right.
-async fn on<T, F>(node: &Reachable, call: impl FnOnce(OnBehalf) -> F) -> T
+async fn on<T, F>(node: &Reachable, call: impl FnOnce(Handle) -> F) -> T
 where
     T: Send + 'static,
     F: Future<Output = T> + Send + 'static,
 {
-    let admin = node.broker.on_behalf_of(&node.broker.own_caller());
+    let admin = Handle::of_node(&node.broker);
     let task = node.life.spawn(call(admin));
     task.await.expect("the call does not panic")
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use ticketrail_broker::Valid;
 use ticketrail_core::command::JobChange;
 use ticketrail_core::version::{RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0};
 use ticketrail_core::{
@@ -27,6 +28,7 @@ use super::network::{Network, Reachable};
 use super::node::{End, SimNode, count_compactions};
 use super::planted::Planted;
 use super::world::World;
+use crate::sim::names;
 
 /// The cluster's id.
 pub(crate) const CLUSTER: u128 = 0x51;
@@ -443,7 +445,14 @@ async fn insist(client: &mut Client, queue: &str, settings: &QueueSettings) -> O
             let (name, settings) = (queue.to_owned(), settings.clone());
             let told = client
                 .call(|broker, deadline| async move {
-                    broker.create_queue("", &name, settings, deadline).await
+                    broker
+                        .create_queue(
+                            names::name("", &name),
+                            broker.valid(settings),
+                            Valid::no_labels(),
+                            deadline,
+                        )
+                        .await
                 })
                 .await;
             if let Told::Done(_) = told {

@@ -4,12 +4,15 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use ticketrail_broker::Valid;
 use ticketrail_core::NodeId;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::clients::plain_settings;
 use super::run::{Options, on_virtual_time};
 use super::world::World;
+use crate::sim::handle::Handle;
+use crate::sim::names;
 
 /// What takes longer never happens.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -34,10 +37,15 @@ pub fn elections_until_the_longer_log_leads(options: Options) -> u64 {
         let term = leader.broker.replica().leadership().borrow().term;
 
         world.network.cut((dead, followers[0].id));
-        let admin = leader.broker.on_behalf_of(&leader.broker.own_caller());
+        let admin = Handle::of_node(&leader.broker);
         let written = leader.life.spawn(async move {
             let deadline = Instant::now() + PATIENCE;
-            let created = admin.create_queue("", "last", plain_settings(), deadline);
+            let created = admin.create_queue(
+                names::name("", "last"),
+                admin.valid(plain_settings()),
+                Valid::no_labels(),
+                deadline,
+            );
             created.await.expect("a majority has it");
         });
         written.await.expect("the call does not panic");

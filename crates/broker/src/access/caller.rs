@@ -326,6 +326,10 @@ impl Caller {
         self.0.proof
     }
 
+    pub(crate) fn source(&self) -> &Source {
+        &self.0.source
+    }
+
     /// Whether nobody else can read its connection.
     pub(crate) fn is_private(&self) -> bool {
         self.0.source.is_private()

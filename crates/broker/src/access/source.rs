@@ -129,6 +129,11 @@ impl Source {
         self.program.get().map_or("", String::as_str)
     }
 
+    /// The address and the program of a client on the network.
+    pub(crate) fn client(&self) -> Option<(SocketAddr, &str)> {
+        Some((self.address?, self.program()))
+    }
+
     pub(super) fn has_logins(&self) -> bool {
         lock(&self.seats).keys().any(|id| *id != UserId::ANONYMOUS)
     }

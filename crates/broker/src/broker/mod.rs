@@ -11,6 +11,7 @@ pub(crate) mod figures;
 mod logins;
 pub(crate) mod on_behalf;
 mod receipts;
+mod removal_log;
 pub(crate) mod settle;
 pub(crate) mod state;
 pub(crate) mod tuning;
@@ -27,6 +28,7 @@ use crate::access::Access;
 use crate::bodies::Bodies;
 use crate::cluster::Cluster;
 use crate::consuming::Deliverer;
+use crate::input::valid::Valid;
 use crate::log::Log;
 use crate::overload::Admission;
 use crate::runtime::Entropy;
@@ -89,6 +91,11 @@ impl Broker {
     #[must_use]
     pub fn leadership(&self) -> Watcher<Leadership> {
         self.log().leadership.clone()
+    }
+
+    /// Skips the checks of a value, so that tests reach those of the state machine. Protocols have no [`Broker`], and cannot do this.
+    pub fn assume_valid<T>(&self, value: T) -> Valid<T> {
+        Valid(value)
     }
 
     /// Ends all tasks and the replica.

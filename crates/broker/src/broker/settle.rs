@@ -56,9 +56,8 @@ impl OnBehalf {
                     .queue(namespace_or_default(namespace), queue)
                     .is_some()
             };
-            if !self.replica().with_state(is_known) {
-                self.read_queue(namespace, queue, deadline, |_, _| ())
-                    .await?;
+            if !self.replica().with_state(is_known) && !self.read(deadline, is_known).await? {
+                return Err(self.not_found(namespace, queue));
             }
             batch
         };

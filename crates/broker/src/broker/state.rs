@@ -25,6 +25,15 @@ pub struct Written<T> {
     pub value: T,
 }
 
+impl<T> Written<T> {
+    pub(crate) fn map<U>(self, change: impl FnOnce(T) -> U) -> Written<U> {
+        Written {
+            position: self.position,
+            value: change(self.value),
+        }
+    }
+}
+
 impl Broker {
     /// A linearizable read: `read` sees everything that was confirmed before this call.
     ///
@@ -37,29 +46,6 @@ impl Broker {
     ) -> Result<T, Problem> {
         self.log().read_barrier(deadline).await?;
         Ok(self.replica().with_state(read))
-    }
-
-    /// A linearizable read of one queue, for the node itself. A client's call takes [`OnBehalf::read_queue_as`].
-    ///
-    /// # Errors
-    /// No such namespace or queue; no leader in time.
-    pub async fn read_queue<T>(
-        &self,
-        namespace: &str,
-        queue: &str,
-        deadline: Instant,
-        read: impl FnOnce(&State, QueueView<'_>) -> T,
-    ) -> Result<T, Problem> {
-        let named = namespace_or_default(namespace);
-        let found = self
-            .read(deadline, |state| {
-                state.queue(named, queue).map(|view| read(state, view))
-            })
-            .await?;
-        found.ok_or_else(|| {
-            let sight = self.replica().with_state(Sight::of_anonymous);
-            self.log().not_found_for(&sight, namespace, queue)
-        })
     }
 
     /// Submits a command. `take` finds the result in its outcome.
@@ -83,6 +69,13 @@ impl OnBehalf {
     #[must_use]
     pub fn sight(&self) -> Sight {
         Sight::of(self.caller().row())
+    }
+
+    /// How far this node has applied the log. It stands in for the position of a call that had nothing to write.
+    #[must_use]
+    pub fn applied_position(&self) -> Position {
+        let index = self.replica().with_state(State::applied_index);
+        Position { index, place: 0 }
     }
 
     /// A linearizable read of a queue, or of a group by its joined name, on which the caller needs a right. To watch the exclusive

@@ -2,12 +2,21 @@
 //!
 //! To list workers, a protocol gets a report from each node, its own included, and has them merged.
 
-use ticketrail_core::{QueueId, Right};
+use ticketrail_core::{QueueId, QueueView, Right, State};
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
+use tokio::time::Instant;
 
 use super::Broker;
 use super::on_behalf::OnBehalf;
 use crate::access::On;
-use crate::consuming::workers::{QueueWorkers, WorkerCounts, WorkerQuery, WorkerReport};
+use crate::consuming::workers::{
+    QueueWorkers, WorkerCounts, WorkerQuery, WorkerReport, WorkerScope,
+};
+use crate::input::check;
+use crate::input::limits::{CONSUMERS_LISTED_DEFAULT, CONSUMERS_LISTED_MAX};
+use crate::input::names::{Namespace, QueueRef};
+use crate::input::valid::Valid;
 
 impl Broker {
     /// The workers that this node serves. Asks nobody, and needs no leader.
@@ -23,20 +32,89 @@ impl Broker {
 }
 
 impl OnBehalf {
+    /// Finds the queues whose workers a request asks for. Afterwards this node's state has every session that was opened before the call.
+    ///
+    /// # Errors
+    /// A field is invalid; the caller may not watch the queue or namespace, or it does not exist; no leader in time.
+    pub async fn worker_query(
+        &self,
+        request: &v1::ListConsumersRequest,
+        deadline: Instant,
+    ) -> Result<Valid<WorkerQuery>, Problem> {
+        let name = joined_name(request)?;
+        let asked = request.consumers_per_queue;
+        check::within(
+            asked.unwrap_or(0),
+            0..=CONSUMERS_LISTED_MAX,
+            "consumers_per_queue",
+        )?;
+        let scope = self.worker_scope(request, &name, deadline).await?;
+        let per_queue = asked.unwrap_or(match scope {
+            WorkerScope::Queue(_) => CONSUMERS_LISTED_MAX,
+            _ => CONSUMERS_LISTED_DEFAULT,
+        });
+        Ok(Valid(WorkerQuery { scope, per_queue }))
+    }
+
+    async fn worker_scope(
+        &self,
+        request: &v1::ListConsumersRequest,
+        name: &str,
+        deadline: Instant,
+    ) -> Result<WorkerScope, Problem> {
+        let (namespace, queue) = (&request.namespace, &request.queue);
+        if request.all_namespaces {
+            for (field, name) in [("namespace", namespace), ("queue", queue)] {
+                if !name.is_empty() {
+                    return Err(Problem::invalid_field(field, "empty with `all_namespaces`"));
+                }
+            }
+            return self.read(deadline, |_| WorkerScope::All).await;
+        }
+        if !queue.is_empty() {
+            let scope = |_: &State, view: QueueView<'_>| match view.stream {
+                // Its consumers are those of its groups.
+                Some(_) => WorkerScope::Namespace(view.namespace.to_owned()),
+                None => WorkerScope::Queue(view.id),
+            };
+            return self
+                .read_queue_as(Right::Watch, namespace, name, deadline, scope)
+                .await;
+        }
+        let Namespace(namespace) = Namespace::new(namespace)?;
+        let exists = self.read_namespace(namespace, deadline, |_, _| ());
+        exists.await?;
+        Ok(WorkerScope::Namespace(namespace.to_owned()))
+    }
+
     /// Merges the reports that nodes made for `query`. Hands the queues that have a worker or had one, and that the caller may watch, to `take`,
     /// the oldest queue first, until that refuses one. Returns whether these were all. The sessions of a node without a report are listed
     /// without names and counts.
     pub async fn merge_workers(
         &self,
-        query: &WorkerQuery,
+        query: &Valid<WorkerQuery>,
         reports: Vec<WorkerReport>,
         mut take: impl FnMut(QueueWorkers) -> bool,
     ) -> bool {
         let take_watched = |workers: QueueWorkers| {
-            let on = On::queue(&workers.namespace, &workers.name);
+            let on = On::queue(&workers.namespace, &workers.name.0);
             !self.caller().may(Right::Watch, on) || take(workers)
         };
         let deliverer = &self.broker().parts.deliverer;
         deliverer.merge_workers(query, reports, take_watched).await
+    }
+}
+
+/// The name of the queue or group that is asked for; empty for none.
+fn joined_name(request: &v1::ListConsumersRequest) -> Result<String, Problem> {
+    match (request.queue.as_str(), request.group.as_str()) {
+        ("", "") => Ok(String::new()),
+        ("", _) => Err(Problem::invalid_field(
+            "queue",
+            "given with `group`: it is the stream of that group",
+        )),
+        (queue, group) => Ok(QueueRef::new(&request.namespace, queue, group)?
+            .joined()
+            .into()),
     }
 }

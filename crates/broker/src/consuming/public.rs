@@ -52,8 +52,7 @@ fn one(delivery: Delivery, receipt: Bytes, id: u64) -> Result<v1::Delivery, Prob
 }
 
 /// The dead letter that a stored message replaced, if any.
-#[must_use]
-pub fn corrected_from(stored: &[u8]) -> Option<v1::CorrectedFrom> {
+pub(crate) fn corrected_from(stored: &[u8]) -> Option<v1::CorrectedFrom> {
     correction_of(stored).map(|correction| v1::CorrectedFrom {
         queue: split_group(&correction.queue).0.to_owned(),
         offset: correction.offset,
@@ -62,8 +61,11 @@ pub fn corrected_from(stored: &[u8]) -> Option<v1::CorrectedFrom> {
 }
 
 /// The death history of a message that was published with this exchange and key, and had these until it left its first queue.
-#[must_use]
-pub fn death_records(deaths: &[Death], exchange: &str, routing_key: &str) -> Vec<v1::DeathRecord> {
+pub(crate) fn death_records(
+    deaths: &[Death],
+    exchange: &str,
+    routing_key: &str,
+) -> Vec<v1::DeathRecord> {
     // The last death is in the last record, so the first death may be in any. A full history has lost it.
     let first = deaths.iter().min_by_key(|death| death.first_time);
     let first = first.filter(|_| deaths.len() < DEATHS_MAX);

@@ -8,6 +8,7 @@ use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 
 use crate::access::On;
+use crate::input::names::QueueRef;
 use crate::input::{check, limits};
 
 /// What a protocol knows of a consumer's client. Operators see it.
@@ -61,7 +62,9 @@ impl ConsumeRequest {
     pub(crate) fn new(open: &v1::ConsumeOpen, client: ClientInfo) -> Result<Self, Problem> {
         let queue = match open.exclusive && open.queue.is_empty() {
             true => check::namespace(&open.namespace).map(|()| String::new())?,
-            false => check::queue_or_group(&open.namespace, &open.queue, &open.group)?,
+            false => QueueRef::new(&open.namespace, &open.queue, &open.group)?
+                .joined()
+                .into_owned(),
         };
         let consumer_name = consumer_name(&open.consumer_name)?;
         // Deliveries are never delayed to fill a batch, which satisfies any maximum wait that a client asks for.
@@ -117,7 +120,9 @@ impl ReceiveRequest {
     /// # Errors
     /// The first field that is out of its bounds.
     pub fn new(request: &v1::ReceiveRequest, client: ClientInfo) -> Result<Self, Problem> {
-        let queue = check::queue_or_group(&request.namespace, &request.queue, &request.group)?;
+        let queue = QueueRef::new(&request.namespace, &request.queue, &request.group)?
+            .joined()
+            .into_owned();
         let max_messages = request.max_messages.unwrap_or(1);
         check::within(max_messages, 1..=core::RECEIVE_MESSAGES_MAX, "max_messages")?;
         let wait = check::duration(request.wait.as_ref(), limits::RECEIVE_WAIT_MAX, "wait")?;

@@ -5,14 +5,17 @@
 use std::collections::BTreeSet;
 
 use ticketrail_core::command::CancelDelayed;
-use ticketrail_core::limits::{CANCEL_QUEUES_MAX, CANCELLED_ANYWHERE_MAX};
+use ticketrail_core::limits::{
+    CANCEL_QUEUES_MAX, CANCELLED_ANYWHERE_MAX, CANCELLED_PER_COMMAND_MAX,
+};
 use ticketrail_core::{Command, MessageId, Outcome, Right, State};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
 use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::Written;
-use crate::input::namespace::namespace_or_default;
+use crate::input::check;
+use crate::input::names::Namespace;
 use crate::log::sight::Sight;
 
 impl OnBehalf {
@@ -25,22 +28,33 @@ impl OnBehalf {
     /// Whatever the error, a part may be removed.
     pub async fn cancel_delayed(
         &self,
-        namespace: &str,
+        Namespace(namespace): Namespace<'_>,
         queue: Option<String>,
         messages: Vec<MessageId>,
         deadline: Instant,
     ) -> Result<Written<Vec<MessageId>>, Problem> {
-        let (caller, namespace) = (self.caller(), namespace_or_default(namespace));
+        if let Some(queue) = &queue {
+            check::name(queue, "queue")?;
+        }
+        let (caller, messages) = (self.caller(), distinct(messages)?);
         match &queue {
             Some(queue) => self.require(Right::Publish, namespace, queue).await?,
             None => caller.require_somewhere(Right::Publish, namespace).await?,
         }
-        if queue.is_none() && !caller.may_everywhere(Right::Publish, namespace) {
-            return self
-                .cancel_in_own_queues(namespace, messages, deadline)
-                .await;
+        let (asked, name) = (messages.len(), queue.as_deref().unwrap_or_default());
+        let mut line = self.removal_log("cancelled delayed messages", namespace, name);
+        let written = if queue.is_none() && !caller.may_everywhere(Right::Publish, namespace) {
+            let cancelling = self.cancel_in_own_queues(namespace, messages, deadline);
+            line.outcome(cancelling).await?
+        } else {
+            let cancelling = self.cancel_in(namespace, queue.clone(), messages, deadline);
+            line.outcome(cancelling).await?
+        };
+        let cancelled = asked.saturating_sub(written.value.len()) as u64;
+        if cancelled > 0 {
+            line.done(Some(cancelled));
         }
-        self.cancel_in(namespace, queue, messages, deadline).await
+        Ok(written)
     }
 
     /// One command for each queue that has delayed messages and that the caller may publish to.
@@ -121,4 +135,16 @@ impl OnBehalf {
             messages = rest;
         }
     }
+}
+
+/// The messages to cancel, each once: one that is named twice would be missing the second time.
+fn distinct(mut ids: Vec<MessageId>) -> Result<Vec<MessageId>, Problem> {
+    let most = CANCELLED_PER_COMMAND_MAX;
+    if !(1..=most).contains(&ids.len()) {
+        let must = format!("1..{most} ids, it has {}", ids.len());
+        return Err(Problem::invalid_field("message_ids", must));
+    }
+    ids.sort_unstable();
+    ids.dedup();
+    Ok(ids)
 }

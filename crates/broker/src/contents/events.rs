@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use crate::broker::on_behalf::OnBehalf;
 use crate::hub::event_ring::{Block, Event, What};
 use crate::input::limits::LISTED_EVENTS_MAX;
-use crate::input::namespace::namespace_or_default;
+use crate::input::names::{Namespace, QueueName};
 use crate::log::sight::Sight;
 
 /// The past of a message.
@@ -38,7 +38,7 @@ pub struct MessageEvent {
     /// When it happened.
     pub time: WallTime,
     /// The queue that contained the message.
-    pub queue: String,
+    pub queue: QueueName,
     /// Its offset there.
     pub offset: Offset,
     /// What happened.
@@ -70,7 +70,7 @@ pub enum MessageEventKind {
     /// The queue gave it up and deleted it.
     Dropped(DeathReason),
     /// An operator moved it to this queue.
-    Moved(String),
+    Moved(QueueName),
     /// An operator deleted it.
     Deleted,
     /// An operator replaced it with this message. The text is the SHA-256 of its own body.
@@ -95,11 +95,14 @@ impl OnBehalf {
     /// No such namespace; no leader in time.
     pub async fn message_events(
         &self,
-        namespace: &str,
+        Namespace(namespace): Namespace<'_>,
         message: MessageId,
         deadline: Instant,
     ) -> Result<MessageEvents, Problem> {
-        let namespace = namespace_or_default(namespace);
+        if message == MessageId(0) {
+            let must = "the id of a message; ids begin at 1";
+            return Err(Problem::invalid_field("message_id", must));
+        }
         let seen = |_: &State, sight: &Sight| sight.clone();
         let sight = self.read_namespace(namespace, deadline, seen).await?;
         let remembered = self.log().hub.events().remembered();
@@ -150,7 +153,7 @@ impl OnBehalf {
             }
             MessageEvent {
                 time: block.time_of(event),
-                queue,
+                queue: QueueName(queue),
                 offset,
                 kind,
             }
@@ -216,7 +219,7 @@ impl OnBehalf {
             What::Parked(reason) => MessageEventKind::Parked(reason),
             What::DeadLettered(reason, to) => MessageEventKind::DeadLettered(reason, name(to)),
             What::Dropped(reason) => MessageEventKind::Dropped(reason),
-            What::Moved(to) => MessageEventKind::Moved(name(to)),
+            What::Moved(to) => MessageEventKind::Moved(QueueName(name(to))),
             What::Deleted => MessageEventKind::Deleted,
             What::Replaced(by, id) => MessageEventKind::Replaced(by, note(id).0.to_owned()),
         }

@@ -3,14 +3,24 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
+use prost::Message as _;
+use ticketrail_core::limits::KEY_BYTES_MAX;
 use ticketrail_core::view::{KeyView, Peeked};
 use ticketrail_core::{KeyHash, Offset, QueueId, Right, State, WallTime};
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::{public, v1};
 use tokio::task::yield_now;
 use tokio::time::Instant;
 
 use crate::broker::on_behalf::OnBehalf;
+use crate::input::check;
 use crate::input::hashes::key_hash;
+use crate::input::limits::{
+    ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES, FIELD_BYTES, LISTED_KEYS_DEFAULT, LISTED_KEYS_MAX,
+};
+use crate::input::names::QueueRef;
+use crate::input::valid::Valid;
+use crate::overload::Share;
 
 /// How many keys are examined per lock of the state. Apply waits meanwhile.
 const LOOK_KEYS: usize = 512;
@@ -37,40 +47,55 @@ pub struct KeyQuery<'a> {
     pub keys_max: usize,
 }
 
-/// The answer to a [`KeyQuery`]. It is not a snapshot.
-#[derive(Clone, Debug)]
-pub struct ListedKeys {
-    /// The queue's incarnation.
-    pub queue: QueueId,
-    /// The first keys.
-    pub keys: Vec<ListedKey>,
-    /// How many match the query.
-    pub total: u64,
+impl<'a> Valid<KeyQuery<'a>> {
+    /// The keys that a request asks for.
+    ///
+    /// # Errors
+    /// A field is out of bounds.
+    pub fn key_query(request: &'a v1::ListKeysRequest) -> Result<Self, Problem> {
+        let keys_max = request.max_keys.unwrap_or(LISTED_KEYS_DEFAULT);
+        check::within(keys_max, 1..=LISTED_KEYS_MAX, "max_keys")?;
+        let order = match v1::KeyOrder::try_from(request.order) {
+            Ok(v1::KeyOrder::Unspecified | v1::KeyOrder::LongestWait) => KeyOrder::LongestWait,
+            Ok(v1::KeyOrder::MostMessages) => KeyOrder::MostMessages,
+            Err(_) => {
+                let must = format!("LONGEST_WAIT or MOST_MESSAGES, it is {}", request.order);
+                return Err(Problem::invalid_field("order", must));
+            }
+        };
+        check::at_most(request.key.len(), KEY_BYTES_MAX, "key")?;
+        Ok(Self(KeyQuery {
+            key: &request.key,
+            held_only: request.held_only,
+            order,
+            keys_max: keys_max as usize,
+        }))
+    }
 }
 
-/// One key of a list.
-#[derive(Clone, Debug)]
-pub struct ListedKey {
-    /// The message that it waits for. [`crate::Broker::peeked_message`] reads it.
-    pub head: Peeked,
-    /// Messages behind that one.
-    pub waiting: u64,
-    /// Since when it waits; none if it does not.
-    pub since: Option<WallTime>,
+/// The answer to a [`KeyQuery`]. It is not a snapshot.
+#[derive(Debug)]
+pub struct ListedKeys {
+    /// The first keys, each with the message that it waits for.
+    pub keys: Vec<v1::WaitingKey>,
+    /// How many match the query.
+    pub total: u64,
+    /// To be held until the client has the keys.
+    pub share: Share,
 }
 
 impl OnBehalf {
-    /// Lists the keys that wait in a queue, or in a group by its joined name.
+    /// Lists the keys that wait in a queue or a group.
     ///
     /// # Errors
     /// No such namespace, queue or group; it is a stream; no leader in time.
     pub async fn list_keys(
         &self,
-        namespace: &str,
-        queue: &str,
-        query: KeyQuery<'_>,
+        queue: QueueRef<'_>,
+        Valid(query): Valid<KeyQuery<'_>>,
         deadline: Instant,
     ) -> Result<ListedKeys, Problem> {
+        let (namespace, queue) = (queue.namespace(), &*queue.joined());
         let id = self.read_queue_as(Right::Peek, namespace, queue, deadline, |_, view| {
             view.stream.is_none().then_some(view.id)
         });
@@ -90,11 +115,25 @@ impl OnBehalf {
             let keys = first.into_keys().filter_map(|key| listed(state, id, key));
             keys.collect()
         };
-        Ok(ListedKeys {
-            queue: id,
-            keys: self.replica().with_state(look),
-            total,
-        })
+        let found: Vec<_> = self.replica().with_state(look);
+        let _from_disk = self.admission().answer_from_disk(deadline).await?;
+        let mut share = self.admission().answer(deadline).await?;
+        let (mut keys, mut bytes) = (Vec::new(), ANSWER_SPARE_BYTES);
+        for (key, head) in found {
+            // The head may have left the queue meanwhile.
+            let Some(head) = self.broker().peeked_message(id, head, deadline).await? else {
+                continue;
+            };
+            let key = waiting_key(key, head.into_public(true)?);
+            let with_it = bytes + key.encoded_len() + FIELD_BYTES;
+            if with_it > ANSWER_BYTES_MAX {
+                break;
+            }
+            bytes = with_it;
+            keys.push(key);
+        }
+        share.shrink_to(bytes);
+        Ok(ListedKeys { keys, total, share })
     }
 
     async fn walk_keys(&self, queue: QueueId, first: &mut First<'_>) {
@@ -112,14 +151,20 @@ impl OnBehalf {
     }
 }
 
-fn listed(state: &State, queue: QueueId, key: KeyHash) -> Option<ListedKey> {
+fn listed(state: &State, queue: QueueId, key: KeyHash) -> Option<(KeyView, Peeked)> {
     let key = state.key(queue, key)?;
     let head = state.peek(queue, None, key.head, 1).pop();
-    Some(ListedKey {
-        head: head.filter(|head| head.offset == key.head)?,
+    Some((key, head.filter(|head| head.offset == key.head)?))
+}
+
+fn waiting_key(key: KeyView, head: v1::PeekedMessage) -> v1::WaitingKey {
+    let properties = head.message.as_ref().and_then(|it| it.properties.as_ref());
+    v1::WaitingKey {
+        key: properties.map_or_else(String::new, |it| it.group_key.clone()),
         waiting: key.waiting,
-        since: key.since,
-    })
+        since: key.since.map(public::timestamp),
+        head: Some(head),
+    }
 }
 
 /// The place of a key in a list, the lowest first: by its messages if that is asked for, then by its wait, then by the age of its head.

@@ -4,13 +4,15 @@
 use std::time::Duration;
 
 use ticketrail_core::command::{EndLeases, Holder};
+use ticketrail_core::limits::ATTEMPT_ID_BYTES_MAX;
 use ticketrail_core::{Command, HolderCount, HolderView, LeaseTime, Outcome, Right, State};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
 use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::Written;
-use crate::input::namespace::namespace_or_default;
+use crate::input::check;
+use crate::input::names::QueueRef;
 
 /// A pause between parts. The state's lock is not fair: retaking it at once may keep apply waiting through all parts.
 const BETWEEN_PARTS: Duration = Duration::from_millis(1);
@@ -31,10 +33,10 @@ impl OnBehalf {
     /// No such namespace or queue; no leader in time.
     pub async fn lease_holders(
         &self,
-        namespace: &str,
-        queue: &str,
+        queue: QueueRef<'_>,
         deadline: Instant,
     ) -> Result<LeaseHolders, Problem> {
+        let (namespace, queue) = (queue.namespace(), &*queue.joined());
         let id = self.read_queue_as(Right::Watch, namespace, queue, deadline, |_, view| view.id);
         let mut count = HolderCount::new(id.await?);
         while !self.replica().with_state(|state| count.go_on(state)) {
@@ -53,18 +55,25 @@ impl OnBehalf {
     /// No such namespace or queue; no leader in time. Whatever the error, a part may be taken back; asking again does the rest.
     pub async fn end_leases(
         &self,
-        namespace: &str,
-        queue: &str,
+        queue: QueueRef<'_>,
         holder: Option<Holder>,
         deadline: Instant,
     ) -> Result<Written<u64>, Problem> {
+        if let Some(Holder::Attempt(id)) = &holder {
+            if id.is_empty() {
+                let must = "that of an answer of ListLeases, it is empty";
+                return Err(Problem::invalid_field("receive_attempt_id", must));
+            }
+            check::at_most(id.len(), ATTEMPT_ID_BYTES_MAX, "receive_attempt_id")?;
+        }
+        let (namespace, queue) = (queue.namespace(), &*queue.joined());
         // Leases that are granted meanwhile must not be ended.
         let held = self.read_queue_as(Right::Pause, namespace, queue, deadline, |_, view| {
             view.in_flight
         });
         let held = held.await?;
         let command = Command::EndLeases(EndLeases {
-            namespace: namespace_or_default(namespace).to_owned(),
+            namespace: namespace.to_owned(),
             queue: queue.to_owned(),
             holder,
         });

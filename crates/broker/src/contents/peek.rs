@@ -1,22 +1,95 @@
-//! Reading: linearizable views of the state.
+//! Shows the messages of a queue without leasing them.
 
 use bytes::Bytes;
+use prost::Message as _;
 use ticketrail_core::view::Peeked;
-use ticketrail_core::{Offset, QueueId, Right};
+use ticketrail_core::{LeaseTime, MessageId, MessageState, Offset, QueueId, Right, State};
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::settings::duration;
+use ticketrail_proto::{public, v1};
 use tokio::time::Instant;
 
 use super::reader::{CALL_LOOKS, Found, PeekFilter, Reader};
 use crate::bodies::Copied;
 use crate::broker::Broker;
 use crate::broker::on_behalf::OnBehalf;
+use crate::consuming::public::{corrected_from, death_records};
+use crate::contents::filter::MessageFilter;
+use crate::input::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES, FIELD_BYTES};
+use crate::input::message::read_message;
+use crate::input::names::QueueRef;
+use crate::input::valid::{PageSize, Valid};
+use crate::overload::Share;
 use crate::runtime::half_way;
+
+/// Messages that a `Peek` looks up at a time.
+const PEEK_AT_ONCE: usize = 16;
+
+/// Asks for a page of messages.
+#[derive(Debug)]
+pub struct PeekQuery<'a> {
+    /// The queue or group.
+    pub queue: QueueRef<'a>,
+    /// The maximum number of messages.
+    pub size: PageSize,
+    /// Only messages in one of these states; empty: in any.
+    pub states: Valid<Vec<MessageState>>,
+    /// Only messages that match this filter.
+    pub filter: MessageFilter,
+    /// Only dead letters.
+    pub dead_letters_only: bool,
+    /// The offset at which to begin.
+    pub from: Offset,
+    /// Leaves the bodies out.
+    pub without_bodies: bool,
+}
+
+/// Messages that fit into one answer.
+#[derive(Debug)]
+pub struct PeekPage {
+    /// The matching messages, ordered by offset.
+    pub messages: Vec<v1::PeekedMessage>,
+    /// The offset at which to continue; `None` at the end.
+    pub next: Option<Offset>,
+    /// To be held until the client has the messages.
+    pub share: Share,
+}
+
+impl Valid<Vec<MessageState>> {
+    /// The states that a peek asks for, as numbers of [`v1::MessageState`].
+    ///
+    /// # Errors
+    /// A state is unknown, or does not go with another.
+    pub fn states(asked: &[i32]) -> Result<Self, Problem> {
+        let mut states = Vec::new();
+        for (place, &state) in asked.iter().enumerate() {
+            let state = match v1::MessageState::try_from(state) {
+                Ok(v1::MessageState::Ready) => MessageState::Ready,
+                Ok(v1::MessageState::Delayed) => MessageState::Delayed,
+                Ok(v1::MessageState::InFlight) => MessageState::InFlight,
+                Ok(v1::MessageState::Parked) => MessageState::Parked,
+                Ok(v1::MessageState::Kept) => MessageState::Kept,
+                Ok(v1::MessageState::Unspecified) | Err(_) => {
+                    let must = format!("READY, DELAYED, IN_FLIGHT, PARKED or KEPT, it is {state}");
+                    return Err(Problem::invalid_field(format!("states[{place}]"), must));
+                }
+            };
+            states.push(state);
+        }
+        states.sort_unstable();
+        states.dedup();
+        // The delayed messages of a stream are numbered apart, so one page cannot have both.
+        if states.contains(&MessageState::Kept) && states.contains(&MessageState::Delayed) {
+            let must = "without DELAYED where it has KEPT: a delayed message has no offset in its stream yet";
+            return Err(Problem::invalid_field("states", must));
+        }
+        Ok(Self(states))
+    }
+}
 
 /// Messages of a queue that were looked at together.
 #[derive(Clone, Debug)]
 pub struct PeekedPart {
-    /// The queue's incarnation.
-    pub queue: QueueId,
     /// The matching messages, ordered by offset.
     pub messages: Vec<Peeked>,
     /// The offset at which to continue; `None` at the end. More may follow even if `messages` is short or empty.
@@ -27,43 +100,155 @@ pub struct PeekedPart {
 #[derive(Clone, Debug)]
 pub struct PeekedMessage {
     /// Where it is and what state it is in.
-    pub peeked: Peeked,
+    pub(crate) peeked: Peeked,
     /// The exchange that it was published to; empty for the default one.
     pub exchange: String,
     /// The routing key that it was published with.
     pub routing_key: String,
     /// The encoded `store.v1.StoredMessage`.
     pub message: Bytes,
+    /// The lease time from which the remaining lease or delay is measured.
+    lease_now: LeaseTime,
 }
 
 impl PeekedMessage {
+    /// Its offset in its queue.
+    #[must_use]
+    pub fn offset(&self) -> Offset {
+        self.peeked.offset
+    }
+
+    /// Its id.
+    #[must_use]
+    pub fn id(&self) -> MessageId {
+        self.peeked.message_id
+    }
+
+    /// The message as a client sees it.
+    ///
+    /// # Errors
+    /// The stored bytes are no message.
+    pub fn into_public(self, without_body: bool) -> Result<v1::PeekedMessage, Problem> {
+        let PeekedMessage {
+            peeked,
+            exchange,
+            routing_key,
+            message,
+            lease_now,
+        } = self;
+        let corrected_from = corrected_from(&message);
+        let mut message = read_message(message)?;
+        let body_bytes = message.body.len();
+        if without_body {
+            message.body = Bytes::new();
+        }
+        let state = match peeked.state {
+            MessageState::Ready => v1::MessageState::Ready,
+            MessageState::Delayed => v1::MessageState::Delayed,
+            MessageState::InFlight => v1::MessageState::InFlight,
+            MessageState::Parked => v1::MessageState::Parked,
+            MessageState::Kept => v1::MessageState::Kept,
+        };
+        let remaining = |due: LeaseTime| duration(due.0.saturating_sub(lease_now.0));
+        let deaths = death_records(&peeked.deaths, &exchange, &routing_key);
+        Ok(v1::PeekedMessage {
+            state: state as i32,
+            message_id: peeked.message_id.0,
+            offset: peeked.offset.0,
+            delivery_count: peeked.delivery_count,
+            published_at: Some(public::timestamp(peeked.published_at)),
+            position: Some(public::commit_position(peeked.body.position)),
+            exchange,
+            routing_key,
+            message: Some(message),
+            body_bytes: body_bytes as u64,
+            deaths,
+            time_remaining: peeked.due.map(remaining),
+            expires_at: peeked.expires_at.map(public::timestamp),
+            redriven_by: peeked.redriven_by.map_or(0, |job| job.0),
+            corrected_from,
+            failures: peeked.failures.map(public::failures),
+        })
+    }
+
     pub(crate) fn of(peeked: Peeked, copied: Copied) -> Self {
         Self {
             peeked,
             exchange: copied.exchange,
             routing_key: copied.routing_key,
             message: copied.message,
+            lease_now: LeaseTime(0),
         }
     }
 }
 
 impl OnBehalf {
-    /// Returns up to `limit` matching messages from an offset on, and skips a bounded number of others. Changes nothing.
-    /// Their content is read one by one, by [`Broker::peeked_message`].
+    /// A page of the messages of a queue. It skips a bounded number of messages that do not match, and changes nothing.
     ///
     /// # Errors
-    /// No such namespace or queue; no leader in time; bytes that cannot be read here, where the filter asks for them.
-    pub async fn peek(
+    /// No such namespace or queue; no leader in time; bytes that cannot be read here.
+    pub async fn peek(&self, query: PeekQuery<'_>, deadline: Instant) -> Result<PeekPage, Problem> {
+        let (namespace, name) = (query.queue.namespace(), &*query.queue.joined());
+        let filter = PeekFilter {
+            states: &query.states,
+            messages: &query.filter,
+            dead_letters_only: query.dead_letters_only,
+        };
+        // Check the permission before taking a share of the budget for answers.
+        self.require(Right::Peek, namespace, name).await?;
+        let _from_disk = self.admission().answer_from_disk(deadline).await?;
+        let mut share = self.admission().answer(deadline).await?;
+        let (mut messages, mut bytes, mut from) = (Vec::new(), ANSWER_SPARE_BYTES, query.from);
+        let next = 'page: loop {
+            let count = PEEK_AT_ONCE.min(query.size.get() - messages.len());
+            if count == 0 {
+                break Some(from);
+            }
+            let queue =
+                self.read_queue_as(Right::Peek, namespace, name, deadline, |_, view| view.id);
+            let (queue, broker) = (queue.await?, self.broker());
+            let part = broker.scan(queue, filter, from, count, deadline).await?;
+            let is_empty = part.messages.is_empty();
+            for peeked in part.messages {
+                let Some(found) = broker.peeked_message(queue, peeked, deadline).await? else {
+                    continue;
+                };
+                let message = found.into_public(query.without_bodies)?;
+                let with_it = bytes + message.encoded_len() + FIELD_BYTES;
+                if with_it > ANSWER_BYTES_MAX && !messages.is_empty() {
+                    break 'page Some(Offset(message.offset));
+                }
+                bytes = with_it;
+                messages.push(message);
+            }
+            match part.next {
+                Some(next) if !is_empty => from = next,
+                // If nothing matches for a long stretch, the client still sees progress.
+                end => break end,
+            }
+        };
+        share.shrink_to(bytes);
+        Ok(PeekPage {
+            messages,
+            next,
+            share,
+        })
+    }
+}
+
+impl Broker {
+    /// Returns up to `limit` matching messages from an offset on, and skips a bounded number of others. Their bytes are not returned.
+    ///
+    /// # Errors
+    /// Bytes that cannot be read here, where the filter asks for them.
+    pub async fn scan(
         &self,
-        namespace: &str,
-        queue: &str,
+        queue: QueueId,
         filter: PeekFilter<'_>,
         from: Offset,
         limit: usize,
         deadline: Instant,
     ) -> Result<PeekedPart, Problem> {
-        let queue = self.read_queue_as(Right::Peek, namespace, queue, deadline, |_, view| view.id);
-        let queue = queue.await?;
         let reader = Reader::new(
             self.replica(),
             self.browsed(),
@@ -83,20 +268,14 @@ impl OnBehalf {
             }
         }
         let next = reader.rest_behind(from)?;
-        Ok(PeekedPart {
-            queue,
-            messages,
-            next,
-        })
+        Ok(PeekedPart { messages, next })
     }
-}
 
-impl Broker {
     /// Reads the bytes of a peeked message; `None` if it is gone by now. The call that found it has checked the right.
     ///
     /// # Errors
     /// Bytes that cannot be read here, or not in time.
-    pub async fn peeked_message(
+    pub(crate) async fn peeked_message(
         &self,
         queue: QueueId,
         peeked: Peeked,
@@ -107,6 +286,10 @@ impl Broker {
             .browsed()
             .message(queue, offset, body, half_way(deadline));
         let found = found.await?;
-        Ok(found.map(|copied| PeekedMessage::of(peeked, copied)))
+        let lease_now = self.replica().with_state(State::lease_now);
+        Ok(found.map(|copied| PeekedMessage {
+            lease_now,
+            ..PeekedMessage::of(peeked, copied)
+        }))
     }
 }

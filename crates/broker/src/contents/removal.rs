@@ -1,13 +1,17 @@
 //! Single messages that an operator deletes, or moves to another queue.
 
 use ticketrail_core::command::{MessageRef, RemoveMessages};
-use ticketrail_core::{Command, Outcome, Removal};
+use ticketrail_core::limits::MOVED_PER_COMMAND_MAX;
+use ticketrail_core::{Command, MessageId, Offset, Outcome, Removal};
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
 use tokio::time::Instant;
 
 use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::Written;
-use crate::input::namespace::namespace_or_default;
+use crate::input::check;
+use crate::input::names::QueueRef;
+use crate::input::valid::Valid;
 
 impl OnBehalf {
     /// Moves messages that are not leased to the end of `to_queue`, or deletes them if there is none. Returns the result for each.
@@ -16,22 +20,70 @@ impl OnBehalf {
     /// No such namespace, queue or target; none or too many messages; the target is the queue itself; no leader in time.
     pub async fn remove_messages(
         &self,
-        namespace: &str,
-        queue: &str,
-        messages: Vec<MessageRef>,
+        queue: QueueRef<'_>,
+        messages: &[v1::MessageReference],
         to_queue: Option<String>,
         deadline: Instant,
     ) -> Result<Written<Vec<Removal>>, Problem> {
+        let messages = references(messages)?;
+        if let Some(to_queue) = &to_queue {
+            check::name(to_queue, "to_queue")?;
+            if to_queue == queue.queue() {
+                let must = "another queue than the one that has the messages";
+                return Err(Problem::invalid_field("to_queue", must));
+            }
+        }
+        let is_move = to_queue.is_some();
+        let (namespace, queue) = (queue.namespace(), &*queue.joined());
         let command = Command::RemoveMessages(RemoveMessages {
-            namespace: namespace_or_default(namespace).to_owned(),
+            namespace: namespace.to_owned(),
             queue: queue.to_owned(),
             messages,
             to_queue,
         });
-        self.perform(namespace, &command, deadline, |outcome| match outcome {
+        let removing = self.perform(namespace, &command, deadline, |outcome| match outcome {
             Outcome::Removed { outcomes } => Some(outcomes.clone()),
             _ => None,
-        })
-        .await
+        });
+        if is_move {
+            return removing.await;
+        }
+        let mut line = self.removal_log("deleted messages", namespace, queue);
+        let written = line.outcome(removing).await?;
+        let deleted = written.value.iter().filter(|one| **one == Removal::Done);
+        line.done(Some(deleted.count() as u64));
+        Ok(written)
     }
+}
+
+impl Valid<MessageRef> {
+    /// One message of a queue.
+    ///
+    /// # Errors
+    /// The id is missing.
+    pub fn message_ref(given: &v1::MessageReference) -> Result<Self, Problem> {
+        if given.message_id == 0 {
+            let must = "the id of the message at this offset, as Peek shows it";
+            return Err(Problem::invalid_field("message_id", must));
+        }
+        Ok(Self(MessageRef {
+            offset: Offset(given.offset),
+            message: MessageId(given.message_id),
+        }))
+    }
+}
+
+fn references(given: &[v1::MessageReference]) -> Result<Vec<MessageRef>, Problem> {
+    if !(1..=MOVED_PER_COMMAND_MAX).contains(&given.len()) {
+        let must = format!(
+            "1..{MOVED_PER_COMMAND_MAX} messages, it has {}",
+            given.len()
+        );
+        return Err(Problem::invalid_field("messages", must));
+    }
+    let checked = |(place, given)| {
+        let valid = Valid::message_ref(given).map(|valid| valid.0);
+        valid.map_err(|problem| problem.inside(&format!("messages[{place}]")))
+    };
+    given.iter().enumerate().map(checked).collect()
 }

@@ -13,6 +13,8 @@ use crate::broker::state::Written;
 use crate::hub::event_ring::correction_detail;
 use crate::input::hashes::key_hash;
 use crate::input::message::{NewMessage, read_message};
+use crate::input::names::Name;
+use crate::input::valid::Valid;
 use crate::log::submit::unexpected;
 use crate::publishing::publish::{Publishing, command};
 
@@ -24,13 +26,13 @@ impl OnBehalf {
     /// No such namespace or queue; the old message is not there, or somebody holds it; what a publish may be refused for; no leader in time.
     pub async fn replace_message(
         &self,
-        namespace: &str,
-        queue: &str,
-        old: MessageRef,
+        queue: Name<'_>,
+        Valid(old): Valid<MessageRef>,
         message: NewMessage,
         keep_times: bool,
         deadline: Instant,
     ) -> Result<Written<MessageId>, Problem> {
+        let (namespace, queue) = queue.parts();
         self.require(Right::Operate, namespace, queue).await?;
         self.check_replacement(&message, keep_times)?;
         let id = self.read_queue_as(Right::Peek, namespace, queue, deadline, |_, view| view.id);

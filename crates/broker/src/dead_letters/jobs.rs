@@ -7,16 +7,52 @@ use ticketrail_core::{
     Command, DeadLetter, JobId, JobRow, JobTask, Outcome, Rate, Rejection, Right, State,
 };
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
 use tokio::time::Instant;
 
+use super::progress::progress;
+use super::public_form;
 use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::{Written, done};
-use crate::broker::wants::right_for_job;
-use crate::broker::wants::target_name;
+use crate::broker::wants::{right_for_job, target_name};
 use crate::contents::filter::MessageFilter;
 use crate::input::limits::ANSWER_BYTES_MAX;
-use crate::input::namespace::namespace_or_default;
+use crate::input::names::{Namespace, QueueRef};
+use crate::input::queue_settings;
+use crate::input::valid::{PageSize, Valid};
 use crate::log::sight::{NOT_SHOWN, Sight};
+
+/// A job to start.
+#[derive(Clone, Debug)]
+pub struct JobRequest {
+    /// What it does with each letter.
+    pub task: JobTask,
+    /// Its maximum speed.
+    pub rate: Option<Rate>,
+}
+
+impl Valid<JobRequest> {
+    /// A job that sends letters to a target, or back to their queues.
+    ///
+    /// # Errors
+    /// The target or the rate is invalid.
+    pub fn redrive(
+        to: Option<&v1::DeadLetterTarget>,
+        messages_per_second: Option<f64>,
+    ) -> Result<Self, Problem> {
+        let to = to.map(|to| queue_settings::target(to, "to")).transpose()?;
+        let rate = queue_settings::rate(messages_per_second, "messages_per_second")?;
+        let task = JobTask::Redrive { to };
+        Ok(Self(JobRequest { task, rate }))
+    }
+
+    /// A job that deletes letters.
+    #[must_use]
+    pub fn deletion() -> Self {
+        let task = JobTask::Delete;
+        Self(JobRequest { task, rate: None })
+    }
+}
 
 impl OnBehalf {
     /// Starts a job on the matching dead letters of a queue.
@@ -26,6 +62,25 @@ impl OnBehalf {
     /// jobs; no leader in time.
     pub async fn start_job(
         &self,
+        queue: QueueRef<'_>,
+        Valid(JobRequest { task, rate }): Valid<JobRequest>,
+        filter: &MessageFilter,
+        deadline: Instant,
+    ) -> Result<Written<JobId>, Problem> {
+        let (namespace, queue) = (queue.namespace(), &*queue.joined());
+        let deletes = task == JobTask::Delete;
+        let starting = self.submit_job(namespace, queue, task, filter, rate, deadline);
+        if !deletes {
+            return starting.await;
+        }
+        let mut line = self.removal_log("started to delete dead letters", namespace, queue);
+        let started = line.outcome(starting).await?;
+        line.job_started(started.value);
+        Ok(started)
+    }
+
+    async fn submit_job(
+        &self,
         namespace: &str,
         queue: &str,
         task: JobTask,
@@ -34,7 +89,7 @@ impl OnBehalf {
         deadline: Instant,
     ) -> Result<Written<JobId>, Problem> {
         let command = Command::StartJob(StartJob {
-            namespace: namespace_or_default(namespace).to_owned(),
+            namespace: namespace.to_owned(),
             queue: queue.to_owned(),
             task,
             filter: filter.encode(),
@@ -65,13 +120,13 @@ impl OnBehalf {
     /// No such job, or it is not a redrive, or its queue is gone; too many running jobs; no leader in time.
     pub async fn undo_redrive(
         &self,
-        namespace: &str,
+        Namespace(namespace): Namespace<'_>,
         job: JobId,
         deadline: Instant,
     ) -> Result<Written<JobId>, Problem> {
-        let redrive = self.job(namespace, job, deadline).await?;
+        let redrive = self.read_job(namespace, job, deadline).await?;
         let (task, all) = (JobTask::Undo { job }, MessageFilter::default());
-        self.start_job(namespace, &redrive.queue_name, task, &all, None, deadline)
+        self.submit_job(namespace, &redrive.queue_name, task, &all, None, deadline)
             .await
     }
 
@@ -81,12 +136,12 @@ impl OnBehalf {
     /// No such job; it has ended; no leader in time.
     pub async fn change_job(
         &self,
-        namespace: &str,
+        Namespace(namespace): Namespace<'_>,
         job: JobId,
         change: JobChange,
         deadline: Instant,
     ) -> Result<Written<()>, Problem> {
-        let row = self.job(namespace, job, deadline).await?;
+        let row = self.read_job(namespace, job, deadline).await?;
         let queue = row.queue_name;
         self.require(right_for_job(&row.task), namespace, &queue)
             .await?;
@@ -97,7 +152,7 @@ impl OnBehalf {
         };
         let act = self.act(action, namespace, &queue, format!("job {job}"));
         let command = Command::ChangeJob(ChangeJob {
-            namespace: namespace_or_default(namespace).to_owned(),
+            namespace: namespace.to_owned(),
             job,
             change,
         });
@@ -111,42 +166,59 @@ impl OnBehalf {
     /// No such job; no leader in time.
     pub async fn job(
         &self,
+        Namespace(namespace): Namespace<'_>,
+        job: JobId,
+        deadline: Instant,
+    ) -> Result<v1::Job, Problem> {
+        let row = self.read_job(namespace, job, deadline).await?;
+        Ok(self.describe_job(job, row))
+    }
+
+    async fn read_job(
+        &self,
         namespace: &str,
         job: JobId,
         deadline: Instant,
     ) -> Result<JobRow, Problem> {
-        let namespace = namespace_or_default(namespace);
         let caller = self.caller();
         caller.require_somewhere(Right::Watch, namespace).await?;
         self.log().read_barrier(deadline).await?;
-        self.known_job(namespace, job)
+        self.job_row(namespace, job)
     }
 
     /// A job as this node has it now: at least as new as what was just answered here.
     ///
     /// # Errors
     /// No such job.
-    pub fn known_job(&self, namespace: &str, job: JobId) -> Result<JobRow, Problem> {
-        let (namespace, sight) = (namespace_or_default(namespace), self.sight());
+    pub fn known_job(&self, namespace: Namespace<'_>, job: JobId) -> Result<v1::Job, Problem> {
+        Ok(self.describe_job(job, self.job_row(namespace.0, job)?))
+    }
+
+    fn describe_job(&self, job: JobId, row: JobRow) -> v1::Job {
+        let progress = self.replica().with_state(|state| progress(&row, state));
+        public_form::job(job, row, progress)
+    }
+
+    fn job_row(&self, namespace: &str, job: JobId) -> Result<JobRow, Problem> {
+        let sight = self.sight();
         let row = self.replica().with_state(|state| state.job(job).cloned());
         let row = row.filter(|row| is_listed(&sight, namespace, row));
         let row = row.ok_or_else(|| Problem::from(&Rejection::JobNotFound { job }))?;
         Ok(shown(&sight, row))
     }
 
-    /// Lists up to `limit` jobs of a namespace that are older than a given job, newest first. Each filter may have 64 KiB, so the list
+    /// Lists a page of the jobs before a given one, and one more, newest first. Each filter may have 64 KiB, so the list
     /// ends with the job that reaches the size limit of an answer.
     ///
     /// # Errors
     /// No such namespace; no leader in time.
     pub async fn jobs(
         &self,
-        namespace: &str,
+        Namespace(namespace): Namespace<'_>,
         before: Option<JobId>,
-        limit: usize,
+        size: PageSize,
         deadline: Instant,
-    ) -> Result<Vec<(JobId, JobRow)>, Problem> {
-        let namespace = namespace_or_default(namespace);
+    ) -> Result<Vec<v1::Job>, Problem> {
         let look = |state: &State, sight: &Sight| -> Vec<JobId> {
             let is_older = |id: JobId| before.is_none_or(|before| id < before);
             let jobs = state.jobs();
@@ -155,15 +227,16 @@ impl OnBehalf {
         };
         let ids = self.read_namespace(namespace, deadline, look).await?;
         // One by one, as apply waits while they are copied.
-        let copy = |id: JobId| self.known_job(namespace, id).ok().map(|row| (id, row));
-        let found = ids.into_iter().rev().filter_map(copy).take(limit);
+        let copy = |id: JobId| self.job_row(namespace, id).ok().map(|row| (id, row));
+        let found = ids.into_iter().rev().filter_map(copy).take(size.get() + 1);
         let mut bytes_left = ANSWER_BYTES_MAX;
         let fits = |(_, row): &(JobId, JobRow)| {
             let begins_inside = bytes_left > 0;
             bytes_left = bytes_left.saturating_sub(row.filter.len());
             begins_inside
         };
-        Ok(found.take_while(fits).collect())
+        let describe = |(id, row)| self.describe_job(id, row);
+        Ok(found.take_while(fits).map(describe).collect())
     }
 }
 

@@ -9,10 +9,13 @@ mod forwarding;
 mod job;
 mod jobs;
 mod pace;
+mod progress;
+mod public_form;
 mod replace;
 mod summary;
 mod tried;
 
 pub(crate) use self::desk::work;
+pub use self::jobs::JobRequest;
 pub use self::replace::Replacing;
 pub use self::summary::{DeadLetterGroup, DeadLetterSummary, FailureGroup};

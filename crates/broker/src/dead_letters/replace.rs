@@ -13,6 +13,7 @@ use crate::contents::filter::MessageFilter;
 use crate::contents::reader::{CALL_LOOKS, Found, PeekFilter, Reader};
 use crate::contents::replace::in_place_of;
 use crate::input::message::NewMessage;
+use crate::input::names::QueueRef;
 use crate::log::submit::not_proposed;
 
 /// The maximum number of letters with the same id that a refusal lists.
@@ -22,20 +23,32 @@ const LISTED_MAX: usize = 10;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Replacing {
     /// The letter's id, which the other copies of its message have, too.
-    pub message_id: Option<MessageId>,
+    message_id: Option<MessageId>,
     /// Its offset.
-    pub offset: Option<Offset>,
+    offset: Option<Offset>,
     /// The new message shows the letter's time to live and delay, which do not begin again.
-    pub keep_times: bool,
+    keep_times: bool,
 }
 
-impl From<MessageId> for Replacing {
-    fn from(message_id: MessageId) -> Self {
-        Self {
-            message_id: Some(message_id),
-            offset: None,
-            keep_times: false,
+impl Replacing {
+    /// Names the letter. With `keep_times` the new message shows the letter's time to live and delay.
+    ///
+    /// # Errors
+    /// Neither an id nor an offset is given.
+    pub fn new(
+        message_id: Option<MessageId>,
+        offset: Option<Offset>,
+        keep_times: bool,
+    ) -> Result<Self, Problem> {
+        if message_id.is_none() && offset.is_none() {
+            let must = "that of a dead letter";
+            return Err(Problem::invalid_field("message_id", must));
         }
+        Ok(Self {
+            message_id,
+            offset,
+            keep_times,
+        })
     }
 }
 
@@ -50,12 +63,12 @@ impl OnBehalf {
     /// refused for; no leader in time.
     pub async fn replace_dead_letter(
         &self,
-        namespace: &str,
-        queue: &str,
+        queue: QueueRef<'_>,
         replacing: Replacing,
         mut message: NewMessage,
         deadline: Instant,
     ) -> Result<Written<(MessageId, u32)>, Problem> {
+        let (namespace, queue) = (queue.namespace(), &*queue.joined());
         let wants = Wants::on(Right::Operate, namespace, queue).and(Right::Peek, queue);
         let wants = match (message.exchange.as_str(), message.routing_key.as_str()) {
             ("", "") => wants,

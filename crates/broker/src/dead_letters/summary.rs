@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use crate::broker::on_behalf::OnBehalf;
 use crate::contents::filter::MessageFilter;
 use crate::contents::reader::{CALL_LOOKS, Found, PeekFilter, Reader};
+use crate::input::names::{QueueName, QueueRef};
 use crate::runtime::half_way;
 
 /// The maximum number of groups in one part. That many always fit into an answer.
@@ -24,8 +25,8 @@ const REASONS_MAX: usize = 10;
 /// Dead letters that one queue gave up last for one reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeadLetterGroup {
-    /// Name of that queue; the joined name for a consumer group.
-    pub source_queue: String,
+    /// That queue or consumer group.
+    pub source_queue: QueueName,
     /// Why the letters were given up.
     pub reason: DeathReason,
     /// The number of letters.
@@ -65,47 +66,19 @@ type Groups = BTreeMap<(String, DeathReason, Option<(FailureKind, String)>), Dea
 
 impl OnBehalf {
     /// Counts the dead letters that fit, from a place on, among a bounded number of messages. Where the queue was created anew since, nothing
-    /// is left.
+    /// is left. With `by_failure` the groups also tell failures apart.
     ///
     /// # Errors
     /// No such namespace or queue; no leader in time; bytes that cannot be read here, where the filter asks for them.
     pub async fn summarize_dead_letters(
         &self,
-        namespace: &str,
-        queue: &str,
-        filter: &MessageFilter,
-        from: Option<(QueueId, Offset)>,
-        deadline: Instant,
-    ) -> Result<DeadLetterSummary, Problem> {
-        self.summarize(namespace, queue, filter, false, from, deadline)
-            .await
-    }
-
-    /// As [`Self::summarize_dead_letters`], with groups that also tell failures apart.
-    ///
-    /// # Errors
-    /// As for `summarize_dead_letters`.
-    pub async fn summarize_failures(
-        &self,
-        namespace: &str,
-        queue: &str,
-        filter: &MessageFilter,
-        from: Option<(QueueId, Offset)>,
-        deadline: Instant,
-    ) -> Result<DeadLetterSummary, Problem> {
-        self.summarize(namespace, queue, filter, true, from, deadline)
-            .await
-    }
-
-    async fn summarize(
-        &self,
-        namespace: &str,
-        queue: &str,
+        queue: QueueRef<'_>,
         filter: &MessageFilter,
         by_failure: bool,
         from: Option<(QueueId, Offset)>,
         deadline: Instant,
     ) -> Result<DeadLetterSummary, Problem> {
+        let (namespace, queue) = (queue.namespace(), &*queue.joined());
         let queue = self.read_queue_as(Right::Peek, namespace, queue, deadline, |_, view| view.id);
         let queue = queue.await?;
         let (of, from) = from.unwrap_or((queue, Offset(0)));
@@ -157,7 +130,7 @@ fn count(groups: &mut Groups, last: Death, failures: Option<Failures>) {
         .map(|last| (last.kind, pattern(&last.reason)));
     let group = groups.entry((last.queue, reason, failure));
     let group = group.or_insert_with_key(|(queue, _, failure)| DeadLetterGroup {
-        source_queue: queue.clone(),
+        source_queue: QueueName(queue.clone()),
         reason,
         count: 0,
         first_time: time,
@@ -215,7 +188,7 @@ mod tests {
             .map(|group| {
                 let times = (group.first_time.0, group.last_time.0);
                 (
-                    group.source_queue.as_str(),
+                    group.source_queue.queue(),
                     group.reason,
                     group.count,
                     times,

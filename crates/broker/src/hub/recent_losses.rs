@@ -8,6 +8,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use ticketrail_core::{DeathReason, Event, GivenUp, QueueId, State, WallTime};
 
+use crate::input::names::QueueName;
+
 const MINUTE_MS: u64 = 60_000;
 /// How many whole minutes count beside the current one.
 const MINUTES: u64 = 15;
@@ -28,7 +30,7 @@ pub enum Loss {
 }
 
 /// A namespace, and a queue in it.
-type Name = (String, String);
+type Name = (String, QueueName);
 
 /// Messages by how they were lost and by their queue; without one where they had none, or too many queues lost some.
 pub type Losses = BTreeMap<(Loss, Option<Name>), u64>;
@@ -75,7 +77,7 @@ impl RecentLosses {
             };
             noted.add(at, (loss, Some(*queue)), *count, || {
                 let view = state.queue_by_id(*queue)?;
-                Some((view.namespace.to_owned(), view.name.to_owned()))
+                Some((view.namespace.to_owned(), QueueName::of(&view)))
             });
         }
     }
@@ -140,7 +142,7 @@ mod tests {
     }
 
     fn name(queue: &str) -> Option<Name> {
-        Some(("default".to_owned(), queue.to_owned()))
+        Some(("default".to_owned(), QueueName(queue.to_owned())))
     }
 
     #[test]

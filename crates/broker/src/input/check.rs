@@ -5,8 +5,7 @@ use std::fmt::Display;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use ticketrail_core::limits as core;
-use ticketrail_core::{ProducerId, SessionId, WallTime, join_group};
+use ticketrail_core::{ProducerId, SessionId, WallTime, limits as core};
 use ticketrail_proto::error::Problem;
 
 /// Nanoseconds of a second, and of a millisecond.
@@ -201,30 +200,6 @@ pub fn namespace(text: &str) -> Result<(), Problem> {
 pub fn queue(in_namespace: &str, text: &str, field: &str) -> Result<(), Problem> {
     namespace(in_namespace)?;
     name(text, field)
-}
-
-/// The fields `namespace`, `queue` and `group` of a request that may name a consumer group. Gives the one name by which the broker knows
-/// that queue or group, and which no client may see.
-///
-/// # Errors
-/// One of the names is invalid.
-pub fn queue_or_group(in_namespace: &str, queue: &str, group: &str) -> Result<String, Problem> {
-    self::queue(in_namespace, queue, "queue")?;
-    if group.is_empty() {
-        return Ok(queue.to_owned());
-    }
-    name(group, "group")?;
-    Ok(join_group(queue, group))
-}
-
-/// Checks the fields `namespace`, `stream` and `name` of a request about a group, and returns its joined name.
-///
-/// # Errors
-/// One of the names is invalid.
-pub fn group(in_namespace: &str, stream: &str, group: &str) -> Result<String, Problem> {
-    queue(in_namespace, stream, "stream")?;
-    name(group, "name")?;
-    Ok(join_group(stream, group))
 }
 
 #[cfg(test)]

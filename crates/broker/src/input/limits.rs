@@ -45,6 +45,23 @@ pub const EVENTS_BYTES_MAX: usize = 64 << 20;
 /// Events of a message that one answer lists.
 pub const LISTED_EVENTS_MAX: usize = 1_000;
 
+/// Consumers per queue that `ListConsumers` lists by default when it covers many queues.
+pub const CONSUMERS_LISTED_DEFAULT: u32 = 3;
+/// Default page size of a list.
+pub const PAGE_DEFAULT: u32 = 100;
+/// Default page size of a `Peek`.
+pub const PEEK_PAGE_DEFAULT: u32 = 20;
+/// Largest page.
+pub const PAGE_MAX: u32 = 1_000;
+/// Maximum size of the tag and length of an item in an answer.
+pub const FIELD_BYTES: usize = 6;
+/// Maximum size of the queues, exchanges and bindings that are declared together, or shown as a declaration. The result
+/// then fits into an answer that any client accepts.
+pub const TOPOLOGY_BYTES_MAX: usize = 3 << 20;
+/// Consumers of one queue that `ListConsumers` lists at most, and by default for a queue that it names.
+pub const CONSUMERS_LISTED_MAX: u32 = 1_000;
+/// Default page size of a search.
+pub const SEARCH_PAGE_DEFAULT: u32 = 50;
 /// Keys that one answer lists.
 pub const LISTED_KEYS_MAX: u32 = 1_000;
 /// The number of keys listed if the request does not say.
@@ -130,6 +147,8 @@ pub const ACTIVITY_ITEMS_MAX: usize = 1_000;
 const _: () = {
     assert!(core::PUBLISH_MESSAGES_MAX <= STREAM_CREDIT_MESSAGES as usize);
     assert!(PREFETCH_DEFAULT <= core::PREFETCH_MAX);
+    assert!(TOPOLOGY_BYTES_MAX < ANSWER_BYTES_MAX);
+    assert!(PAGE_DEFAULT <= PAGE_MAX && PEEK_PAGE_DEFAULT <= PAGE_MAX);
     assert!(PASSWORD_HASHES_MAX <= PASSWORDS_OF_HOST_MAX);
     assert!(PASSWORDS_OF_HOST_MAX < PASSWORDS_WAITING_MAX);
     assert!(BODY_BYTES_DEFAULT <= BATCH_BYTES_DEFAULT);

@@ -12,6 +12,7 @@ use crate::access::On;
 use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::{Written, done};
 use crate::input::check;
+use crate::input::names::Namespace;
 use crate::input::namespace::namespace_or_default;
 
 impl OnBehalf {
@@ -61,12 +62,12 @@ impl OnBehalf {
     /// The caller may watch nothing in the namespace; no such namespace; no leader in time.
     pub async fn named_producers<T>(
         &self,
-        namespace: &str,
+        Namespace(namespace): Namespace<'_>,
         (prefix, after): (&str, Option<&str>),
         deadline: Instant,
         take: impl FnOnce(&mut dyn Iterator<Item = NamedProducer<'_>>) -> T,
     ) -> Result<T, Problem> {
-        let (caller, namespace) = (self.caller(), namespace_or_default(namespace));
+        let caller = self.caller();
         caller.require_somewhere(Right::Watch, namespace).await?;
         self.log().read_barrier(deadline).await?;
         let (user, sees_all) = (

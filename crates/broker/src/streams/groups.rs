@@ -11,7 +11,8 @@ use super::place::{Place, Stream};
 use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::Written;
 use crate::broker::tuning::Fit;
-use crate::input::namespace::namespace_or_default;
+use crate::input::names::{GroupRef, Name};
+use crate::input::valid::Valid;
 use crate::log::sight::Sight;
 use crate::log::submit::unexpected;
 
@@ -38,6 +39,18 @@ impl OnBehalf {
     /// No such namespace or stream; a bad name or setting; `start` is out of range; there with other settings; too many.
     pub async fn create_group(
         &self,
+        group: GroupRef<'_>,
+        start: Place,
+        Valid(settings): Valid<QueueSettings>,
+        deadline: Instant,
+    ) -> Result<Written<bool>, Problem> {
+        let (namespace, stream, group) = group.parts();
+        self.declare_group(namespace, stream, group, start, settings, deadline)
+            .await
+    }
+
+    pub(crate) async fn declare_group(
+        &self,
         namespace: &str,
         stream: &str,
         group: &str,
@@ -63,7 +76,6 @@ impl OnBehalf {
         mut settings: QueueSettings,
         deadline: Instant,
     ) -> Result<Written<bool>, Problem> {
-        let namespace = namespace_or_default(namespace);
         let name = join_group(stream, group);
         let right = match self.sight().sees(namespace, &name) {
             true => Right::Watch,
@@ -131,14 +143,14 @@ impl OnBehalf {
     /// No such namespace, stream or group; `to` is out of range; no leader in time; outcome unknown (a repetition moves it again).
     pub async fn seek_group(
         &self,
-        namespace: &str,
-        stream: &str,
-        group: &str,
+        group: GroupRef<'_>,
         to: Place,
         validate_only: bool,
         deadline: Instant,
     ) -> Result<Written<Sought>, Problem> {
-        let (namespace, name) = (namespace_or_default(namespace), join_group(stream, group));
+        let (namespace, stream, group) = group.parts();
+        let name = join_group(stream, group);
+        let mut line = self.removal_log("moved a group", namespace, &name);
         self.read_queue_as(Right::Operate, namespace, &name, deadline, |_, _| ())
             .await?;
         let now = self.log().wall_now();
@@ -156,12 +168,12 @@ impl OnBehalf {
         } else {
             let command = Command::SeekGroup(SeekGroup {
                 namespace: namespace.to_owned(),
-                name,
+                name: name.clone(),
                 to,
             });
             let act = self.act_of(&command);
             let submitted = self.submit_checked(namespace, act, &command, &[], deadline);
-            let (position, outcome) = submitted.await?;
+            let (position, outcome) = line.outcome(submitted).await?;
             (Some(position), outcome)
         };
         let Outcome::PositionMoved {
@@ -173,6 +185,9 @@ impl OnBehalf {
         else {
             return Err(unexpected(&outcome));
         };
+        if !validate_only {
+            line.group_moved(previous, offset, replayed, skipped);
+        }
         let first = self
             .replica()
             .with_state(|state| state.peek(id, None, offset, 1).pop());
@@ -192,13 +207,8 @@ impl OnBehalf {
     ///
     /// # Errors
     /// No leader in time.
-    pub async fn group_count(
-        &self,
-        namespace: &str,
-        queue: &str,
-        deadline: Instant,
-    ) -> Result<u32, Problem> {
-        let namespace = namespace_or_default(namespace);
+    pub async fn group_count(&self, queue: Name<'_>, deadline: Instant) -> Result<u32, Problem> {
+        let (namespace, queue) = queue.parts();
         let is_work_queue = |state: &State| {
             state
                 .queue(namespace, queue)

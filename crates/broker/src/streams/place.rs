@@ -1,10 +1,9 @@
 //! A position in a stream as a client says it. The log knows no times: the node that takes the call finds the offset.
 
-use ticketrail_core::{Offset, QueueId, Right, State, StreamPosition, StreamView, WallTime};
+use ticketrail_core::{Offset, QueueId, State, StreamPosition, StreamView, WallTime};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::stream_position::Kind;
-use tokio::time::Instant;
 
 use crate::broker::on_behalf::OnBehalf;
 use crate::input::check;
@@ -122,23 +121,8 @@ impl Place {
 }
 
 impl OnBehalf {
-    /// The incarnation of a stream. Afterwards this node's state has everything that was confirmed before the call.
-    ///
-    /// # Errors
-    /// No such namespace or stream; it is a work queue; no leader in time.
-    pub async fn find_stream(
-        &self,
-        namespace: &str,
-        stream: &str,
-        deadline: Instant,
-    ) -> Result<QueueId, Problem> {
-        self.require(Right::Watch, namespace, stream).await?;
-        self.log().read_barrier(deadline).await?;
-        self.with_stream(namespace, stream, |stream| Ok(stream.id))
-    }
-
     /// Looks at a stream as this node has it.
-    pub(super) fn with_stream<T>(
+    pub(crate) fn with_stream<T>(
         &self,
         namespace: &str,
         name: &str,

@@ -5,6 +5,7 @@ use futures::{StreamExt, TryStreamExt};
 use ticketrail_core::command::{CreateQueue, Creation};
 use ticketrail_core::{Right, State, join_group, split_group};
 use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::v1;
 use tokio::time::Instant;
 
 use super::changes::{Subject, TopologyChange};
@@ -14,15 +15,21 @@ use super::known::Known;
 use super::others::check_empty;
 use super::plan::plan;
 use super::planned_change::PlannedChange;
+use super::public_form::topology_change;
 use super::trial;
 use crate::broker::on_behalf::OnBehalf;
 use crate::input::limits::{ANSWER_BYTES_MAX, TOPOLOGY_GROUPS_MAX, TOPOLOGY_PARTS_MAX};
-use crate::input::namespace::namespace_or_default;
+use crate::input::names::{Namespace, QueueName};
+use crate::input::valid::Valid;
 use crate::log::sight::Sight;
 use crate::log::submit::RETRY_AFTER;
+use crate::topology::changes::ChangeKind;
 
 /// Changes that are on their way to the log together.
 const TOGETHER_MAX: usize = 64;
+
+/// Maximum deleted queues and exchanges that the log names when a topology is applied.
+const DELETED_NAMED_MAX: usize = 100;
 
 /// How a declaration is applied.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -43,6 +50,29 @@ impl OnBehalf {
     /// asking again does the rest.
     pub async fn apply_topology(
         &self,
+        Namespace(namespace): Namespace<'_>,
+        declared: &Valid<DeclaredTopology>,
+        options: ApplyOptions,
+        deadline: Instant,
+    ) -> Result<Vec<v1::TopologyChange>, Problem> {
+        let applying = self.plan_and_apply(namespace, declared, options, deadline);
+        let changes = if options.delete_others && !options.validate_only {
+            let did = "deleted what its topology does not declare";
+            let mut line = self.removal_log(did, namespace, "");
+            let changes = line.outcome(applying).await?;
+            if let Some(names) = deleted(&changes) {
+                // Applying a topology deletes only empty queues.
+                self.removal_log(did, namespace, &names).done(Some(0));
+            }
+            changes
+        } else {
+            applying.await?
+        };
+        Ok(changes.into_iter().map(topology_change).collect())
+    }
+
+    async fn plan_and_apply(
+        &self,
         namespace: &str,
         declared: &DeclaredTopology,
         options: ApplyOptions,
@@ -60,7 +90,6 @@ impl OnBehalf {
             let must = format!("up to {TOPOLOGY_GROUPS_MAX} consumer groups, it has {groups}");
             return Err(Problem::invalid_field("topology", must));
         }
-        let namespace = namespace_or_default(namespace);
         let caller = self.caller();
         caller.require_somewhere(Right::Watch, namespace).await?;
         self.require_sight_of(namespace, declared).await?;
@@ -127,7 +156,7 @@ impl OnBehalf {
                     && known.groups.contains_key(&join_group(stream, &group.name))
             })
             .map(|(_, stream, group)| {
-                self.create_group(
+                self.declare_group(
                     namespace,
                     stream,
                     &group.name,
@@ -238,6 +267,24 @@ impl PlannedChange {
         };
         are_of_a_kind && self.change.kind == other.change.kind
     }
+}
+
+/// What these changes deleted, in words; none where they deleted nothing.
+fn deleted(changes: &[TopologyChange]) -> Option<String> {
+    let (mut names, mut others, mut bindings) = (Vec::new(), 0, 0);
+    for change in changes.iter().filter(|one| one.kind == ChangeKind::Delete) {
+        match &change.subject {
+            // Only its labels change.
+            Subject::Namespace => {}
+            Subject::Binding(_) => bindings += 1,
+            _ if names.len() == DELETED_NAMED_MAX => others += 1,
+            Subject::Queue(name) => names.push(QueueName(name.clone()).to_string()),
+            Subject::Exchange(name) => names.push(format!("exchange {name}")),
+        }
+    }
+    names.extend((others > 0).then(|| format!("other queues and exchanges: {others}")));
+    names.extend((bindings > 0).then(|| format!("bindings: {bindings}")));
+    (!names.is_empty()).then(|| names.join(", "))
 }
 
 #[cfg(test)]

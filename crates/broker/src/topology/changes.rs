@@ -1,6 +1,7 @@
 //! What changes when a namespace becomes as declared.
 
 use ticketrail_core::{Binding, Destination, HeaderMatch, Labelled};
+use ticketrail_proto::v1::SettingChange;
 
 /// The maximum overhead of a change in an answer, apart from its texts. Below: that of each of its headers and settings.
 const CHANGE_BYTES: usize = 32;
@@ -8,20 +9,20 @@ const PART_BYTES: usize = 12;
 
 /// One change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TopologyChange {
+pub(crate) struct TopologyChange {
     /// What happens.
-    pub kind: ChangeKind,
+    pub(crate) kind: ChangeKind,
     /// The part that changes.
-    pub subject: Subject,
+    pub(crate) subject: Subject,
     /// For an update: what differs.
-    pub settings: Vec<SettingChange>,
+    pub(crate) settings: Vec<SettingChange>,
     /// For a queue that would be deleted: how many messages it has, which must be 0 for that.
-    pub messages: u64,
+    pub(crate) messages: u64,
 }
 
 /// What happens to a part of a topology.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ChangeKind {
+pub(crate) enum ChangeKind {
     /// It is created.
     Create,
     /// Its settings or labels change.
@@ -31,23 +32,12 @@ pub enum ChangeKind {
 }
 
 /// A part of a topology. A consumer group is a queue with the joined name.
-pub type Subject = Labelled;
-
-/// A setting that changes, in words that a person reads.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SettingChange {
-    /// Its name, as clients call it.
-    pub name: String,
-    /// The old value.
-    pub before: String,
-    /// The new value.
-    pub after: String,
-}
+pub(crate) type Subject = Labelled;
 
 impl TopologyChange {
     /// An upper bound on the change's size in an answer.
     #[must_use]
-    pub fn answer_bytes(&self) -> usize {
+    pub(crate) fn answer_bytes(&self) -> usize {
         let subject = match &self.subject {
             Subject::Namespace => 0,
             Subject::Queue(name) | Subject::Exchange(name) => name.len(),

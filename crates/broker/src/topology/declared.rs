@@ -14,7 +14,7 @@ use super::changes::Subject;
 use super::exchanges::fits_budget;
 use crate::broker::on_behalf::OnBehalf;
 use crate::input::limits::{BINDINGS_BUDGET, TOPOLOGY_GROUPS_MAX, TOPOLOGY_PARTS_MAX};
-use crate::input::namespace::namespace_or_default;
+use crate::input::names::Namespace;
 use crate::log::sight::Sight;
 use crate::streams::place::Place;
 
@@ -214,10 +214,9 @@ impl OnBehalf {
     /// No such namespace; too many for one answer; no leader in time.
     pub async fn export_topology(
         &self,
-        namespace: &str,
+        Namespace(namespace): Namespace<'_>,
         deadline: Instant,
     ) -> Result<DeclaredTopology, Problem> {
-        let namespace = namespace_or_default(namespace);
         let look = |state: &State, sight: &Sight| {
             let all = DeclaredTopology::of(state, sight, namespace)?;
             let declared = all.without_exclusive(state, namespace);

@@ -36,7 +36,7 @@ impl OnBehalf {
     ///
     /// # Errors
     /// Those of the call that makes it without labels; the labels are too large with those that it has, or for the cluster.
-    pub async fn declare(
+    pub(super) async fn declare(
         &self,
         creation: Creation,
         labels: Labels,

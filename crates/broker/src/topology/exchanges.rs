@@ -4,9 +4,9 @@ use ticketrail_core::command::{
     CreateBinding, CreateExchange, Creation, DeleteBinding, DeleteExchange, UpdateExchange,
 };
 use ticketrail_core::row::LabelsOf;
-use ticketrail_core::view::{BindingCursor, BindingFilter, ExchangeView};
+use ticketrail_core::view::{BindingCursor, BindingFilter};
 use ticketrail_core::{
-    Binding, Command, Destination, ExchangeSettings, Labels, Rejection, Right, State,
+    Binding, Command, Destination, ExchangeSettings, Labelled, Labels, Rejection, Right, State,
 };
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::task::yield_now;
@@ -15,7 +15,9 @@ use tokio::time::Instant;
 use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::{Written, done};
 use crate::input::limits::ANSWER_BYTES_MAX;
-use crate::input::namespace::namespace_or_default;
+use crate::input::names::{Name, Namespace};
+use crate::input::routing;
+use crate::input::valid::{PageSize, Valid};
 use crate::log::sight::Sight;
 
 /// A binding costs 1 unit of the budget, plus 1 per this many bytes of its headers, which may have 64 KiB.
@@ -33,17 +35,18 @@ impl OnBehalf {
     /// Bad name; no such namespace or alternate exchange; there with other settings; too many.
     pub async fn create_exchange(
         &self,
-        namespace: &str,
-        exchange: &str,
-        settings: ExchangeSettings,
+        exchange: Name<'_>,
+        Valid(settings): Valid<ExchangeSettings>,
+        Valid(labels): Valid<Labels>,
         deadline: Instant,
     ) -> Result<Written<bool>, Problem> {
+        let (namespace, exchange) = exchange.parts();
         let creation = Creation::Exchange(CreateExchange {
             namespace: namespace.to_owned(),
             exchange: exchange.to_owned(),
             settings,
         });
-        self.declare(creation, Labels::default(), deadline).await
+        self.declare(creation, labels, deadline).await
     }
 
     /// Gives an exchange another alternate exchange, or none.
@@ -52,12 +55,13 @@ impl OnBehalf {
     /// Not found, the alternate one included; messages could go round in a circle.
     pub async fn update_exchange(
         &self,
-        namespace: &str,
-        exchange: &str,
+        exchange: Name<'_>,
         alternate_exchange: Option<String>,
         deadline: Instant,
     ) -> Result<Written<()>, Problem> {
-        let namespace = namespace_or_default(namespace);
+        let alternate_exchange =
+            routing::alternate_exchange(alternate_exchange.unwrap_or_default())?;
+        let (namespace, exchange) = exchange.parts();
         let command = Command::UpdateExchange(UpdateExchange {
             namespace: namespace.to_owned(),
             exchange: exchange.to_owned(),
@@ -72,60 +76,43 @@ impl OnBehalf {
     /// Not found; other exchanges lead to it, or it has bindings (unless `with_bindings`).
     pub async fn delete_exchange(
         &self,
-        namespace: &str,
-        exchange: &str,
+        exchange: Name<'_>,
         with_bindings: bool,
         deadline: Instant,
     ) -> Result<Written<u64>, Problem> {
-        let namespace = namespace_or_default(namespace);
+        let (namespace, exchange) = exchange.parts();
         let command = Command::DeleteExchange(DeleteExchange {
             namespace: namespace.to_owned(),
             exchange: exchange.to_owned(),
             with_bindings,
         });
-        let Written { position, value } = self.perform_whole(namespace, &command, deadline).await?;
-        Ok(Written {
-            position,
-            value: value.bindings,
-        })
+        let mut line = self.removal_log("deleted an exchange", namespace, exchange);
+        let deleting = self.perform_whole(namespace, &command, deadline);
+        let written = line.outcome(deleting).await?;
+        line.done(None);
+        Ok(written.map(|deleted| deleted.bindings))
     }
 
-    /// A linearizable read of one exchange.
-    ///
-    /// # Errors
-    /// No such namespace or exchange; no leader in time.
-    pub async fn read_exchange<T>(
-        &self,
-        namespace: &str,
-        exchange: &str,
-        deadline: Instant,
-        read: impl FnOnce(&State, ExchangeView<'_>) -> T,
-    ) -> Result<T, Problem> {
-        let namespace = namespace_or_default(namespace);
-        self.require(Right::Watch, namespace, exchange).await?;
-        let found = self.read(deadline, |state| {
-            state.find_exchange(namespace, exchange)?;
-            let view = state.exchange(namespace, exchange);
-            Ok(view.map(|view| read(state, view)))
-        });
-        let found: Result<Option<T>, Rejection> = found.await?;
-        let found = found.map_err(|rejection| self.problem_in(namespace, &rejection))?;
-        found.ok_or_else(|| Problem::exchange_not_found(namespace, exchange, None))
-    }
-
-    /// Adds a binding, and returns whether it is new. Writes nothing if it exists. Its headers come in the order of their names.
+    /// Adds a binding, and returns whether it is new, and all its labels. Writes nothing if it exists.
     ///
     /// # Errors
     /// One of its ends is not there; it does not fit the type of the exchange; messages could go round in a circle; too many.
     pub async fn create_binding(
         &self,
-        namespace: &str,
-        binding: Binding,
+        Namespace(namespace): Namespace<'_>,
+        Valid(binding): Valid<Binding>,
+        Valid(labels): Valid<Labels>,
         deadline: Instant,
-    ) -> Result<Written<bool>, Problem> {
-        let namespace = namespace.to_owned();
-        let creation = Creation::Binding(CreateBinding { namespace, binding });
-        self.declare(creation, Labels::default(), deadline).await
+    ) -> Result<Written<(bool, Labels)>, Problem> {
+        let subject = Labelled::Binding(binding.clone());
+        let creation = Creation::Binding(CreateBinding {
+            namespace: namespace.to_owned(),
+            binding,
+        });
+        let written = self.declare(creation, labels, deadline).await?;
+        let look = |state: &State| state.labels_by_name(namespace, &subject);
+        let labels = self.replica().with_state(look).unwrap_or_default();
+        Ok(written.map(|created| (created, labels)))
     }
 
     /// Removes the binding that is equal to this one.
@@ -134,12 +121,11 @@ impl OnBehalf {
     /// The binding or one of its ends does not exist.
     pub async fn delete_binding(
         &self,
-        namespace: &str,
-        binding: Binding,
+        Namespace(namespace): Namespace<'_>,
+        Valid(binding): Valid<Binding>,
         deadline: Instant,
     ) -> Result<Written<()>, Problem> {
-        let (namespace, sight) = (namespace_or_default(namespace), self.sight());
-        let is_hidden = !sight.sees_binding(namespace, &binding);
+        let is_hidden = !self.sight().sees_binding(namespace, &binding);
         let command = Command::DeleteBinding(DeleteBinding {
             namespace: namespace.to_owned(),
             binding,
@@ -154,20 +140,20 @@ impl OnBehalf {
         })
     }
 
-    /// Up to `limit` bindings with their labels, in the order of their creation, from a place on; fewer where they have more bytes than an answer.
+    /// A page of bindings and the first of the next page, with their labels, in the order of their creation, from a place on; fewer where they have more bytes than an answer.
     /// Only those of which the caller may watch both ends.
     ///
     /// # Errors
     /// No such namespace, nor what the filter names; no leader in time.
     pub async fn list_bindings(
         &self,
-        namespace: &str,
-        filter: BindingFilter<'_>,
+        Namespace(namespace): Namespace<'_>,
+        Valid(filter): Valid<BindingFilter<'_>>,
         from: BindingCursor,
-        limit: usize,
+        size: PageSize,
         deadline: Instant,
     ) -> Result<Vec<Listed>, Problem> {
-        let namespace = namespace_or_default(namespace);
+        let limit = size.get() + 1;
         if let BindingFilter::Of(name)
         | BindingFilter::ToQueue(name)
         | BindingFilter::ToExchange(name) = filter

@@ -3,18 +3,21 @@
 use std::collections::BTreeSet;
 use std::iter;
 
-use ticketrail_core::exchange::{Headers, RouteExplanation};
+use ticketrail_core::exchange::RouteExplanation;
 use ticketrail_core::view::BindingFilter;
 use ticketrail_core::{
     Binding, BindingRule, Destination, ExchangeId, ExchangeType, Rejection, Right, State,
 };
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
 use tokio::time::Instant;
 
 use super::exchanges::fits_budget;
 use super::nearest_binding::nearest_binding;
 use crate::broker::on_behalf::OnBehalf;
-use crate::input::namespace::namespace_or_default;
+use crate::input::limits::ROUTING_KEY_BYTES_MAX;
+use crate::input::names::Namespace;
+use crate::input::{check, routing};
 use crate::log::sight::{Sight, name_of};
 use crate::log::suggestions::Named;
 
@@ -39,13 +42,17 @@ impl OnBehalf {
     /// No such namespace or exchange; no leader in time.
     pub async fn explain_route(
         &self,
-        namespace: &str,
+        Namespace(namespace): Namespace<'_>,
         exchange: &str,
         routing_key: &str,
-        headers: &Headers,
+        headers: Vec<v1::Header>,
         deadline: Instant,
     ) -> Result<ExplainedRoute, Problem> {
-        let namespace = namespace_or_default(namespace);
+        if !exchange.is_empty() {
+            check::name(exchange, "exchange")?;
+        }
+        check::at_most(routing_key.len(), ROUTING_KEY_BYTES_MAX, "routing_key")?;
+        let headers = &routing::headers(headers)?;
         match (exchange, routing_key) {
             ("", "") => {}
             ("", name) | (name, _) => self.require(Right::Watch, namespace, name).await?,

@@ -7,7 +7,9 @@ use tokio::time::Instant;
 
 use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::{Written, done};
-use crate::input::namespace::namespace_or_default;
+use crate::input::labels::check_removed_labels;
+use crate::input::names::Namespace;
+use crate::input::valid::Valid;
 
 impl OnBehalf {
     /// Sets and removes labels, and returns all resulting labels. With nothing to set or remove it writes nothing.
@@ -16,13 +18,13 @@ impl OnBehalf {
     /// The subject is not there; the labels are too large with those that stay, or for the cluster; the cluster is being upgraded.
     pub async fn update_labels(
         &self,
-        namespace: &str,
-        subject: Labelled,
-        set: Labels,
+        Namespace(namespace): Namespace<'_>,
+        Valid(subject): Valid<Labelled>,
+        Valid(set): Valid<Labels>,
         remove: Vec<String>,
         deadline: Instant,
     ) -> Result<Written<Labels>, Problem> {
-        let namespace = namespace_or_default(namespace);
+        check_removed_labels(&remove, &set)?;
         let only_reads = set.is_empty() && remove.is_empty();
         let command = Command::UpdateLabels(UpdateLabels {
             namespace: namespace.to_owned(),

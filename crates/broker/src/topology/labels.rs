@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use ticketrail_core::command::{CreateLabelled, Creation, UpdateLabels};
 use ticketrail_core::{Command, Labels};
 use ticketrail_proto::error::{Problem, Problems};
+use ticketrail_proto::v1::SettingChange;
 
-use super::changes::{SettingChange, Subject};
+use super::changes::Subject;
 use super::declared::DeclaredTopology;
 use super::known::Known;
 use super::plan::{binding_at, exchange_at, queue_at};

@@ -3,29 +3,34 @@
 use ticketrail_core::command::{CreateNamespace, Creation, DeleteNamespace, SetQuota};
 use ticketrail_core::{Command, Labels};
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
 use tokio::time::Instant;
 
 use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::{Written, done};
-use crate::input::namespace::namespace_or_default;
+use crate::input::names::Namespace;
+use crate::input::valid::Valid;
 
 impl OnBehalf {
-    /// Creates a namespace unless it exists.
+    /// Creates a namespace unless it exists. Returns it, and whether it is new.
     ///
     /// # Errors
     /// Bad name; too many.
     pub async fn create_namespace(
         &self,
-        namespace: &str,
+        Namespace(namespace): Namespace<'_>,
+        Valid(labels): Valid<Labels>,
         deadline: Instant,
-    ) -> Result<Written<()>, Problem> {
-        let namespace = namespace.to_owned();
-        let creation = Creation::Namespace(CreateNamespace { namespace });
-        let written = self.declare(creation, Labels::default(), deadline).await?;
-        Ok(Written {
-            position: written.position,
-            value: (),
-        })
+    ) -> Result<Written<(v1::Namespace, bool)>, Problem> {
+        // The outcome of the command does not say this.
+        let existed = self
+            .read(deadline, |state| state.has_namespace(namespace))
+            .await?;
+        let creation = Creation::Namespace(CreateNamespace {
+            namespace: namespace.to_owned(),
+        });
+        let written = self.declare(creation, labels, deadline).await?;
+        Ok(written.map(|_| (self.known_namespace(namespace), !existed)))
     }
 
     /// Sets the limits of a namespace. One that is not given stays, and 0 removes one.
@@ -36,11 +41,13 @@ impl OnBehalf {
         &self,
         mut quota: SetQuota,
         deadline: Instant,
-    ) -> Result<Written<()>, Problem> {
-        let namespace = namespace_or_default(&quota.namespace).to_owned();
+    ) -> Result<Written<v1::Namespace>, Problem> {
+        let namespace = Namespace::new(&quota.namespace)?.0.to_owned();
         quota.namespace.clone_from(&namespace);
-        self.perform(&namespace, &Command::SetQuota(quota), deadline, done)
-            .await
+        let written = self
+            .perform(&namespace, &Command::SetQuota(quota), deadline, done)
+            .await?;
+        Ok(written.map(|()| self.known_namespace(&namespace)))
     }
 
     /// Removes an empty namespace.
@@ -49,17 +56,16 @@ impl OnBehalf {
     /// Not found; not empty; the default one.
     pub async fn delete_namespace(
         &self,
-        namespace: &str,
+        Namespace(namespace): Namespace<'_>,
         deadline: Instant,
     ) -> Result<Written<()>, Problem> {
-        let namespace = namespace_or_default(namespace);
         let command = Command::DeleteNamespace(DeleteNamespace {
             namespace: namespace.to_owned(),
         });
-        let written = self.perform_whole(namespace, &command, deadline).await?;
-        Ok(Written {
-            position: written.position,
-            value: (),
-        })
+        let mut line = self.removal_log("deleted a namespace", namespace, "");
+        let deleting = self.perform_whole(namespace, &command, deadline);
+        let written = line.outcome(deleting).await?;
+        line.done(None);
+        Ok(written.map(drop))
     }
 }

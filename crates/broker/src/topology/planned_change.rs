@@ -1,8 +1,9 @@
 //! One change of a plan, with the commands that make it.
 
 use ticketrail_core::Command;
+use ticketrail_proto::v1::SettingChange;
 
-use super::changes::{ChangeKind, SettingChange, Subject, TopologyChange};
+use super::changes::{ChangeKind, Subject, TopologyChange};
 
 /// One change of a plan, with the commands that make it.
 #[derive(Debug)]

@@ -8,14 +8,15 @@ use ticketrail_core::{
     Act, Command, Labels, Outcome, QueueChanges, QueueId, QueueSettings, Rejection, Right,
 };
 use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::v1::SettingChange;
 use tokio::time::Instant;
 
-use super::changes::SettingChange;
 use super::words;
 use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::Written;
 use crate::broker::wants::Wants;
-use crate::input::namespace::namespace_or_default;
+use crate::input::names::{Name, QueueRef};
+use crate::input::valid::Valid;
 use crate::log::submit::unexpected;
 
 /// A queue after a declaration or change.
@@ -45,17 +46,18 @@ impl OnBehalf {
     /// Bad name or setting; no such namespace; there with other settings; too many.
     pub async fn create_queue(
         &self,
-        namespace: &str,
-        queue: &str,
-        settings: QueueSettings,
+        queue: Name<'_>,
+        Valid(settings): Valid<QueueSettings>,
+        Valid(labels): Valid<Labels>,
         deadline: Instant,
     ) -> Result<Written<QueueInfo>, Problem> {
+        let (namespace, queue) = queue.parts();
         let creation = Creation::Queue(CreateQueue {
             namespace: namespace.to_owned(),
             queue: queue.to_owned(),
             settings,
         });
-        let declared = self.declared(creation, Labels::default(), deadline);
+        let declared = self.declared(creation, labels, deadline);
         let Written { position, value } = declared.await?;
         let value = queue_info(&value).ok_or_else(|| unexpected(&value))?;
         Ok(Written { position, value })
@@ -63,13 +65,8 @@ impl OnBehalf {
 
     /// Returns the settings in which a just-declared queue or group differs from its declaration, in this node's state.
     #[must_use]
-    pub fn tuned(
-        &self,
-        namespace: &str,
-        name: &str,
-        declared: &QueueSettings,
-    ) -> Vec<SettingChange> {
-        let (namespace, sight) = (namespace_or_default(namespace), self.sight());
+    pub fn tuned(&self, queue: QueueRef<'_>, declared: &QueueSettings) -> Vec<SettingChange> {
+        let (namespace, name, sight) = (queue.namespace(), &*queue.joined(), self.sight());
         self.replica().with_state(|state| {
             let there = state
                 .queue(namespace, name)
@@ -86,13 +83,12 @@ impl OnBehalf {
     /// Not found; bad setting; changed meanwhile (where `revision` is given).
     pub async fn update_queue(
         &self,
-        namespace: &str,
-        queue: &str,
-        changes: QueueChanges,
+        queue: QueueRef<'_>,
+        Valid(changes): Valid<QueueChanges>,
         revision: Option<u64>,
         deadline: Instant,
     ) -> Result<Written<QueueInfo>, Problem> {
-        let namespace = namespace_or_default(namespace);
+        let (namespace, queue) = (queue.namespace(), &*queue.joined());
         let command = update(namespace, queue, changes, revision);
         self.perform(namespace, &command, deadline, queue_info)
             .await
@@ -105,13 +101,12 @@ impl OnBehalf {
     /// The error of `change`, and those of [`Self::update_queue`].
     pub async fn change_queue(
         &self,
-        namespace: &str,
-        queue: &str,
-        change: impl Fn(&QueueSettings) -> Result<QueueChanges, Problem>,
+        queue: QueueRef<'_>,
+        change: impl Fn(&QueueSettings) -> Result<Valid<QueueChanges>, Problem>,
         revision: Option<u64>,
         deadline: Instant,
     ) -> Result<Written<QueueInfo>, Problem> {
-        let namespace = namespace_or_default(namespace);
+        let (namespace, queue) = (queue.namespace(), &*queue.joined());
         self.require_all(&Wants::to_manage(namespace, queue))
             .await?;
         loop {
@@ -122,7 +117,7 @@ impl OnBehalf {
             if revision.is_some_and(|wanted| wanted != current) {
                 return Err(Problem::from(&Rejection::RevisionMismatch { current }));
             }
-            let changes = change(&settings)?;
+            let Valid(changes) = change(&settings)?;
             // A target that stays needs no right, whoever has set it.
             let mut judged = changes.clone();
             judged.dead_letter.take_if(|to| *to == settings.dead_letter);
@@ -146,18 +141,25 @@ impl OnBehalf {
     /// (not where `if_empty`), and a part of many bindings.
     pub async fn delete_queue(
         &self,
-        namespace: &str,
-        queue: &str,
+        queue: QueueRef<'_>,
         if_empty: bool,
         deadline: Instant,
     ) -> Result<Written<DeletedQueue>, Problem> {
-        let namespace = namespace_or_default(namespace);
+        let did = match queue.group() {
+            Some(_) => "deleted a group",
+            None => "deleted a queue",
+        };
+        let (namespace, queue) = (queue.namespace(), &*queue.joined());
         let command = Command::DeleteQueue(DeleteQueue {
             namespace: namespace.to_owned(),
             queue: queue.to_owned(),
             if_empty,
         });
-        self.perform_whole(namespace, &command, deadline).await
+        let mut line = self.removal_log(did, namespace, queue);
+        let deleting = self.perform_whole(namespace, &command, deadline);
+        let written = line.outcome(deleting).await?;
+        line.done(Some(written.value.messages));
+        Ok(written)
     }
 
     /// Purges a queue that has more messages than one command removes, except those in flight. Returns how many were removed.
@@ -170,7 +172,7 @@ impl OnBehalf {
         deadline: Instant,
     ) -> Result<u64, Problem> {
         let waiting = self.replica().with_state(|state| {
-            let view = state.queue(namespace_or_default(namespace), queue);
+            let view = state.queue(namespace, queue);
             // A group has no messages of its own, and cannot be purged.
             let view = view.filter(|view| view.group.is_none());
             view.map_or(0, |view| view.ready + view.delayed + view.parked)
@@ -192,16 +194,19 @@ impl OnBehalf {
     /// Not found. Whatever the error, a part may have been removed; asking again removes the rest.
     pub async fn purge_queue(
         &self,
-        namespace: &str,
-        queue: &str,
+        queue: Name<'_>,
         include_delayed: bool,
         deadline: Instant,
     ) -> Result<Written<u64>, Problem> {
+        let (namespace, queue) = queue.parts();
         let unparked = |rest| purge(namespace, queue, include_delayed, false, rest);
         let first = unparked(None);
         self.require_all(&self.wants_of(&first)).await?;
-        self.purge(namespace, self.act_of(&first), unparked, deadline)
-            .await
+        let mut line = self.removal_log("purged a queue", namespace, queue);
+        let purging = self.purge(namespace, self.act_of(&first), unparked, deadline);
+        let written = line.outcome(purging).await?;
+        line.done(Some(written.value));
+        Ok(written)
     }
 
     /// Repeats a purge with what the last one left over, until that is nothing. The act goes with the first command.
@@ -248,7 +253,7 @@ fn purge(
     rest: Option<PurgeRest>,
 ) -> Command {
     Command::PurgeQueue(PurgeQueue {
-        namespace: namespace_or_default(namespace).to_owned(),
+        namespace: namespace.to_owned(),
         queue: queue.to_owned(),
         include_delayed,
         include_parked,

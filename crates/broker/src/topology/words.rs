@@ -6,8 +6,7 @@ use ticketrail_core::{
     QueueKind, QueueSettings, RetryBackoff,
 };
 use ticketrail_proto::public;
-
-use super::changes::SettingChange;
+use ticketrail_proto::v1::SettingChange;
 
 const UNITS: [(&str, u64); 5] = [
     ("d", 86_400_000),

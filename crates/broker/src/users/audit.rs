@@ -6,6 +6,7 @@ use tokio::time::Instant;
 
 use crate::access::On;
 use crate::broker::OnBehalf;
+use crate::input::valid::PageSize;
 
 /// The maximum number of rows scanned for one page. No entry is applied meanwhile.
 const LOOKED_AT_MAX: usize = 10_000;
@@ -43,18 +44,19 @@ pub struct AuditPage {
 }
 
 impl OnBehalf {
-    /// Up to `count` rows of the audit log.
+    /// A page of the audit log.
     ///
     /// # Errors
     /// No leader in time.
     pub async fn audit_page(
         &self,
         query: &AuditQuery,
-        count: usize,
+        size: PageSize,
         deadline: Instant,
     ) -> Result<AuditPage, Problem> {
         self.caller().require(Right::Audit, On::CLUSTER).await?;
-        self.read(deadline, |state| page(state, query, count)).await
+        self.read(deadline, |state| page(state, query, size.get()))
+            .await
     }
 }
 

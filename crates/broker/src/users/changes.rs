@@ -13,6 +13,7 @@ use super::secrets::SecretRequest;
 use crate::broker::OnBehalf;
 use crate::broker::state::{Written, done};
 use crate::input::check;
+use crate::input::valid::Valid;
 
 /// A user to create.
 #[derive(Debug)]
@@ -48,7 +49,7 @@ impl OnBehalf {
     /// The name is taken; a field is wrong; no leader in time.
     pub async fn create_user(
         &self,
-        new: NewUser,
+        Valid(new): Valid<NewUser>,
         deadline: Instant,
     ) -> Result<Written<ChangedUser>, Problem> {
         self.caller().require_admin().await?;
@@ -83,7 +84,7 @@ impl OnBehalf {
     /// No such user; `LAST_ADMIN`; `WOULD_LOCK_OUT`; a field is wrong; no leader in time.
     pub async fn update_user(
         &self,
-        update: UpdateUser,
+        Valid(update): Valid<UpdateUser>,
         deadline: Instant,
     ) -> Result<Written<ChangedUser>, Problem> {
         self.caller().require_admin().await?;

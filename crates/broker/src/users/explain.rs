@@ -5,6 +5,7 @@ use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
 use crate::broker::OnBehalf;
+use crate::input::valid::Valid;
 
 /// Whether a user may do something.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,7 +26,7 @@ impl OnBehalf {
     pub async fn explain_access(
         &self,
         user: &str,
-        wanted: &Permission,
+        wanted: &Valid<Permission>,
         deadline: Instant,
     ) -> Result<ExplainedAccess, Problem> {
         self.caller().require_admin().await?;

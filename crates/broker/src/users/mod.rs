@@ -5,6 +5,7 @@
 pub(crate) mod audit;
 pub(crate) mod changes;
 pub(crate) mod explain;
+pub(crate) mod requests;
 pub(crate) mod secrets;
 
 use std::sync::Arc;
@@ -18,6 +19,7 @@ use crate::access::On;
 use crate::access::activity::LoginActivity;
 use crate::broker::OnBehalf;
 use crate::input::limits::USER_NAME_BYTES_MAX;
+use crate::input::valid::PageSize;
 
 /// How long `who_am_i` waits for this node to catch up. It answers without a leader, too.
 const CATCH_UP_MAX: Duration = Duration::from_millis(500);
@@ -36,6 +38,12 @@ impl OnBehalf {
         Ok(self.caller().row())
     }
 
+    /// Whether a client without a login has any right.
+    #[must_use]
+    pub fn is_cluster_open(&self) -> bool {
+        !self.broker().anonymous().permissions.is_empty()
+    }
+
     /// A user.
     ///
     /// # Errors
@@ -45,19 +53,19 @@ impl OnBehalf {
         self.read_user(name, "name", deadline).await
     }
 
-    /// Up to `count` users whose names come after this one.
+    /// A page of the users whose names come after this one, and the first user of the next page.
     ///
     /// # Errors
     /// No leader in time.
     pub async fn users(
         &self,
         after: &str,
-        count: usize,
+        size: PageSize,
         deadline: Instant,
     ) -> Result<Vec<Arc<UserRow>>, Problem> {
         self.caller().require_admin().await?;
         let read = self.read(deadline, |state| {
-            state.users(after).take(count).cloned().collect()
+            state.users(after).take(size.get() + 1).cloned().collect()
         });
         read.await
     }

@@ -19,6 +19,8 @@ use crate::broker::OnBehalf;
 use crate::broker::state::Written;
 use crate::input::check;
 use crate::input::limits::{OWN_TOKEN_MS_MAX, PASSWORD_BYTES_MAX, PASSWORD_BYTES_MIN};
+use crate::input::valid::Valid;
+use crate::users::requests::SecretDelay;
 
 /// A secret that a client asks for.
 #[derive(Debug)]
@@ -54,8 +56,8 @@ impl OnBehalf {
     pub async fn add_secret(
         &self,
         user: &str,
-        request: &SecretRequest,
-        end_others_after_ms: Option<u64>,
+        request: &Valid<SecretRequest>,
+        end_others_after: Option<SecretDelay>,
         deadline: Instant,
     ) -> Result<Written<ChangedUser>, Problem> {
         let caller = self.caller();
@@ -81,6 +83,7 @@ impl OnBehalf {
             let asked = made.secret.valid_for_ms;
             made.secret.valid_for_ms = Some(asked.map_or(left, |asked| asked.min(left)));
         }
+        let end_others_after_ms = end_others_after.map(|delay| delay.0);
         let mut words = vec![made.words()];
         words.extend(end_others_after_ms.map(|ms| format!("the others end {}", after(ms))));
         let id = made.secret.id;
@@ -108,7 +111,7 @@ impl OnBehalf {
         &self,
         user: &str,
         secret: SecretId,
-        after_ms: u64,
+        SecretDelay(after_ms): SecretDelay,
         deadline: Instant,
     ) -> Result<Written<ChangedUser>, Problem> {
         let caller = self.caller();

@@ -3,18 +3,18 @@
 use std::time::Duration;
 
 use futures::FutureExt;
-use ticketrail_broker::{MembersRequest, Standing};
+use ticketrail_broker::{MembersRequest, Standing, Valid};
 use ticketrail_core::{DiskId, NodeId, QueueSettings, STATE_VERSION};
 use ticketrail_raft::{MemberChange, PeerAddress};
 use tokio::time::Instant;
 
-use crate::{Node, soon};
+use crate::{Node, names, soon};
 
 #[tokio::test]
 async fn a_new_cluster_decides_by_the_newest_version_from_the_start() {
     let node = Node::start().await;
     assert_eq!(*node.ear.versions.lock().unwrap(), [0, STATE_VERSION]);
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -22,9 +22,14 @@ async fn a_queue_is_declared_in_time_while_a_new_version_is_held_back() {
     let node = Node::start_knowing(1).await;
     let deadline = Instant::now() + Duration::from_millis(1_500);
     let settings = QueueSettings::default();
-    let created = node.broker.create_queue("", "late", settings, deadline);
+    let created = node.broker.create_queue(
+        names::name("", "late"),
+        node.broker.valid(settings),
+        Valid::no_labels(),
+        deadline,
+    );
     assert!(created.await.unwrap().value.created);
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -35,11 +40,12 @@ async fn an_id_that_was_never_admitted_is_retired_however_its_removal_is_cut_off
         node: never,
         address: PeerAddress::default(),
     };
-    let replica = node.broker.replica();
+    let replica = node.broker.node.replica();
     replica.change_members(learner).await.unwrap();
     let is_member = || replica.status().members.contains_key(&never);
     let remove = || {
         node.broker
+            .node
             .change_members(MembersRequest::Remove(never), soon())
     };
     {
@@ -54,7 +60,7 @@ async fn an_id_that_was_never_admitted_is_retired_however_its_removal_is_cut_off
         }
     }
     remove().await.unwrap();
-    let standing = node.broker.standing(never, DiskId(9));
+    let standing = node.broker.node.standing(never, DiskId(9));
     assert_eq!(standing, Standing::Retired);
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }

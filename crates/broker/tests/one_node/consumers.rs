@@ -40,14 +40,14 @@ async fn a_session_whose_stream_is_gone_does_not_stay_connected() {
         key_prefetch: 1,
         user: UserId::ANONYMOUS,
     });
-    let term = node.broker.leadership().borrow().term;
+    let term = node.broker.node.leadership().borrow().term;
     let command = encode_command(&command, None, &[]);
     let forward = Forward {
         term,
         commands: vec![command],
         urgency: Urgency::Now,
     };
-    node.broker.accept_forward(forward).unwrap();
+    node.broker.node.accept_forward(forward).unwrap();
     eventually("the session", async || node.sessions().pop()).await;
     let held = attach(&node.broker, consume(None, false), soon()).await;
     let held = held.unwrap();
@@ -59,7 +59,7 @@ async fn a_session_whose_stream_is_gone_does_not_stay_connected() {
             .then_some(())
     })
     .await;
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -84,7 +84,7 @@ async fn an_acknowledgement_that_may_wait_goes_with_what_comes_or_soon_alone() {
     // Nothing else comes.
     let settled = handle.settle(vec![ack(&held[1])], Urgency::WithOthers, soon());
     assert!(settled.await.unwrap().exceptions.is_empty());
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -102,7 +102,7 @@ async fn a_consumer_that_comes_late_is_not_handed_what_it_has_no_lease_on_any_mo
         }
     };
     assert!(first[0].delivery_count > 1, "{first:?}");
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -128,13 +128,13 @@ async fn what_waits_for_a_slow_consumer_is_renewed_and_delivered_once() {
     let rest: Vec<u64> = (first.len() as u64..300).collect();
     assert!(!rest.is_empty());
     assert_eq!(delivered(&mut consumer, rest.len()).await, rest);
-    let replica = node.broker.replica();
+    let replica = node.broker.node.replica();
     let redelivered = replica.with_state(|state| {
         let queue = state.queue("default", "q").unwrap();
         queue.counters.redelivered
     });
     assert_eq!(redelivered, 0);
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -154,7 +154,7 @@ async fn what_an_auto_ack_consumer_acknowledged_is_delivered_though_calls_are_dr
     })
     .await;
     assert_eq!(node.counts(), (5, 0));
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -186,21 +186,21 @@ async fn neighbours_are_acknowledged_before_they_are_delivered_each_under_its_ow
     let taken_over = attach(&node.broker, request(session, true), soon()).await;
     assert_eq!(delivered(&mut taken_over.unwrap(), 2).await, [1, 0]);
     assert_eq!(node.counts(), (2, 0));
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
 async fn a_refused_attachment_leaves_nothing_behind() {
     let node = Node::start().await;
-    let before = node.broker.replica().status().applied_index.unwrap();
+    let before = node.broker.node.replica().status().applied_index.unwrap();
     let mut request = consume(None, false);
     request.queue = "none".to_owned();
     assert!(attach(&node.broker, request, soon()).await.is_err());
     node.publish(1).await;
-    let after = node.broker.replica().status().applied_index.unwrap();
+    let after = node.broker.node.replica().status().applied_index.unwrap();
     assert!(after - before <= 2, "the attachment and the publish");
     assert!(node.sessions().is_empty());
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -232,13 +232,13 @@ async fn a_snapshot_has_what_a_session_holds_delivered_once() {
     assert_eq!(delivered(&mut consumer, 1).await, [4]);
 
     // A state without the session: its client shall come back to it.
-    let term = node.broker.leadership().borrow().term;
+    let term = node.broker.node.leadership().borrow().term;
     let index = u64::MAX;
     (node.ear).replaced(&State::new(), Replaced { index, term });
     let event = tokio::time::timeout_at(soon(), consumer.next()).await;
     let is_over = matches!(event, Ok(AttachmentEvent::Ended(AttachmentEnd::CutOff)));
     assert!(is_over, "{event:?}");
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -249,7 +249,7 @@ async fn what_is_given_back_unstarted_is_all_of_it_whatever_lies_between() {
         .unwrap();
     let session = consumer.handle.session();
     let held = || {
-        let replica = node.broker.replica();
+        let replica = node.broker.node.replica();
         let fence = |grant: &Grant| grant.first_fence;
         replica.with_state(|state| state.held(session).first().map(fence))
     };
@@ -273,7 +273,7 @@ async fn what_is_given_back_unstarted_is_all_of_it_whatever_lies_between() {
         matches!(told, AttachmentEvent::LeasesLost { .. }),
         "{told:?}"
     );
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -293,5 +293,5 @@ async fn a_large_message_is_delivered_alone() {
         }
     }
     assert_eq!(batches, [2, 1, 2]);
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }

@@ -2,21 +2,25 @@
 
 use std::time::Duration;
 
-use ticketrail_broker::internals::{self, Delivery};
-use ticketrail_broker::{ClientInfo, MessageFilter, NewMessage, PeekFilter, ReceiveRequest, Trace};
+use ticketrail_broker::internals::Delivery;
+use ticketrail_broker::{
+    ClientInfo, JobRequest, MessageFilter, NewMessage, PageSize, PeekFilter, ReceiveRequest,
+    Replacing, Trace, Valid, internals,
+};
 use ticketrail_core::command::{Holder, JobChange, SettleKind, SettleRange};
 use ticketrail_core::view::QueueView;
 use ticketrail_core::{
     Binding, BindingRule, DeadLetter, DeathReason, Destination, ExchangeSettings, ExchangeType,
-    JobId, JobRow, JobState, JobTask, MessageId, MessageState, Offset, OnReject, QueueChanges,
-    QueueSettings, Rate, WallTime,
+    JobId, JobTask, MessageId, MessageState, Offset, OnReject, QueueChanges, QueueSettings, Rate,
+    WallTime,
 };
-use ticketrail_proto::public;
-use ticketrail_proto::v1;
 use ticketrail_proto::v1::header_value::Value;
+use ticketrail_proto::{public, v1};
 use tokio::time::Instant;
 
-use crate::{Node, ack, batch_of, eventually, in_an_hour, receive_one, soon, with_properties};
+use crate::{
+    Node, ack, batch_of, eventually, in_an_hour, names, receive_one, soon, with_properties,
+};
 
 pub(crate) const ALL: JobTask = JobTask::Redrive { to: None };
 
@@ -65,12 +69,25 @@ impl Node {
     }
 
     pub(crate) async fn create(&self, queue: &str, settings: QueueSettings) {
-        let created = self.broker.create_queue("", queue, settings, soon()).await;
+        let created = self
+            .broker
+            .create_queue(
+                names::name("", queue),
+                self.broker.valid(settings),
+                Valid::no_labels(),
+                soon(),
+            )
+            .await;
         created.unwrap();
     }
 
     pub(crate) async fn change(&self, changes: QueueChanges) {
-        let changed = self.broker.update_queue("", "q", changes, None, soon());
+        let changed = self.broker.update_queue(
+            names::queue("", "q"),
+            self.broker.valid(changes),
+            None,
+            soon(),
+        );
         changed.await.unwrap();
     }
 
@@ -97,8 +114,8 @@ impl Node {
         }
     }
 
-    pub(crate) fn see(&self, queue: &str, count: impl Fn(&QueueView<'_>) -> u64) -> u64 {
-        let replica = self.broker.replica();
+    pub(crate) fn see<T>(&self, queue: &str, count: impl Fn(&QueueView<'_>) -> T) -> T {
+        let replica = self.broker.node.replica();
         replica.with_state(|state| count(&state.queue("default", queue).unwrap()))
     }
 
@@ -113,16 +130,25 @@ impl Node {
     pub(crate) async fn start_job(&self, task: JobTask, filter: &MessageFilter) -> JobId {
         let started = self
             .broker
-            .start_job("", "dead", task, filter, None, soon())
+            .start_job(
+                names::queue("", "dead"),
+                self.broker.valid(JobRequest { task, rate: None }),
+                filter,
+                soon(),
+            )
             .await;
         started.unwrap().value
     }
 
     /// Waits until a job is done.
-    pub(crate) async fn done(&self, job: JobId) -> JobRow {
+    pub(crate) async fn done(&self, job: JobId) -> v1::Job {
         eventually("the end of a job", async || {
-            let job = self.broker.job("", job, soon()).await.unwrap();
-            (job.state == JobState::Done).then_some(job)
+            let job = self
+                .broker
+                .job(names::namespace(""), job, soon())
+                .await
+                .unwrap();
+            (job.state() == v1::JobState::Done).then_some(job)
         })
         .await
     }
@@ -136,20 +162,44 @@ async fn letters_that_fit_go_back_and_can_be_taken_back() {
     assert_eq!((job.moved, job.left), (1_250, 0));
     assert_eq!(node.counts().1, 1_250);
     assert_eq!(node.see("dead", |queue| queue.ready), 1_250);
-    let undo = node.broker.undo_redrive("", redrive, soon()).await;
+    let undo = node
+        .broker
+        .undo_redrive(names::namespace(""), redrive, soon())
+        .await;
     let undone = node.done(undo.unwrap().value).await;
     assert_eq!(undone.moved, 1_250);
     assert_eq!(node.see("dead", |queue| queue.ready), 2_500);
-    let jobs = node.broker.jobs("", None, 9, soon()).await.unwrap();
-    let ids: Vec<JobId> = jobs.iter().map(|(id, _)| *id).collect();
+    let jobs = node
+        .broker
+        .jobs(
+            names::namespace(""),
+            None,
+            PageSize::new(None, 9).unwrap(),
+            soon(),
+        )
+        .await
+        .unwrap();
+    let ids: Vec<JobId> = jobs.iter().map(|job| JobId(job.id)).collect();
     assert_eq!(ids, [JobId(2), JobId(1)]);
-    let older = node.broker.jobs("", Some(JobId(2)), 9, soon()).await;
+    let older = node
+        .broker
+        .jobs(
+            names::namespace(""),
+            Some(JobId(2)),
+            PageSize::new(None, 9).unwrap(),
+            soon(),
+        )
+        .await;
     assert_eq!(older.unwrap().len(), 1);
     let deleted = node.start_job(JobTask::Delete, &header("0")).await;
     assert_eq!(node.done(deleted).await.moved, 1_250);
-    let missing = node.broker.job("", JobId(9), soon()).await.unwrap_err();
+    let missing = node
+        .broker
+        .job(names::namespace(""), JobId(9), soon())
+        .await
+        .unwrap_err();
     assert_eq!(missing.reason().as_str(), "JOB_NOT_FOUND");
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -163,22 +213,28 @@ async fn letters_are_looked_at_and_counted_by_what_is_in_them() {
     };
     let (mut offsets, mut next) = (Vec::new(), Some(Offset(0)));
     while let Some(from) = next {
-        let part = node.broker.peek("", "dead", filter, from, 100, soon());
+        let part = node.broker.node.scan(
+            node.see("dead", |queue| queue.id),
+            filter,
+            from,
+            100,
+            soon(),
+        );
         let part = part.await.unwrap();
         offsets.extend(part.messages.iter().map(|message| message.offset.0));
         next = part.next;
     }
     let odd: Vec<u64> = (0..350).map(|n| 2 * n + 1).collect();
     assert_eq!(offsets, odd);
-    let summary = node
-        .broker
-        .summarize_dead_letters("", "dead", &one, None, soon());
+    let summary =
+        node.broker
+            .summarize_dead_letters(names::queue("", "dead"), &one, false, None, soon());
     let summary = summary.await.unwrap();
     let group = &summary.groups[0];
-    assert_eq!((group.source_queue.as_str(), group.count), ("q", 350));
+    assert_eq!((group.source_queue.queue(), group.count), ("q", 350));
     assert_eq!(group.reason, DeathReason::Rejected);
     assert_eq!((summary.groups.len(), summary.next), (1, None));
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -193,27 +249,41 @@ async fn a_job_waits_for_a_full_queue_and_can_be_ended_meanwhile() {
     let all = MessageFilter::default();
     let job = node.start_job(JobTask::Redrive { to }, &all).await;
     let waiting = eventually("a full queue", async || {
-        let job = node.broker.job("", job, soon()).await.unwrap();
-        job.waits_for.is_some().then_some(job)
+        let job = node
+            .broker
+            .job(names::namespace(""), job, soon())
+            .await
+            .unwrap();
+        (!job.waits_for_queue.is_empty()).then_some(job)
     });
     let waiting = waiting.await;
     assert_eq!(
-        (waiting.moved, waiting.waits_for.as_deref()),
-        (2, Some("small"))
+        (waiting.moved, waiting.waits_for_queue.as_str()),
+        (2, "small")
     );
-    let purged = node.broker.purge_queue("", "small", false, soon()).await;
+    let purged = node
+        .broker
+        .purge_queue(names::name("", "small"), false, soon())
+        .await;
     assert_eq!(purged.unwrap().value, 2);
     eventually("two more letters", async || {
-        let job = node.broker.job("", job, soon()).await.unwrap();
+        let job = node
+            .broker
+            .job(names::namespace(""), job, soon())
+            .await
+            .unwrap();
         (job.moved == 4).then_some(())
     })
     .await;
-    let change = |change| node.broker.change_job("", job, change, soon());
+    let change = |change| {
+        node.broker
+            .change_job(names::namespace(""), job, change, soon())
+    };
     change(JobChange::Cancel).await.unwrap();
     assert_eq!(node.see("dead", |queue| queue.ready), 1);
     let ended = change(JobChange::Resume).await.unwrap_err();
     assert_eq!(ended.reason().as_str(), "JOB_ENDED");
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 pub(crate) fn bind(exchange: &str, key: &str, queue: &str) -> Binding {
@@ -236,12 +306,25 @@ async fn letters_go_to_an_exchange_by_their_own_keys_and_one_without_a_way_holds
             kind,
             alternate_exchange: None,
         };
-        let created = node.broker.create_exchange("", exchange, settings, soon());
+        let created = node.broker.create_exchange(
+            names::name("", exchange),
+            node.broker.valid(settings),
+            Valid::no_labels(),
+            soon(),
+        );
         created.await.unwrap();
     }
     let add = async |binding: Binding| {
-        let bound = node.broker.create_binding("", binding, soon()).await;
-        assert!(bound.unwrap().value);
+        let bound = node
+            .broker
+            .create_binding(
+                names::namespace(""),
+                node.broker.valid(binding),
+                Valid::no_labels(),
+                soon(),
+            )
+            .await;
+        assert!(bound.unwrap().value.0);
     };
     add(bind("in", "", "q")).await;
     add(bind("out", "red", "late")).await;
@@ -265,7 +348,7 @@ async fn letters_go_to_an_exchange_by_their_own_keys_and_one_without_a_way_holds
     add(bind("out", "blue", "late")).await;
     node.until_ready("late", 4).await;
     assert_eq!(node.see("q", |queue| queue.parked), 0);
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -277,12 +360,23 @@ async fn a_letter_that_is_mended_takes_its_own_place_once() {
         messages: &all,
         dead_letters_only: true,
     };
-    let peeked = node.broker.peek("", "dead", filter, Offset(0), 9, soon());
+    let peeked = node.broker.node.scan(
+        node.see("dead", |queue| queue.id),
+        filter,
+        Offset(0),
+        9,
+        soon(),
+    );
     let letter = peeked.await.unwrap().messages[1].message_id;
     let replace = |key: &str| {
         let mended = halved("", key, 7);
         let broker = &node.broker;
-        broker.replace_dead_letter("", "dead", letter.into(), mended, soon())
+        broker.replace_dead_letter(
+            names::queue("", "dead"),
+            Replacing::new(Some(letter), None, false).unwrap(),
+            mended,
+            soon(),
+        )
     };
     let nowhere = replace("nowhere").await.unwrap_err();
     assert_eq!(nowhere.reason().as_str(), "UNROUTABLE");
@@ -292,26 +386,41 @@ async fn a_letter_that_is_mended_takes_its_own_place_once() {
     assert_eq!(node.see("dead", |queue| queue.ready), 1);
     let again = replace("").await.unwrap_err();
     assert_eq!(again.reason().as_str(), "DEAD_LETTER_NOT_FOUND");
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
 async fn a_job_that_is_paused_and_resumed_keeps_its_rate() {
     let node = Node::with_letters(9).await;
     let (all, slowest) = (MessageFilter::default(), Some(Rate(1)));
-    let job = node
-        .broker
-        .start_job("", "dead", ALL, &all, slowest, soon());
+    let job = node.broker.start_job(
+        names::queue("", "dead"),
+        node.broker.valid(JobRequest {
+            task: ALL,
+            rate: slowest,
+        }),
+        &all,
+        soon(),
+    );
     let job = job.await.unwrap().value;
     node.until_ready("q", 1).await;
     for change in [JobChange::Pause, JobChange::Resume].repeat(3) {
-        let changed = node.broker.change_job("", job, change, soon());
+        let changed = node
+            .broker
+            .change_job(names::namespace(""), job, change, soon());
         changed.await.unwrap();
         // Older jobs have their turn first: when this one is done, the slow one has had its own.
         node.done(node.start_job(ALL, &header("7")).await).await;
     }
-    assert_eq!(node.broker.job("", job, soon()).await.unwrap().moved, 1);
-    node.broker.shutdown().await;
+    assert_eq!(
+        node.broker
+            .job(names::namespace(""), job, soon())
+            .await
+            .unwrap()
+            .moved,
+        1
+    );
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -325,12 +434,15 @@ async fn a_queue_with_many_parked_messages_is_deleted_by_short_commands() {
     node.reject((0..2_500).map(|n| halved("", "q", n)).collect())
         .await;
     assert_eq!(node.see("q", |queue| queue.parked), 2_500);
-    let before = node.broker.replica().status().applied_index.unwrap();
-    let deleted = node.broker.delete_queue("", "q", false, soon()).await;
+    let before = node.broker.node.replica().status().applied_index.unwrap();
+    let deleted = node
+        .broker
+        .delete_queue(names::queue("", "q"), false, soon())
+        .await;
     assert_eq!(deleted.unwrap().value.messages, 2_500);
-    let entries = node.broker.replica().status().applied_index.unwrap() - before;
+    let entries = node.broker.node.replica().status().applied_index.unwrap() - before;
     assert!(entries >= 4, "{entries} entries");
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -349,16 +461,23 @@ async fn leases_that_nobody_will_settle_are_seen_and_ended() {
     };
     let request = ReceiveRequest::new(&request, from).unwrap();
     node.broker.receive(request, soon()).await.unwrap();
-    let seen = node.broker.lease_holders("", "q", soon()).await.unwrap();
+    let seen = node
+        .broker
+        .lease_holders(names::queue("", "q"), soon())
+        .await
+        .unwrap();
     let script = Some(Holder::Attempt(b"script".to_vec()));
     let holder = &seen.holders[0];
     assert_eq!((&holder.holder, holder.messages), (&script, 2));
     assert_eq!(holder.client, client);
     assert!(holder.until > seen.now);
-    let ended = node.broker.end_leases("", "q", script, soon()).await;
+    let ended = node
+        .broker
+        .end_leases(names::queue("", "q"), script, soon())
+        .await;
     assert_eq!(ended.unwrap().value, 2);
     assert_eq!(node.counts().1, 3);
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -369,7 +488,10 @@ async fn a_message_that_waits_for_its_time_can_be_cancelled_once() {
     let id = published.await.unwrap().accepted[0].first_message_id;
     assert_eq!(node.see("q", |queue| queue.delayed), 1);
     let cancel = async || {
-        let cancelled = node.broker.cancel_delayed("", None, vec![id], soon()).await;
+        let cancelled = node
+            .broker
+            .cancel_delayed(names::namespace(""), None, vec![id], soon())
+            .await;
         cancelled.unwrap().value
     };
     assert_eq!(cancel().await, Vec::<MessageId>::new());
@@ -383,7 +505,7 @@ async fn a_message_that_waits_for_its_time_can_be_cancelled_once() {
     let refused = refused.unwrap_err();
     let named = "`items[0].message.properties.deliver_at` must be";
     assert!(refused.message().starts_with(named), "{refused}");
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -392,11 +514,17 @@ async fn a_job_at_a_rate_takes_its_time() {
     let began = Instant::now();
     let (task, all) = (ALL, MessageFilter::default());
     let ten_a_second = Some(Rate(10_000));
-    let started = node
-        .broker
-        .start_job("", "dead", task, &all, ten_a_second, soon());
+    let started = node.broker.start_job(
+        names::queue("", "dead"),
+        node.broker.valid(JobRequest {
+            task,
+            rate: ten_a_second,
+        }),
+        &all,
+        soon(),
+    );
     let job = node.done(started.await.unwrap().value).await;
     assert_eq!(job.moved, 3);
     assert!(began.elapsed() >= Duration::from_millis(200));
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }

@@ -3,8 +3,10 @@
 
 mod cluster;
 mod consumers;
+mod handle;
 mod letters;
 mod many;
+mod names;
 mod parts;
 mod permissions;
 mod protocol;
@@ -31,7 +33,7 @@ use ticketrail_broker::internals::{
 use ticketrail_broker::limits::RECEIVE_WAIT_MAX;
 use ticketrail_broker::{
     AdmissionConfig, Broker, BrokerConfig, Forward, Link, LinkError, MessageLimits, NewMessage,
-    OnBehalf, Problem, PublishBatch, Trace, Urgency,
+    Problem, PublishBatch, Trace, Urgency, Valid,
 };
 use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_core::view::SessionView;
@@ -45,6 +47,8 @@ use ticketrail_raft::{
     ReplicaConfig, Transport, TransportError,
 };
 use tokio::time::Instant;
+
+use crate::handle::Handle;
 
 const CLUSTER: u128 = 7;
 const NODE: NodeId = NodeId(1);
@@ -116,7 +120,7 @@ impl AppliedSink for Ear {
 
 struct Node {
     /// With every right.
-    broker: OnBehalf,
+    broker: Handle,
     ear: Arc<Ear>,
     _folder: TempDir,
     _folders: Folders,
@@ -175,7 +179,7 @@ impl Node {
         });
         let broker = broker.await.unwrap();
         let node = Self {
-            broker: broker.on_behalf_of(&broker.own_caller()),
+            broker: Handle::of_node(&broker),
             ear: ear.unwrap(),
             _folder: folder,
             _folders: folders,
@@ -183,6 +187,7 @@ impl Node {
         // At once: what overtakes the cluster's first entry waits for it.
         let has_default = node
             .broker
+            .node
             .read(soon(), |state| state.has_namespace("default"));
         assert!(has_default.await.unwrap());
         let settings = QueueSettings {
@@ -190,12 +195,17 @@ impl Node {
             ..QueueSettings::default()
         };
         node.broker
-            .create_queue("", "q", settings, soon())
+            .create_queue(
+                names::name("", "q"),
+                node.broker.valid(settings),
+                Valid::no_labels(),
+                soon(),
+            )
             .await
             .unwrap();
         // So that tests can count entries: the queue, this node's id, its boot.
         eventually("the first commands", async || {
-            let counted = node.broker.figures().other_commands.counts;
+            let counted = node.broker.node.figures().other_commands.counts;
             (counted.iter().sum::<u64>() >= 3).then_some(())
         })
         .await;
@@ -223,8 +233,8 @@ impl Node {
 
     /// Reports the current state to the broker as if a snapshot had just been installed.
     fn install(&self) {
-        let term = self.broker.leadership().borrow().term;
-        self.broker.replica().with_state(|state| {
+        let term = self.broker.node.leadership().borrow().term;
+        self.broker.node.replica().with_state(|state| {
             let index = state.applied_index();
             self.ear.replaced(state, Replaced { index, term });
         });
@@ -232,19 +242,20 @@ impl Node {
 
     /// Messages that are leased.
     fn in_flight(&self) -> u64 {
-        let replica = self.broker.replica();
+        let replica = self.broker.node.replica();
         replica.with_state(|state| state.queue("default", "q").unwrap().in_flight)
     }
 
     fn sessions(&self) -> Vec<SessionView> {
         self.broker
+            .node
             .replica()
             .with_state(|state| state.sessions().collect())
     }
 
     /// Waits until a lease came to its end by itself.
     async fn lease_expired(&self) {
-        let replica = self.broker.replica();
+        let replica = self.broker.node.replica();
         eventually("the end of a lease", async || {
             let expired = |state: &State| {
                 let queue = state.queue("default", "q").unwrap();
@@ -257,7 +268,7 @@ impl Node {
 
     /// Waits until no message is leased although some were granted, long before their leases end.
     async fn given_back(&self) {
-        let replica = self.broker.replica();
+        let replica = self.broker.node.replica();
         eventually("what nobody has seen", async || {
             let is_back = |state: &State| {
                 let queue = state.queue("default", "q").unwrap();
@@ -270,7 +281,7 @@ impl Node {
 
     /// Acknowledged and ready messages.
     fn counts(&self) -> (u64, u64) {
-        self.broker.replica().with_state(|state| {
+        self.broker.node.replica().with_state(|state| {
             let queue = state.queue("default", "q").unwrap();
             (queue.counters.acknowledged, queue.ready)
         })

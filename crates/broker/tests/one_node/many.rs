@@ -3,19 +3,20 @@
 use std::sync::atomic::Ordering;
 
 use futures::future::{join_all, try_join_all};
-use ticketrail_broker::internals;
 use ticketrail_broker::limits::ANSWER_BYTES_MAX;
-use ticketrail_broker::{MessageFilter, PeekFilter};
+use ticketrail_broker::{
+    JobRequest, MessageFilter, PageSize, PeekFilter, Replacing, Valid, internals,
+};
 use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_core::{
-    DeadLetter, ExchangeSettings, ExchangeType, JobTask, MessageId, MessageState, Offset, Overflow,
-    Peeked, QueueChanges, QueueSettings,
+    DeadLetter, ExchangeSettings, ExchangeType, JobId, JobTask, MessageId, MessageState, Offset,
+    Overflow, Peeked, QueueChanges, QueueSettings,
 };
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::header_value::Value;
 
 use crate::letters::{ALL, bind, halved, header};
-use crate::{Node, ack, batch_of, in_an_hour, messages, receive_one, soon};
+use crate::{Node, ack, batch_of, in_an_hour, messages, names, receive_one, soon};
 
 impl Node {
     /// The messages of a queue in these states that fit, read in pages of 300.
@@ -32,7 +33,10 @@ impl Node {
         };
         let (mut all, mut next) = (Vec::new(), Some(Offset(0)));
         while let Some(from) = next {
-            let part = self.broker.peek("", queue, filter, from, 300, soon());
+            let part =
+                self.broker
+                    .node
+                    .scan(self.see(queue, |queue| queue.id), filter, from, 300, soon());
             let part = part.await.unwrap();
             assert!(part.messages.len() <= 300);
             all.extend(part.messages);
@@ -73,7 +77,12 @@ impl Node {
                 kind,
                 alternate_exchange: None,
             };
-            let created = node.broker.create_exchange("", exchange, settings, soon());
+            let created = node.broker.create_exchange(
+                names::name("", exchange),
+                node.broker.valid(settings),
+                Valid::no_labels(),
+                soon(),
+            );
             created.await.unwrap();
         }
         node.bind("in", "", "q").await;
@@ -88,7 +97,12 @@ impl Node {
 
     async fn bind(&self, exchange: &str, key: &str, queue: &str) {
         let binding = bind(exchange, key, queue);
-        let bound = self.broker.create_binding("", binding, soon());
+        let bound = self.broker.create_binding(
+            names::namespace(""),
+            self.broker.valid(binding),
+            Valid::no_labels(),
+            soon(),
+        );
         bound.await.unwrap();
     }
 }
@@ -117,11 +131,14 @@ async fn two_jobs_at_once_keep_to_their_own_letters_and_so_does_an_undo() {
         let job = node.done(*job).await;
         assert_eq!((job.moved, job.left), (1_100, 0));
     }
-    let undo = node.broker.undo_redrive("", jobs[0], soon()).await;
+    let undo = node
+        .broker
+        .undo_redrive(names::namespace(""), jobs[0], soon())
+        .await;
     node.done(undo.unwrap().value).await;
     assert_eq!(node.ids("dead").await, half(0));
     assert_eq!(node.ids("other").await, half(1));
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -138,13 +155,15 @@ async fn a_job_that_waits_holds_up_no_other_and_leaves_the_letters_that_came_lat
     assert_eq!(node.done(other).await.moved, 300);
     node.reject(vec![halved("", "q", 0); 3]).await;
     let rest = node.ids("dead").await;
-    let purged = node.broker.purge_queue("", "small", false, soon());
+    let purged = node
+        .broker
+        .purge_queue(names::name("", "small"), false, soon());
     purged.await.unwrap();
     let job = node.done(waiting).await;
     assert_eq!((job.moved, job.left), (300, 0));
     assert_eq!(node.ids("small").await, rest[..100]);
     assert_eq!(node.ids("dead").await, rest[100..]);
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -164,14 +183,14 @@ async fn letters_behind_more_than_a_call_looks_at_are_counted_found_and_sent() {
     }
     node.until_ready("dead", 103_000).await;
     let last = node.ids("q").await[0].0 - 1;
-    let purged = node.broker.purge_queue("", "q", false, soon());
+    let purged = node.broker.purge_queue(names::name("", "q"), false, soon());
     purged.await.unwrap();
 
     let all = MessageFilter::default();
     let count = async |from| {
-        let part = node
-            .broker
-            .summarize_dead_letters("", "dead", &all, from, soon());
+        let part =
+            node.broker
+                .summarize_dead_letters(names::queue("", "dead"), &all, false, from, soon());
         part.await.unwrap()
     };
     let first = count(None).await;
@@ -179,14 +198,17 @@ async fn letters_behind_more_than_a_call_looks_at_are_counted_found_and_sent() {
     assert_eq!(first.groups[0].count + second.groups[0].count, 103_000);
     assert_eq!(second.next, None);
     // Where one queue goes on says nothing of another one.
-    let other = node.broker.read_queue("", "q", soon(), |_, queue| queue.id);
-    let other = Some((other.await.unwrap(), Offset(0)));
+    let other = node.see("q", |queue| queue.id);
+    let other = Some((other, Offset(0)));
     assert!(count(other).await.groups.is_empty());
 
     let (letter, mended) = (MessageId(last), halved("", "", 7));
-    let replaced = node
-        .broker
-        .replace_dead_letter("", "dead", letter.into(), mended, soon());
+    let replaced = node.broker.replace_dead_letter(
+        names::queue("", "dead"),
+        Replacing::new(Some(letter), None, false).unwrap(),
+        mended,
+        soon(),
+    );
     let (new, _) = replaced.await.unwrap().value;
 
     let one = v1::MessageFilter {
@@ -197,7 +219,7 @@ async fn letters_behind_more_than_a_call_looks_at_are_counted_found_and_sent() {
     assert_eq!(node.pages("dead", &[], &one).await.len(), 1);
     node.done(node.start_job(ALL, &one).await).await;
     assert_eq!(node.ids("q").await, [new, MessageId(last - 1)]);
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -215,7 +237,7 @@ async fn more_letters_without_a_way_than_a_step_has_hold_up_no_others() {
     node.until_ready("late", 200).await;
     assert_eq!(node.see("q", |queue| queue.parked), 1_500);
     assert!(node.ids("late").await.is_sorted());
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -245,7 +267,7 @@ async fn the_letters_of_more_queues_than_have_a_turn_together_go_on_behind_a_sna
     };
     let (_unknown, ()) = tokio::join!(publish(), snapshot);
     node.until_ready("late", 70).await;
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -261,7 +283,7 @@ async fn pages_of_several_states_are_in_the_order_of_the_queue() {
     let found = node.pages("q", &states, &MessageFilter::default()).await;
     let found = Vec::from_iter(found.iter().map(|message| message.offset.0));
     assert_eq!(found, Vec::from_iter((0..900).step_by(3).chain(900..1_000)));
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -272,9 +294,12 @@ async fn more_leases_than_a_command_ends_are_all_taken_back() {
         let held = node.hold(1_000).await;
         node.settle_all(held.into_iter().step_by(2)).await;
     }
-    let ended = node.broker.end_leases("", "q", None, soon()).await;
+    let ended = node
+        .broker
+        .end_leases(names::queue("", "q"), None, soon())
+        .await;
     assert_eq!((ended.unwrap().value, node.in_flight()), (1_500, 0));
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -288,15 +313,15 @@ async fn of_many_delayed_messages_each_is_cancelled_or_told_as_missing() {
     node.broker.publish(batch_of(all), soon()).await.unwrap();
     let mut ids = node.ids("q").await;
     ids.sort();
-    let missing = node
-        .broker
-        .cancel_delayed("", None, ids[..45].to_vec(), soon());
+    let missing =
+        node.broker
+            .cancel_delayed(names::namespace(""), None, ids[..45].to_vec(), soon());
     assert_eq!(
         missing.await.unwrap().value,
         at_once.map(|place| ids[place])
     );
     assert_eq!(node.see("q", |queue| queue.delayed), 5);
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -311,13 +336,41 @@ async fn jobs_with_large_filters_are_listed_as_far_as_they_fit_into_an_answer() 
         ..v1::MessageFilter::default()
     };
     let large = MessageFilter::new(Some(large)).unwrap();
-    let start = |_| node.broker.start_job("", "dead", ALL, &large, None, soon());
+    let start = |_| {
+        node.broker.start_job(
+            names::queue("", "dead"),
+            node.broker.valid(JobRequest {
+                task: ALL,
+                rate: None,
+            }),
+            &large,
+            soon(),
+        )
+    };
     try_join_all((0..140).map(start)).await.unwrap();
-    let first = node.broker.jobs("", None, 1_000, soon()).await.unwrap();
+    let first = node
+        .broker
+        .jobs(
+            names::namespace(""),
+            None,
+            PageSize::new(None, 1_000).unwrap(),
+            soon(),
+        )
+        .await
+        .unwrap();
     assert_eq!(first.len(), ANSWER_BYTES_MAX.div_ceil(large.encode().len()));
-    let before = first.last().map(|(id, _)| *id);
-    let second = node.broker.jobs("", before, 1_000, soon()).await.unwrap();
-    let ids = first.iter().chain(&second).map(|(id, _)| id.0);
+    let before = first.last().map(|job| JobId(job.id));
+    let second = node
+        .broker
+        .jobs(
+            names::namespace(""),
+            before,
+            PageSize::new(None, 1_000).unwrap(),
+            soon(),
+        )
+        .await
+        .unwrap();
+    let ids = first.iter().chain(&second).map(|job| job.id);
     assert!(ids.eq((1..=140).rev()));
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }

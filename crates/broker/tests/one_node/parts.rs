@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use futures::future::try_join_all;
+use ticketrail_broker::Valid;
 use ticketrail_core::command::SettleRange;
 use ticketrail_core::{ExchangeSettings, Offset, QueueChanges, SettleStatus, State, limits};
 
 use crate::letters::bind;
-use crate::{Node, soon};
+use crate::{Node, names, soon};
 
 impl Node {
     /// Starts a node with thousands of messages of `q` in flight. Also returns the range that would acknowledge the first.
@@ -27,7 +28,7 @@ impl Node {
     }
 
     fn entries(&self) -> u64 {
-        self.broker.replica().with_state(State::applied_index)
+        self.broker.node.replica().with_state(State::applied_index)
     }
 }
 
@@ -57,9 +58,10 @@ async fn a_large_settlement_takes_several_entries_and_names_its_own_ranges() {
 #[tokio::test]
 async fn dear_commands_that_come_together_get_an_entry_each() {
     let (node, _) = Node::with_leases(3).await;
-    let purges = try_join_all((0..8).map(|_| node.broker.purge_queue("", "q", true, soon())))
-        .await
-        .unwrap();
+    let purges =
+        try_join_all((0..8).map(|_| node.broker.purge_queue(names::name("", "q"), true, soon())))
+            .await
+            .unwrap();
     let entries: BTreeSet<u64> = purges
         .iter()
         .map(|purge| purge.position.unwrap().index)
@@ -73,24 +75,35 @@ async fn what_is_deleted_in_parts_is_counted_as_a_whole() {
     let broker = &node.broker;
     for exchange in ["one", "other"] {
         broker
-            .create_exchange("", exchange, ExchangeSettings::default(), soon())
+            .create_exchange(
+                names::name("", exchange),
+                broker.valid(ExchangeSettings::default()),
+                Valid::no_labels(),
+                soon(),
+            )
             .await
             .unwrap();
-        let bound = (0..5_001)
-            .map(|n| broker.create_binding("", bind(exchange, &n.to_string(), "q"), soon()));
+        let bound = (0..5_001).map(|n| {
+            broker.create_binding(
+                names::namespace(""),
+                broker.valid(bind(exchange, &n.to_string(), "q")),
+                Valid::no_labels(),
+                soon(),
+            )
+        });
         try_join_all(bound).await.unwrap();
     }
     let before = node.entries();
     assert_eq!(
         broker
-            .delete_exchange("", "one", true, soon())
+            .delete_exchange(names::name("", "one"), true, soon())
             .await
             .unwrap()
             .value,
         5_001
     );
     let gone = broker
-        .delete_queue("", "q", false, soon())
+        .delete_queue(names::queue("", "q"), false, soon())
         .await
         .unwrap()
         .value;

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use ticketrail_broker::{Credentials, NewUser, OnBehalf, SecretRequest, Source, WantedSecret};
+use ticketrail_broker::{Credentials, NewUser, SecretRequest, Source, Valid, WantedSecret};
 use ticketrail_core::{DeadLetter, Permission, QueueSettings, Right};
 
-use crate::{Node, soon};
+use crate::handle::Handle;
+use crate::{Node, names, soon};
 
-pub(crate) async fn log_in_new_user(node: &Node, name: &str, rights: &[Right]) -> OnBehalf {
+pub(crate) async fn log_in_new_user(node: &Node, name: &str, rights: &[Right]) -> Handle {
     let user = NewUser {
         name: name.to_owned(),
         description: String::new(),
@@ -18,12 +19,19 @@ pub(crate) async fn log_in_new_user(node: &Node, name: &str, rights: &[Right]) -
         }),
         max_connections: 0,
     };
-    let created = node.broker.create_user(user, soon()).await.unwrap();
+    let created = node
+        .broker
+        .create_user(node.broker.valid(user), soon())
+        .await
+        .unwrap();
     let token = created.value.token.unwrap();
     let source = Arc::new(Source::network(([127, 0, 0, 1], 1).into(), true));
-    let broker = node.broker.broker();
+    let broker = &node.broker.node;
     let caller = broker.log_in(Credentials::Token(&token), &source, soon());
-    broker.on_behalf_of(&caller.await.unwrap())
+    Handle {
+        user: broker.on_behalf_of(&caller.await.unwrap()),
+        node: broker.clone(),
+    }
 }
 
 /// The command would create the queue again if it expired meanwhile.
@@ -37,8 +45,13 @@ async fn declaring_an_existing_queue_writes_only_with_all_permissions_to_create_
         dead_letter: Some(DeadLetter::queue("q")),
         ..QueueSettings::default()
     };
-    let writes = async |user: &OnBehalf| {
-        let declared = user.create_queue("", "answers", settings.clone(), soon());
+    let writes = async |user: &Handle| {
+        let declared = user.create_queue(
+            names::name("", "answers"),
+            user.valid(settings.clone()),
+            Valid::no_labels(),
+            soon(),
+        );
         declared.await.unwrap().position.is_some()
     };
     assert!(writes(&node.broker).await);

@@ -83,7 +83,7 @@ async fn a_stop_releases_what_was_not_delivered_and_waits_for_the_other_acks() {
     expect!(consumer, ConsumerEvent::Settled(_));
     expect!(consumer, ConsumerEvent::Ended(ConsumerEnd::Failed(why)) if *why == stop.drained());
     assert_eq!(node.counts(), (1, 2));
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -102,7 +102,7 @@ async fn a_settlement_waits_for_the_changes_of_credit_before_it() {
     assert_eq!(node.in_flight(), 1);
     expect!(consumer, ConsumerEvent::Ended(ConsumerEnd::Closed));
     assert_eq!(node.counts(), (10, 20));
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -126,5 +126,5 @@ async fn a_publisher_answers_in_order_and_takes_nothing_after_a_stop() {
     expect!(publisher, PublisherEvent::GoAway);
     expect!(publisher, PublisherEvent::Ended(Err(why)) if *why == stop.drained());
     assert_eq!(node.counts(), (0, 2));
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }

@@ -25,7 +25,7 @@ async fn a_batch_waits_for_the_one_before_it_however_long_its_own_way_took() {
         let batch = repeatable(Some(&sequence), "", messages(1));
         node.broker.publish(batch, soon())
     };
-    let applied = || node.broker.replica().status().applied_index;
+    let applied = || node.broker.node.replica().status().applied_index;
     node.ear.is_deaf.store(true, Ordering::Relaxed);
     let first = async {
         // For longer than a batch waits for its turn nothing is heard of the second one.
@@ -39,5 +39,5 @@ async fn a_batch_waits_for_the_one_before_it_however_long_its_own_way_took() {
     let (second, first) = tokio::join!(publish(2), first);
     assert!(first.unwrap().refused.is_empty());
     assert!(second.unwrap().refused.is_empty());
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use futures::FutureExt;
-use ticketrail_broker::internals;
+use ticketrail_broker::{Valid, internals};
 use ticketrail_core::QueueSettings;
 use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::v1;
 use tokio::time::Instant;
 
-use crate::{Node, PATIENCE, WAIT_MS_MAX, eventually, receive_one, soon, span};
+use crate::{Node, PATIENCE, WAIT_MS_MAX, eventually, names, receive_one, soon, span};
 
 #[tokio::test]
 async fn a_repeated_attempt_whose_leases_are_over_is_answered_at_once() {
@@ -33,18 +33,18 @@ async fn a_repeated_attempt_whose_leases_are_over_is_answered_at_once() {
         reason: None,
     };
     node.settle(vec![receipt]).await.unwrap();
-    let before = node.broker.replica().status().applied_index.unwrap();
+    let before = node.broker.node.replica().status().applied_index.unwrap();
     let started = Instant::now();
     let (position, again) = internals::lease(&node.broker, ask(), soon()).await.unwrap();
     assert!(position.is_some() && again.is_empty());
     assert!(started.elapsed() < Duration::from_secs(5));
-    let after = node.broker.replica().status().applied_index.unwrap();
+    let after = node.broker.node.replica().status().applied_index.unwrap();
     assert!(
         after - before < 5,
         "{} entries for one call",
         after - before
     );
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -66,7 +66,7 @@ async fn a_receiver_that_hears_of_its_leases_when_they_are_over_gets_others() {
     node.lease_expired().await;
     let (_, received) = receiving.await.unwrap();
     assert!(received[0].delivery_count > 1, "{received:?}");
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -80,7 +80,7 @@ async fn what_was_granted_to_a_call_that_is_over_goes_back_uncounted() {
         .await
         .unwrap();
     assert_eq!(received[0].delivery_count, 1);
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -94,7 +94,7 @@ async fn who_asks_for_no_batch_waits_for_none() {
     let cancelled = internals::lease(&node.broker, request, soon()).now_or_never();
     assert!(cancelled.is_none(), "it has just asked the log");
     node.given_back().await;
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -104,10 +104,15 @@ async fn who_looks_in_again_and_again_uses_the_queue() {
         idle_expiry_ms: Some(4_000),
         ..QueueSettings::default()
     };
-    let created = node.broker.create_queue("", "r", settings, soon());
+    let created = node.broker.create_queue(
+        names::name("", "r"),
+        node.broker.valid(settings),
+        Valid::no_labels(),
+        soon(),
+    );
     created.await.unwrap();
     let ends = || {
-        let replica = node.broker.replica();
+        let replica = node.broker.node.replica();
         replica.with_state(|state| state.queue("default", "r").unwrap().unused_at)
     };
     let before = ends();
@@ -123,7 +128,7 @@ async fn who_looks_in_again_and_again_uses_the_queue() {
         (ends() > before).then_some(())
     })
     .await;
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -141,7 +146,7 @@ async fn what_cannot_be_read_for_want_of_memory_goes_back_uncounted() {
         .await
         .unwrap();
     assert_eq!(received[0].delivery_count, 1);
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -171,5 +176,5 @@ async fn what_does_not_fit_into_an_answer_is_ready_again_and_was_not_delivered()
     assert_eq!(receive("c").await, [5], "a larger one comes alone");
     assert_eq!(receive("d").await, [6]);
     assert_eq!((node.in_flight(), node.counts()), (7, (0, 0)));
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }

@@ -4,8 +4,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::FutureExt;
-use ticketrail_broker::internals::{self, Attachment, AttachmentEvent, Delivery, attach};
-use ticketrail_broker::{ApplyOptions, DeclaredTopology, Urgency};
+use ticketrail_broker::internals::{Attachment, AttachmentEvent, Delivery, attach};
+use ticketrail_broker::{ApplyOptions, DeclaredTopology, Urgency, internals};
 use ticketrail_core::{NodeId, QueueSettings, STATE_VERSION, SessionId};
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::public::duration_to_proto;
@@ -14,7 +14,7 @@ use ticketrail_raft::{MemberChange, PeerAddress};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use crate::{
-    Node, ack, consume, delivered, eventually, messages, receive_one, repeatable, soon, span,
+    Node, ack, consume, delivered, eventually, messages, names, receive_one, repeatable, soon, span,
 };
 
 const APPLY: ApplyOptions = ApplyOptions {
@@ -68,7 +68,7 @@ async fn a_publish_that_a_snapshot_hides_is_never_told_that_nothing_was_done() {
     let told = publishing.await.unwrap_err();
     assert_eq!(told.reason(), Reason::OutcomeUnknown);
     assert!(publish(soon()).await.unwrap().accepted[0].duplicate);
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -81,7 +81,7 @@ async fn what_is_settled_behind_a_reconnect_is_not_delivered_again() {
     let settled = node.settle(vec![ack(&held[1])]);
     assert!(settled.await.unwrap().exceptions.is_empty());
     assert_eq!(delivered(&mut second, 2).await, [0, 2]);
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -105,7 +105,7 @@ async fn a_node_that_stood_still_hands_out_no_lease_that_ended_meanwhile() {
     let (_, received) = receiving.await.unwrap();
     assert!(received.is_empty(), "{received:?}");
     node.install();
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -122,7 +122,7 @@ async fn a_settlement_on_a_stream_names_its_session_where_all_nodes_understand_t
         by_receipt.await.unwrap();
         let session = (version > 1).then_some(consumer.handle.session());
         assert_eq!(*node.ear.settled_by.lock().unwrap(), [session, None]);
-        node.broker.shutdown().await;
+        node.broker.node.shutdown().await;
     }
 }
 
@@ -134,16 +134,18 @@ async fn who_applies_a_topology_uses_its_queues() {
         ..QueueSettings::default()
     };
     node.create("answers", settings.clone()).await;
-    let declared = one_queue("answers", settings);
+    let declared = node.broker.valid(one_queue("answers", settings));
     let ends = || node.see("answers", |queue| queue.unused_at.unwrap().0);
     let before = ends();
     eventually("a use", async || {
-        let changes = node.broker.apply_topology("", &declared, APPLY, soon());
+        let changes = node
+            .broker
+            .apply_topology(names::namespace(""), &declared, APPLY, soon());
         assert_eq!(changes.await, Ok(vec![]), "the queue has not ended");
         (ends() > before).then_some(())
     })
     .await;
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -155,26 +157,35 @@ async fn a_topology_cannot_declare_the_queue_of_a_consumer() {
         ..consume(None, false)
     };
     let _owner = attach(&node.broker, request, soon()).await.unwrap();
-    let declared = one_queue("mine", QueueSettings::default());
-    let refused = node.broker.apply_topology("", &declared, APPLY, soon());
+    let declared = node
+        .broker
+        .valid(one_queue("mine", QueueSettings::default()));
+    let refused = node
+        .broker
+        .apply_topology(names::namespace(""), &declared, APPLY, soon());
     let refused = refused.await.unwrap_err();
     assert!(
         refused.message().contains("is an exclusive queue"),
         "{refused}"
     );
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
 async fn the_number_of_a_member_that_was_never_up_is_not_given_again() {
     let node = Node::start().await;
-    assert_eq!(node.broker.cluster().next_node, NodeId(2));
+    assert_eq!(node.broker.node.cluster().next_node, NodeId(2));
     let learner = MemberChange::AddLearner {
         node: NodeId(2),
         address: PeerAddress::default(),
     };
-    node.broker.replica().change_members(learner).await.unwrap();
-    let with_it = async || Some(node.broker.cluster()).filter(|seen| seen.nodes.len() == 2);
+    node.broker
+        .node
+        .replica()
+        .change_members(learner)
+        .await
+        .unwrap();
+    let with_it = async || Some(node.broker.node.cluster()).filter(|seen| seen.nodes.len() == 2);
     assert_eq!(eventually("the member", with_it).await.next_node, NodeId(3));
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }

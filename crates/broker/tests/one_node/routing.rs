@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ticketrail_broker::internals::{self, AttachmentEvent, Pipeline, attach};
-use ticketrail_broker::{ApplyOptions, ChangeKind, DeclaredTopology, NewMessage, Subject};
+use ticketrail_broker::internals::{AttachmentEvent, Pipeline, attach};
+use ticketrail_broker::{ApplyOptions, DeclaredTopology, NewMessage, PageSize, Valid, internals};
 use ticketrail_core::view::BindingFilter;
 use ticketrail_core::{
     Binding, BindingRule, Destination, ExchangeId, ExchangeSettings, ExchangeType, QueueChanges,
@@ -14,7 +14,7 @@ use ticketrail_proto::public::duration_to_proto;
 use ticketrail_proto::v1;
 use tokio::time::Instant;
 
-use crate::{Node, ack, batch_of, checked, consume, soon, span, with_properties};
+use crate::{Node, ack, batch_of, checked, consume, names, soon, span, with_properties};
 
 fn topic(alternate: Option<&str>) -> ExchangeSettings {
     ExchangeSettings {
@@ -44,19 +44,29 @@ impl Node {
         let node = Self::start().await;
         let created = node
             .broker
-            .create_exchange("", "logs", topic(None), soon())
+            .create_exchange(
+                names::name("", "logs"),
+                node.broker.valid(topic(None)),
+                Valid::no_labels(),
+                soon(),
+            )
             .await;
         assert!(created.unwrap().value);
         let bound = node
             .broker
-            .create_binding("", binding("*.error", "q"), soon())
+            .create_binding(
+                names::namespace(""),
+                node.broker.valid(binding("*.error", "q")),
+                Valid::no_labels(),
+                soon(),
+            )
             .await;
-        assert!(bound.unwrap().value);
+        assert!(bound.unwrap().value.0);
         node
     }
 
     fn applied_index(&self) -> u64 {
-        self.broker.replica().status().applied_index.unwrap()
+        self.broker.node.replica().status().applied_index.unwrap()
     }
 }
 
@@ -73,7 +83,7 @@ async fn a_message_tells_the_exchange_and_the_key_that_it_was_published_with() {
     };
     let address = (got[0].exchange.as_str(), got[0].routing_key.as_str());
     assert_eq!(address, ("logs", "kern.error"));
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -83,28 +93,52 @@ async fn what_is_declared_again_writes_nothing() {
     for _ in 0..3 {
         let again = node
             .broker
-            .create_exchange("", "logs", topic(None), soon())
+            .create_exchange(
+                names::name("", "logs"),
+                node.broker.valid(topic(None)),
+                Valid::no_labels(),
+                soon(),
+            )
             .await;
         let again = again.unwrap();
         assert_eq!((again.position, again.value), (None, false));
         let again = node
             .broker
-            .create_binding("", binding("*.error", "q"), soon())
+            .create_binding(
+                names::namespace(""),
+                node.broker.valid(binding("*.error", "q")),
+                Valid::no_labels(),
+                soon(),
+            )
             .await;
         let again = again.unwrap();
-        assert_eq!((again.position, again.value), (None, false));
+        assert_eq!((again.position, again.value.0), (None, false));
     }
     assert!(node.applied_index() < before + 3, "but for ticks");
     let other = node
         .broker
-        .create_exchange("", "logs", topic(Some("logs")), soon())
+        .create_exchange(
+            names::name("", "logs"),
+            node.broker.valid(topic(Some("logs"))),
+            Valid::no_labels(),
+            soon(),
+        )
         .await;
     assert_eq!(other.unwrap_err().reason(), Reason::AlreadyExists);
     let start = (ExchangeId(0), 0);
     let to_q = BindingFilter::ToQueue("q");
-    let listed = node.broker.list_bindings("", to_q, start, 9, soon()).await;
+    let listed = node
+        .broker
+        .list_bindings(
+            names::namespace(""),
+            node.broker.valid(to_q),
+            start,
+            PageSize::new(None, 9).unwrap(),
+            soon(),
+        )
+        .await;
     assert_eq!(listed.unwrap().len(), 1);
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -119,20 +153,27 @@ async fn a_wrong_exchange_is_refused_with_the_one_that_was_meant() {
         exchange: "Logs".to_owned(),
         ..binding("#", "q")
     };
-    let refused = node.broker.create_binding("", bound, soon()).await;
+    let refused = node
+        .broker
+        .create_binding(
+            names::namespace(""),
+            node.broker.valid(bound),
+            Valid::no_labels(),
+            soon(),
+        )
+        .await;
     let refused = refused.unwrap_err();
     assert!(refused.message().contains("did you mean `logs`?"));
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
 async fn a_message_that_would_go_nowhere_is_told_the_nearest_binding() {
     let node = Node::with_logs().await;
     let nearest = async |exchange: &str, key: &str| {
-        let headers = Vec::new();
-        let explained = node
-            .broker
-            .explain_route("", exchange, key, &headers, soon());
+        let explained =
+            node.broker
+                .explain_route(names::namespace(""), exchange, key, Vec::new(), soon());
         let explained = explained.await.unwrap();
         let nearest = explained.nearest.map(|binding| binding.rule.key);
         (explained.route.queues, nearest)
@@ -145,13 +186,17 @@ async fn a_message_that_would_go_nowhere_is_told_the_nearest_binding() {
     assert_eq!(nearest("logs", "kern.eror").await, (vec![], errors));
     assert_eq!(nearest("logs", "something.else").await, (vec![], None));
     assert_eq!(nearest("", "Q").await, (vec![], Some("q".to_owned())));
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
 async fn a_namespace_becomes_as_declared_and_is_shown_so() {
     let node = Node::with_logs().await;
-    let before = node.broker.export_topology("", soon()).await.unwrap();
+    let before = node
+        .broker
+        .export_topology(names::namespace(""), soon())
+        .await
+        .unwrap();
     let mut wanted = DeclaredTopology {
         queues: vec![("errors".to_owned(), QueueSettings::default())],
         exchanges: vec![
@@ -166,11 +211,18 @@ async fn a_namespace_becomes_as_declared_and_is_shown_so() {
         validate_only: true,
     };
     let apply = async |wanted: &DeclaredTopology, options| {
-        let applied = node.broker.apply_topology("", wanted, options, soon());
+        let wanted = &node.broker.valid(wanted.clone());
+        let applied = node
+            .broker
+            .apply_topology(names::namespace(""), wanted, options, soon());
         applied.await
     };
     let told = apply(&wanted, only_told).await.unwrap();
-    let same = node.broker.export_topology("", soon()).await.unwrap();
+    let same = node
+        .broker
+        .export_topology(names::namespace(""), soon())
+        .await
+        .unwrap();
     assert_eq!(same, before);
     let options = ApplyOptions {
         validate_only: false,
@@ -178,9 +230,16 @@ async fn a_namespace_becomes_as_declared_and_is_shown_so() {
     };
     assert_eq!(apply(&wanted, options).await, Ok(told.clone()));
     let last = told.last().unwrap();
-    assert_eq!(last.kind, ChangeKind::Delete);
-    assert_eq!(last.subject, Subject::Queue("q".to_owned()));
-    let after = node.broker.export_topology("", soon()).await.unwrap();
+    assert_eq!(last.kind(), v1::ChangeKind::Delete);
+    assert_eq!(
+        last.subject,
+        Some(v1::topology_change::Subject::Queue("q".to_owned()))
+    );
+    let after = node
+        .broker
+        .export_topology(names::namespace(""), soon())
+        .await
+        .unwrap();
     assert_eq!(after, wanted);
     assert_eq!(apply(&wanted, options).await, Ok(vec![]));
     // One wrong part, and nothing is done.
@@ -191,9 +250,13 @@ async fn a_namespace_becomes_as_declared_and_is_shown_so() {
     let refused = apply(&wanted, options).await.unwrap_err();
     let named = "`topology.bindings[1].routing_key`";
     assert!(refused.message().starts_with(named), "{refused}");
-    let same = node.broker.export_topology("", soon()).await.unwrap();
+    let same = node
+        .broker
+        .export_topology(names::namespace(""), soon())
+        .await
+        .unwrap();
     assert_eq!(same, after);
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -211,7 +274,7 @@ async fn what_an_older_member_does_not_know_is_refused_by_name() {
     assert!(refused.message().contains("priority"), "{refused}");
     assert!(stream.understood(message("", "q")).is_ok());
     node.publish(1).await;
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -221,7 +284,15 @@ async fn who_waits_for_a_queue_that_serves_one_at_a_time_writes_nothing() {
         single_active_consumer: Some(true),
         ..QueueChanges::default()
     };
-    let changed = node.broker.update_queue("", "q", alone, None, soon()).await;
+    let changed = node
+        .broker
+        .update_queue(
+            names::queue("", "q"),
+            node.broker.valid(alone),
+            None,
+            soon(),
+        )
+        .await;
     changed.unwrap();
     node.publish(2).await;
     let receive = |wait| v1::ReceiveRequest {
@@ -251,5 +322,5 @@ async fn who_waits_for_a_queue_that_serves_one_at_a_time_writes_nothing() {
     let (next, settled) = tokio::join!(next, settled);
     assert!(settled.unwrap().exceptions.is_empty());
     assert_eq!(next.unwrap().1[0].offset.0, 1);
-    node.broker.shutdown().await;
+    node.broker.node.shutdown().await;
 }

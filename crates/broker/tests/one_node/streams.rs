@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ticketrail_broker::internals::{self, AttachmentEvent, attach};
-use ticketrail_broker::{Place, Problem, ReadStream, StreamPage};
+use ticketrail_broker::internals::{AttachmentEvent, attach};
+use ticketrail_broker::{Place, Problem, ReadStream, StreamPage, Valid, internals};
 use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_core::{Offset, QueueKind, QueueSettings, StreamPosition};
 use ticketrail_proto::error::Reason;
@@ -11,7 +11,8 @@ use ticketrail_proto::v1;
 use ticketrail_proto::v1::stream_position::Kind;
 
 use crate::{
-    Node, PATIENCE, WAIT_MS_MAX, ack, consume, delivered, eventually, receive_one, soon, span,
+    Node, PATIENCE, WAIT_MS_MAX, ack, consume, delivered, eventually, names, receive_one, soon,
+    span,
 };
 
 pub(crate) const EARLIEST: Place = Place::At(StreamPosition::Earliest);
@@ -26,11 +27,26 @@ impl Node {
             ..QueueSettings::default()
         };
         let broker = &node.broker;
-        broker.delete_queue("", "q", false, soon()).await.unwrap();
-        broker.create_queue("", "q", stream, soon()).await.unwrap();
+        broker
+            .delete_queue(names::queue("", "q"), false, soon())
+            .await
+            .unwrap();
+        broker
+            .create_queue(
+                names::name("", "q"),
+                broker.valid(stream),
+                Valid::no_labels(),
+                soon(),
+            )
+            .await
+            .unwrap();
         for group in ["a", "b"] {
-            let created =
-                broker.create_group("", "q", group, EARLIEST, QueueSettings::default(), soon());
+            let created = broker.create_group(
+                names::group("", "q", group),
+                EARLIEST,
+                broker.valid(QueueSettings::default()),
+                soon(),
+            );
             assert!(created.await.unwrap().value);
         }
         node
@@ -38,7 +54,7 @@ impl Node {
 
     async fn long_polls(&self, count: usize) {
         eventually("the long polls", async || {
-            (self.broker.figures().long_polls == count).then_some(())
+            (self.broker.node.figures().long_polls == count).then_some(())
         })
         .await;
     }
@@ -107,7 +123,7 @@ async fn long_polls_are_woken_by_the_stream_and_by_their_group() {
     let seek = async {
         node.long_polls(1).await;
         broker
-            .seek_group("", "q", "b", EARLIEST, false, soon())
+            .seek_group(names::group("", "q", "b"), EARLIEST, false, soon())
             .await
             .unwrap();
     };
@@ -122,7 +138,10 @@ async fn long_polls_are_woken_by_the_stream_and_by_their_group() {
     };
     let delete = async {
         node.long_polls(2).await;
-        broker.delete_queue("", "q", false, soon()).await.unwrap();
+        broker
+            .delete_queue(names::queue("", "q"), false, soon())
+            .await
+            .unwrap();
     };
     let (received, read) = woken(both, delete).await;
     let reason = received.unwrap_err().reason();
@@ -131,7 +150,7 @@ async fn long_polls_are_woken_by_the_stream_and_by_their_group() {
         "{reason:?}"
     );
     assert_eq!(read.unwrap_err().reason(), Reason::QueueNotFound);
-    assert_eq!(broker.figures().long_polls, 0);
+    assert_eq!(broker.node.figures().long_polls, 0);
 }
 
 #[tokio::test]
@@ -139,13 +158,21 @@ async fn a_reader_writes_nothing_and_ends_its_wait_when_the_node_stops() {
     let node = Node::with_stream().await;
     node.publish(3).await;
     let broker = &node.broker;
-    let commands = || broker.figures().other_commands.counts.iter().sum::<u64>();
+    let commands = || {
+        broker
+            .node
+            .figures()
+            .other_commands
+            .counts
+            .iter()
+            .sum::<u64>()
+    };
     let before = commands();
     let page = read_from(&node, Kind::Earliest(true)).await.unwrap();
     assert_eq!((page.messages.len(), page.next_offset), (3, Offset(3)));
     let stop = async {
         node.long_polls(1).await;
-        broker.begin_farewell();
+        broker.node.begin_farewell();
     };
     let page = woken(read_from(&node, Kind::Latest(true)), stop)
         .await
@@ -165,7 +192,9 @@ async fn a_consumer_gets_nothing_that_a_seek_has_taken_from_it() {
     // The first ten are granted, and wait on this node.
     let mut consumer = attach(&node.broker, request, soon()).await.unwrap();
     let to = Place::At(StreamPosition::Offset(Offset(12)));
-    let sought = node.broker.seek_group("", "q", "a", to, false, soon());
+    let sought = node
+        .broker
+        .seek_group(names::group("", "q", "a"), to, false, soon());
     assert_eq!(sought.await.unwrap().value.skipped, 12);
     let mut offsets = Vec::new();
     while offsets.len() < 3 {
@@ -212,6 +241,9 @@ async fn a_refusal_for_a_short_disk_names_the_largest_streams() {
             .then_some(())
     })
     .await;
-    let purged = node.broker.purge_queue("", "q", false, soon()).await;
+    let purged = node
+        .broker
+        .purge_queue(names::name("", "q"), false, soon())
+        .await;
     assert_eq!(purged.unwrap().value, 2);
 }

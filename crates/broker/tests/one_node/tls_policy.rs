@@ -14,22 +14,22 @@ async fn a_cluster_follows_its_own_rule_and_not_that_of_another() {
     let node = Node::start().await;
     let broker = &node.broker;
     let policy = TlsPolicy::Require;
-    assert_eq!(broker.read_tls_rule(soon()).await.unwrap(), None);
+    assert_eq!(broker.node.read_tls_rule(soon()).await.unwrap(), None);
 
     // The state is then as after a restore.
     let cluster_id = CLUSTER + 1;
     let foreign = Command::SetTlsPolicy(SetTlsPolicy { cluster_id, policy });
     let forward = Forward {
-        term: broker.leadership().borrow().term,
+        term: broker.node.leadership().borrow().term,
         commands: vec![encode_command(&foreign, None, &[])],
         urgency: Urgency::Now,
     };
-    broker.accept_forward(forward).unwrap();
+    broker.node.accept_forward(forward).unwrap();
     eventually("the rule of another cluster", async || {
-        broker.replica().with_state(State::tls_rule)
+        broker.node.replica().with_state(State::tls_rule)
     })
     .await;
-    assert_eq!(broker.tls_rule(), None);
+    assert_eq!(broker.node.tls_rule(), None);
 
     assert!(broker.set_tls_policy(policy, soon()).await.unwrap());
     assert!(!broker.set_tls_policy(policy, soon()).await.unwrap());
@@ -38,9 +38,9 @@ async fn a_cluster_follows_its_own_rule_and_not_that_of_another() {
         policy,
         revision: 2,
     };
-    assert_eq!(broker.tls_rule(), Some(own));
-    assert_eq!(broker.read_tls_rule(soon()).await.unwrap(), Some(own));
-    broker.shutdown().await;
+    assert_eq!(broker.node.tls_rule(), Some(own));
+    assert_eq!(broker.node.read_tls_rule(soon()).await.unwrap(), Some(own));
+    broker.node.shutdown().await;
 }
 
 #[tokio::test]
@@ -48,6 +48,6 @@ async fn a_policy_waits_for_the_upgrade() {
     let node = Node::start_knowing(RELEASE_0_2_0).await;
     let set = node.broker.set_tls_policy(TlsPolicy::Require, soon());
     assert_eq!(set.await.unwrap_err().reason(), Reason::NotYet);
-    assert_eq!(node.broker.tls_rule(), None);
-    node.broker.shutdown().await;
+    assert_eq!(node.broker.node.tls_rule(), None);
+    node.broker.node.shutdown().await;
 }

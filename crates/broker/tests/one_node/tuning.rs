@@ -1,28 +1,39 @@
 //! Programs declare queues and groups that an operator has tuned.
 
-use ticketrail_broker::OnBehalf;
+use ticketrail_broker::Valid;
 use ticketrail_core::{QueueChanges, QueueSettings, Rate, Right, join_group, split_group};
 use ticketrail_proto::error::{Problem, Reason};
 
+use crate::handle::Handle;
 use crate::permissions::log_in_new_user;
 use crate::streams::EARLIEST;
-use crate::{Node, soon};
+use crate::{Node, names, soon};
 
 /// The tuned settings. The `idle_expiry` makes the declaration a command, for a user who may create the queue.
-async fn declare(user: &OnBehalf, name: &str, max_deliveries: u32) -> Result<Vec<String>, Problem> {
+async fn declare(user: &Handle, name: &str, max_deliveries: u32) -> Result<Vec<String>, Problem> {
     let settings = QueueSettings {
         max_deliveries: Some(max_deliveries),
         idle_expiry_ms: Some(3_600_000),
         ..QueueSettings::default()
     };
     if let (stream, Some(group)) = split_group(name) {
-        user.create_group("", stream, group, EARLIEST, settings.clone(), soon())
-            .await?;
+        user.create_group(
+            names::group("", stream, group),
+            EARLIEST,
+            user.valid(settings.clone()),
+            soon(),
+        )
+        .await?;
     } else {
-        user.create_queue("", name, settings.clone(), soon())
-            .await?;
+        user.create_queue(
+            names::name("", name),
+            user.valid(settings.clone()),
+            Valid::no_labels(),
+            soon(),
+        )
+        .await?;
     }
-    let tuned = user.tuned("", name, &settings).into_iter();
+    let tuned = user.tuned(names::queue("", name), &settings).into_iter();
     Ok(tuned
         .map(|one| format!("{} {} {}", one.name, one.before, one.after))
         .collect())
@@ -43,7 +54,12 @@ async fn a_program_that_has_started_starts_again_whatever_was_tuned() {
                 ..QueueChanges::default()
             };
             operator
-                .update_queue("", name, changes, None, soon())
+                .update_queue(
+                    names::queue("", name),
+                    operator.valid(changes),
+                    None,
+                    soon(),
+                )
                 .await
                 .unwrap();
         };

@@ -2,7 +2,6 @@
 
 mod destinations;
 mod plain;
-mod removal;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -17,7 +16,6 @@ pub(crate) use destinations::Destination;
 use destinations::Destinations;
 use plain::PlainClients;
 pub(crate) use plain::{PlainCall, PlainClient};
-pub use removal::Removal;
 
 use crate::limits::PROGRAM_CHARS_MAX;
 use crate::tls::Protection;

@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 use std::net::SocketAddr;
 
-use ticketrail_broker::Caller;
+use ticketrail_broker::{Caller, QueueName};
 use ticketrail_core::State;
 use ticketrail_proto::error::Problem;
-use ticketrail_proto::v1;
+use ticketrail_proto::{public, v1};
 
 use super::Gateway;
 use crate::clients::{Destination, PlainClient};
@@ -93,12 +93,12 @@ fn consumers_of(gateway: &Gateway, state: &State) -> HashMap<SocketAddr, Vec<v1:
         };
         let consumers = found.entry(client).or_default();
         if consumers.len() < limits::CONSUMERS_TOLD_MAX {
-            let (name, group) = ticketrail_core::split_group(queue.name);
+            let (name, group) = QueueName::of(&queue).into_fields();
             consumers.push(v1::ClientConsumer {
                 namespace: queue.namespace.to_owned(),
-                queue: name.to_owned(),
-                group: group.unwrap_or_default().to_owned(),
-                session_id: session.session.0.to_be_bytes().to_vec().into(),
+                queue: name,
+                group,
+                session_id: public::id(session.session.0),
                 prefetch: session.prefetch,
                 messages: session.held,
                 active: (queue.settings.single_active_consumer)

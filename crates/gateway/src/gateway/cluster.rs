@@ -1,13 +1,15 @@
 //! The calls about the cluster, each with the check of its permission.
 
-use ticketrail_broker::{Caller, MembersAnswer, OnBehalf, QueueWorkers, WorkerQuery, WorkerReport};
+use ticketrail_broker::{
+    Caller, MembersAnswer, OnBehalf, QueueWorkers, Valid, WorkerQuery, WorkerReport,
+};
 use ticketrail_core::{NodeId, TlsPolicy, WallTime};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use tokio::time::Instant;
 
 use super::Gateway;
-use crate::cluster::MemberChange;
+use crate::cluster::ValidMemberChange;
 use crate::limits;
 use crate::listen::Connection;
 
@@ -17,7 +19,7 @@ pub struct WorkerReports {
     pub unanswered: Vec<NodeId>,
     /// Since when all other nodes know their workers.
     pub known_since: Option<WallTime>,
-    query: WorkerQuery,
+    query: Valid<WorkerQuery>,
     reports: Vec<WorkerReport>,
 }
 
@@ -39,7 +41,7 @@ impl Gateway {
     pub async fn change_members(
         &self,
         broker: &OnBehalf,
-        change: &MemberChange,
+        ValidMemberChange(change): &ValidMemberChange,
         deadline: Instant,
     ) -> Result<MembersAnswer, Problem> {
         match change.joining() {
@@ -65,7 +67,11 @@ impl Gateway {
     }
 
     /// Asks every node for its workers.
-    pub async fn worker_reports(&self, query: WorkerQuery, deadline: Instant) -> WorkerReports {
+    pub async fn worker_reports(
+        &self,
+        query: Valid<WorkerQuery>,
+        deadline: Instant,
+    ) -> WorkerReports {
         // A silent node leaves half of a short deadline for the answer.
         let now = Instant::now();
         let wait = limits::WORKER_REPORT_WAIT_MAX.min(deadline.saturating_duration_since(now) / 2);

@@ -4,11 +4,6 @@ use ticketrail_proto::error::Problem;
 
 use super::Checked;
 
-/// A queue's revision on the wire.
-pub(crate) fn etag(revision: u64) -> String {
-    format!("r{revision}")
-}
-
 /// The revision that an etag means; `None` where it is empty.
 pub(crate) fn revision(etag: &str) -> Checked<Option<u64>> {
     if etag.is_empty() {
@@ -24,11 +19,13 @@ pub(crate) fn revision(etag: &str) -> Checked<Option<u64>> {
 
 #[cfg(test)]
 mod tests {
+    use ticketrail_proto::public;
+
     use super::*;
 
     #[test]
     fn an_etag_comes_back() {
-        assert_eq!(revision(&etag(7)), Ok(Some(7)));
+        assert_eq!(revision(&public::etag(7)), Ok(Some(7)));
         assert_eq!(revision(""), Ok(None));
         assert!(revision("7").is_err() && revision("rx").is_err());
     }

@@ -6,9 +6,10 @@ use ticketrail_core::Rejection;
 use ticketrail_core::outcome::{AcceptedRange, RefusedItem};
 use ticketrail_core::view::NamedProducer;
 use ticketrail_proto::error::{Problem, Reason};
-use ticketrail_proto::v1;
+use ticketrail_proto::public::{commit_position, duration_to_proto, timestamp};
+use ticketrail_proto::{public, v1};
 
-use super::{Checked, commit_position, duration_to_proto, id_to_proto, timestamp};
+use super::Checked;
 
 /// The trace of a request.
 pub(crate) fn trace<T>(request: &tonic::Request<T>) -> Trace {
@@ -20,7 +21,7 @@ pub(crate) fn trace<T>(request: &tonic::Request<T>) -> Trace {
 pub(crate) fn named_producer(producer: NamedProducer<'_>) -> v1::NamedProducer {
     v1::NamedProducer {
         name: producer.name.to_owned(),
-        producer_id: id_to_proto(producer.id.0),
+        producer_id: public::id(producer.id.0),
         epoch: producer.epoch,
         last_sequence: producer.last_sequence,
         last_used_at: Some(timestamp(producer.used_at)),

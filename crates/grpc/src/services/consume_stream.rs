@@ -10,16 +10,17 @@ use ticketrail_core::limits as core;
 use ticketrail_gateway::Gateway;
 use ticketrail_gateway::spans::{Delivered, Settling};
 use ticketrail_proto::error::Problem;
-use ticketrail_proto::v1;
+use ticketrail_proto::public::duration_to_proto;
 use ticketrail_proto::v1::consume_request::Frame as Request;
 use ticketrail_proto::v1::consume_response::Frame as Response;
+use ticketrail_proto::{public, v1};
 use tonic::Streaming;
 
 use crate::call::MessageShares;
 use crate::call::stream::{
     End, Outbox, first_frame, first_frame_missing, frame_at_hand, next_frame,
 };
-use crate::convert::{self, Checked, duration_to_proto};
+use crate::convert::{self, Checked};
 
 type Out = Outbox<v1::ConsumeResponse>;
 
@@ -54,7 +55,7 @@ pub(super) async fn serve(
     outbox.bear_silence_for(opened.lease);
     let grace = Duration::from_millis(core::SESSION_GRACE_MS);
     outbox.push(frame(Response::Opened(v1::ConsumeOpened {
-        session_id: convert::id_to_proto(opened.session.0),
+        session_id: public::id(opened.session.0),
         lease_duration: Some(duration_to_proto(opened.lease)),
         session_grace: Some(duration_to_proto(grace)),
         prefetch: opened.prefetch,

@@ -2,14 +2,13 @@ use std::sync::Arc;
 
 use ticketrail_broker::{Bound, ClientInfo, ReceiveRequest};
 use ticketrail_gateway::Gateway;
-use ticketrail_proto::v1;
 use ticketrail_proto::v1::consumer_service_server::ConsumerService;
+use ticketrail_proto::{public, v1};
 use tonic::{Request, Response, Status, Streaming};
 
 use super::{consume_stream, consumer_list};
 use crate::call::stream::{Frames, Outbox};
 use crate::call::{AnswerShare, MessageShares, admitted, client_of, connection_of, slot};
-use crate::convert;
 
 /// `ticketrail.v1.ConsumerService`.
 pub(crate) struct Consumer(pub(crate) Arc<Gateway>);
@@ -57,7 +56,7 @@ impl ConsumerService for Consumer {
         let answer = v1::ReceiveResponse {
             deliveries: received.deliveries,
             receive_attempt_id: request.receive_attempt_id,
-            position: received.position.map(convert::commit_position),
+            position: received.position.map(public::commit_position),
         };
         Ok(AnswerShare::with(answer, received.share))
     }

@@ -3,17 +3,18 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use ticketrail_broker::{LeaseHolders, check};
+use ticketrail_broker::{LeaseHolders, QueueRef, check};
 use ticketrail_core::command::Holder;
-use ticketrail_core::limits::ATTEMPT_ID_BYTES_MAX;
 use ticketrail_core::{HolderView, LeaseTime};
 use ticketrail_gateway::Gateway;
 use ticketrail_proto::error::Problem;
-use ticketrail_proto::v1::{self, end_leases_request};
+use ticketrail_proto::public::duration_to_proto;
+use ticketrail_proto::v1::end_leases_request;
+use ticketrail_proto::{public, v1};
 use tonic::Request;
 
 use crate::call::admitted;
-use crate::convert::{self, Checked, duration_to_proto};
+use crate::convert::Checked;
 use crate::limits;
 
 pub(super) async fn list(
@@ -21,13 +22,8 @@ pub(super) async fn list(
     request: Request<v1::ListLeasesRequest>,
 ) -> Checked<v1::ListLeasesResponse> {
     let (request, deadline, broker) = admitted(gateway, request)?;
-    let v1::ListLeasesRequest {
-        namespace,
-        queue,
-        group,
-    } = request;
-    let queue = check::queue_or_group(&namespace, &queue, &group)?;
-    let found = broker.lease_holders(&namespace, &queue, deadline);
+    let queue = QueueRef::new(&request.namespace, &request.queue, &request.group)?;
+    let found = broker.lease_holders(queue, deadline);
     let LeaseHolders { now, holders } = found.await?;
     let holder_count = u32::try_from(holders.len()).unwrap_or(u32::MAX);
     let holders = holders.into_iter().take(limits::HOLDERS_MAX);
@@ -53,7 +49,7 @@ fn holder_to_proto(view: HolderView, now: LeaseTime) -> v1::LeaseHolder {
         ..v1::LeaseHolder::default()
     };
     match view.holder {
-        Some(Holder::Session(session)) => wire.session_id = convert::id_to_proto(session.0),
+        Some(Holder::Session(session)) => wire.session_id = public::id(session.0),
         Some(Holder::Attempt(id)) => wire.receive_attempt_id = id.into(),
         None => {}
     }
@@ -65,20 +61,12 @@ pub(super) async fn end(
     request: Request<v1::EndLeasesRequest>,
 ) -> Checked<v1::EndLeasesResponse> {
     let (request, deadline, broker) = admitted(gateway, request)?;
-    let v1::EndLeasesRequest {
-        namespace,
-        queue,
-        holder,
-        group,
-    } = request;
-    let queue = check::queue_or_group(&namespace, &queue, &group)?;
-    let holder = chosen(holder)?;
-    let written = broker
-        .end_leases(&namespace, &queue, holder, deadline)
-        .await?;
+    let queue = QueueRef::new(&request.namespace, &request.queue, &request.group)?;
+    let holder = chosen(request.holder)?;
+    let written = broker.end_leases(queue, holder, deadline).await?;
     Ok(v1::EndLeasesResponse {
         ended: written.value,
-        position: written.position.map(convert::commit_position),
+        position: written.position.map(public::commit_position),
     })
 }
 
@@ -90,11 +78,6 @@ fn chosen(wire: Option<end_leases_request::Holder>) -> Checked<Option<Holder>> {
             Ok(Some(Holder::Session(session)))
         }
         Some(end_leases_request::Holder::ReceiveAttemptId(id)) => {
-            if id.is_empty() {
-                let must = "that of an answer of ListLeases, it is empty";
-                return Err(Problem::invalid_field("receive_attempt_id", must));
-            }
-            check::at_most(id.len(), ATTEMPT_ID_BYTES_MAX, "receive_attempt_id")?;
             Ok(Some(Holder::Attempt(id.to_vec())))
         }
         Some(end_leases_request::Holder::Everybody(true)) => Ok(None),

@@ -1,20 +1,17 @@
 use std::sync::Arc;
 
-use ticketrail_broker::{Bound, PublishBatch, check};
+use ticketrail_broker::limits::PAGE_DEFAULT;
+use ticketrail_broker::{Bound, Namespace, PageSize, PublishBatch};
 use ticketrail_core::MessageId;
-use ticketrail_core::limits::CANCELLED_PER_COMMAND_MAX;
 use ticketrail_gateway::Gateway;
-use ticketrail_gateway::clients::Removal;
-use ticketrail_proto::error::Problem;
-use ticketrail_proto::v1;
 use ticketrail_proto::v1::publisher_service_server::PublisherService;
+use ticketrail_proto::{public, v1};
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{publish_stream, topology};
+use super::publish_stream;
 use crate::call::stream::{Frames, Outbox};
 use crate::call::{MessageShares, admitted, client_of, slot};
 use crate::convert::{self, Checked};
-use crate::limits;
 
 /// `ticketrail.v1.PublisherService`.
 pub(crate) struct Publisher(pub(crate) Arc<Gateway>);
@@ -56,10 +53,10 @@ impl PublisherService for Publisher {
         let written = broker.open_producer(request, deadline).await?;
         let (producer, last_sequence) = written.value;
         Ok(Response::new(v1::OpenProducerResponse {
-            producer_id: convert::id_to_proto(producer.id.0),
+            producer_id: public::id(producer.id.0),
             epoch: producer.epoch,
             last_sequence,
-            position: written.position.map(convert::commit_position),
+            position: written.position.map(public::commit_position),
             is_new: last_sequence == 0,
         }))
     }
@@ -69,13 +66,13 @@ impl PublisherService for Publisher {
         request: Request<v1::ListProducersRequest>,
     ) -> Result<Response<v1::ListProducersResponse>, Status> {
         let (request, deadline, broker) = admitted(&self.0, request)?;
-        check::namespace(&request.namespace)?;
-        let size = convert::page_size(request.page_size, limits::PAGE_DEFAULT)?;
+        let namespace = Namespace::new(&request.namespace)?;
+        let size = PageSize::new(request.page_size, PAGE_DEFAULT)?.get();
         let after = convert::page_token(&request.page_token)?;
         let from = (request.name_prefix.as_str(), after);
-        let read = broker.named_producers(&request.namespace, from, deadline, |producers| {
+        let read = broker.named_producers(namespace, from, deadline, |producers| {
             let producers = producers.map(convert::named_producer);
-            topology::page(producers, size, |producer| producer.name.as_str())
+            page(producers, size, |producer| producer.name.as_str())
         });
         let (producers, next_page_token) = read.await?;
         Ok(Response::new(v1::ListProducersResponse {
@@ -92,7 +89,7 @@ impl PublisherService for Publisher {
         let v1::DeleteProducerRequest { namespace, name } = request;
         let deleted = broker.delete_producer(&namespace, name, deadline);
         Ok(Response::new(v1::DeleteProducerResponse {
-            position: deleted.await?.position.map(convert::commit_position),
+            position: deleted.await?.position.map(public::commit_position),
         }))
     }
 
@@ -100,31 +97,17 @@ impl PublisherService for Publisher {
         &self,
         request: Request<v1::CancelDelayedRequest>,
     ) -> Result<Response<v1::CancelDelayedResponse>, Status> {
-        let removal = Removal::by(client_of(&request), "cancelled delayed messages");
         let (request, deadline, broker) = admitted(&self.0, request)?;
-        let v1::CancelDelayedRequest {
-            namespace,
-            queue,
-            message_ids,
-        } = request;
-        check::namespace(&namespace)?;
-        let queue = (!queue.is_empty()).then_some(queue);
-        if let Some(queue) = &queue {
-            check::name(queue, "queue")?;
-        }
-        let ids = cancelled(message_ids)?;
-        let asked = ids.len();
-        let mut removal = removal.of(&namespace, queue.as_deref());
-        let cancelling = broker.cancel_delayed(&namespace, queue, ids, deadline);
-        let written = removal.outcome(cancelling).await?;
-        let messages = asked.saturating_sub(written.value.len()) as u64;
-        if messages > 0 {
-            removal.tell_messages(messages);
-        }
+        let namespace = Namespace::new(&request.namespace)?;
+        let queue = Some(request.queue).filter(|queue| !queue.is_empty());
+        let ids = request.message_ids.into_iter().map(MessageId).collect();
+        let written = broker
+            .cancel_delayed(namespace, queue, ids, deadline)
+            .await?;
         let missing = written.value.into_iter();
         Ok(Response::new(v1::CancelDelayedResponse {
             missing_message_ids: missing.map(|message| message.0).collect(),
-            position: written.position.map(convert::commit_position),
+            position: written.position.map(public::commit_position),
         }))
     }
 }
@@ -137,7 +120,7 @@ impl Publisher {
         let (client, trace) = (client_of(&request), convert::trace(&request));
         let (request, deadline, broker) = admitted(&self.0, request)?;
         // The list of clients keeps the name.
-        check::namespace(&request.namespace)?;
+        Namespace::new(&request.namespace)?;
         if let Some(client) = client {
             client.sends(&request.namespace, &request.items);
         }
@@ -156,19 +139,22 @@ impl Publisher {
             results: convert::item_results(&published, count, |rejection| {
                 broker.refusal_for(&request.namespace, rejection)
             })?,
-            position: Some(convert::commit_position(published.position)),
+            position: Some(public::commit_position(published.position)),
         })
     }
 }
 
-/// The messages to cancel, each once: one that is named twice would be missing the second time.
-fn cancelled(mut ids: Vec<u64>) -> Checked<Vec<MessageId>> {
-    let most = CANCELLED_PER_COMMAND_MAX;
-    if !(1..=most).contains(&ids.len()) {
-        let must = format!("1..{most} ids, it has {}", ids.len());
-        return Err(Problem::invalid_field("message_ids", must));
-    }
-    ids.sort_unstable();
-    ids.dedup();
-    Ok(ids.into_iter().map(MessageId).collect())
+/// The first `size` items, and the token of the page after them.
+fn page<T>(
+    mut items: impl Iterator<Item = T>,
+    size: usize,
+    name: impl Fn(&T) -> &str,
+) -> (Vec<T>, String) {
+    let page: Vec<T> = items.by_ref().take(size).collect();
+    let more = items.next().is_some();
+    let token = page
+        .last()
+        .filter(|_| more)
+        .map(|last| convert::next_page_token(name(last)));
+    (page, token.unwrap_or_default())
 }

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use ticketrail_broker::{Transaction, check};
+use ticketrail_broker::{Namespace, Transaction};
 use ticketrail_gateway::Gateway;
-use ticketrail_proto::v1;
 use ticketrail_proto::v1::transaction_service_server::TransactionService;
+use ticketrail_proto::{public, v1};
 use tonic::{Request, Response, Status};
 
 use crate::call::{admitted, client_of};
@@ -31,7 +31,7 @@ impl Transactions {
         let (request, deadline, broker) = admitted(gateway, request)?;
         let (namespace, items) = (request.namespace, request.items);
         // The list of clients keeps the name.
-        check::namespace(&namespace)?;
+        Namespace::new(&namespace)?;
         if let Some(client) = client.filter(|_| !items.is_empty()) {
             client.sends(&namespace, &items);
         }
@@ -54,7 +54,7 @@ impl Transactions {
         let transacted = transacted?;
         Ok(v1::TransactResponse {
             results: convert::results(&transacted.published.accepted, count),
-            position: Some(convert::commit_position(transacted.published.position)),
+            position: Some(public::commit_position(transacted.published.position)),
             duplicate: transacted.duplicate,
         })
     }

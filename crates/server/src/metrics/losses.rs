@@ -1,7 +1,6 @@
 //! What was lost in the last quarter of an hour. Only queues that lost something have series, also beyond `metrics.queues_max`.
 
 use ticketrail_broker::{Loss, Losses};
-use ticketrail_core::split_group;
 use ticketrail_gateway::metrics::OTHERS;
 
 use super::names as n;
@@ -21,7 +20,7 @@ pub(super) fn write(losses: &Losses, text: &mut Text) {
             }
         };
         let (namespace, (queue, group)) = match name {
-            Some((namespace, name)) => (namespace.as_str(), split_group(name)),
+            Some((namespace, name)) => (namespace.as_str(), (name.queue(), name.group())),
             None => ("", (OTHERS, None)),
         };
         match group {

@@ -3,9 +3,9 @@
 
 use std::time::{Duration, Instant};
 
-use ticketrail_broker::{Broker, WorkerCounts};
+use ticketrail_broker::{Broker, QueueName, WorkerCounts};
 use ticketrail_core::view::QueueView;
-use ticketrail_core::{QueueId, State, split_group};
+use ticketrail_core::{QueueId, State};
 use ticketrail_gateway::metrics::OTHERS;
 
 use super::deduplication::DeduplicationIds;
@@ -19,7 +19,7 @@ use crate::limits;
 pub(super) struct Shown {
     namespace: String,
     /// The queue's name; for a group, the joined name.
-    name: String,
+    name: QueueName,
     numbers: Numbers,
 }
 
@@ -37,7 +37,7 @@ impl Series {
     /// The numbers of each that has series, and of the sum of the others: with namespace, queue and, for a metric that takes it, group.
     pub(super) fn labelled(&self) -> impl Iterator<Item = ([&str; 3], &Numbers)> {
         let shown = self.shown.iter().map(|shown| {
-            let (queue, group) = split_group(&shown.name);
+            let (queue, group) = (shown.name.queue(), shown.name.group());
             let labels = [shown.namespace.as_str(), queue, group.unwrap_or_default()];
             (labels, &shown.numbers)
         });
@@ -49,7 +49,7 @@ impl Series {
         match &mut self.others {
             _ if self.shown.len() < shown_max => self.shown.push(Shown {
                 namespace: view.namespace.to_owned(),
-                name: view.name.to_owned(),
+                name: QueueName::of(&view),
                 numbers: *numbers,
             }),
             Some(sum) => sum.add(numbers),
@@ -370,7 +370,7 @@ mod tests {
             .work
             .shown
             .iter()
-            .map(|shown| shown.name.clone())
+            .map(|shown| shown.name.queue().to_owned())
             .collect();
         let oldest: Vec<_> = (0..1_000).map(|k| format!("queue {k}")).collect();
         assert_eq!(names, oldest);

@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use futures::future::join_all;
+use ticketrail_broker::limits::CONSUMERS_LISTED_MAX;
 use ticketrail_broker::{ServedQueue, Worker, WorkerQuery, WorkerReport, WorkerScope};
 use ticketrail_core::{NodeId, QueueId, SessionId, WallTime};
 use ticketrail_proto::error::Problem;
-use ticketrail_proto::peer::report_workers_request::Scope;
-use ticketrail_proto::peer::{self, ReportWorkersRequest, ReportWorkersResponse};
+use ticketrail_proto::peer::{self, report_workers_request::Scope};
+use ticketrail_proto::peer::{ReportWorkersRequest, ReportWorkersResponse};
 use tokio::time::{Instant, timeout_at};
 
 use super::pipeline::describe;
 use super::{PeerEndpoint, Peers};
-use crate::limits;
 
 impl Peers {
     /// The reports of all other members; `None` for one that does not answer by `until`, or does not know the call.
@@ -80,7 +80,7 @@ impl PeerEndpoint {
                 Some(Scope::Namespace(name)) => WorkerScope::Namespace(name),
                 Some(Scope::QueueId(id)) => WorkerScope::Queue(QueueId(id)),
             },
-            per_queue: request.streams_per_queue.min(limits::CONSUMERS_LISTED_MAX),
+            per_queue: request.streams_per_queue.min(CONSUMERS_LISTED_MAX),
         };
         let report = self.broker.report_workers(&query).await;
         let queue = |(id, served): (&QueueId, &ServedQueue)| peer::ServedQueue {

@@ -1,7 +1,7 @@
 //! What an owner does with dead letters: sends them back, slowly enough for leaders to change meanwhile, takes that back, deletes
 //! them, and lets them go through an exchange.
 
-use ticketrail_broker::{MessageFilter, Written};
+use ticketrail_broker::{JobRequest, MessageFilter, Valid, Written};
 use ticketrail_core::command::JobChange;
 use ticketrail_core::limits::DEFAULT_NAMESPACE;
 use ticketrail_core::{
@@ -10,6 +10,7 @@ use ticketrail_core::{
 };
 
 use super::{Client, DEAD, Told, WORK};
+use crate::sim::names;
 
 /// Dead letters may go through this exchange, which leads to their queue and nowhere else.
 pub(super) const GRAVES: &str = "graves";
@@ -50,7 +51,14 @@ impl Client {
         let told = self
             .call(|broker, deadline| async move {
                 let all = MessageFilter::default();
-                broker.start_job("", DEAD, task, &all, rate, deadline).await
+                broker
+                    .start_job(
+                        names::queue("", DEAD),
+                        broker.valid(JobRequest { task, rate }),
+                        &all,
+                        deadline,
+                    )
+                    .await
             })
             .await;
         self.began(&told);
@@ -62,16 +70,22 @@ impl Client {
             return;
         };
         let told = self
-            .call(|broker, deadline| async move { broker.undo_redrive("", job, deadline).await })
+            .call(|broker, deadline| async move {
+                broker
+                    .undo_redrive(names::namespace(""), job, deadline)
+                    .await
+            })
             .await;
         self.began(&told);
     }
 
     /// Stops a job, lets it go on, or ends it, if it has not ended.
     pub(crate) async fn change_job(&mut self, job: JobId, change: JobChange) {
-        let told =
-            self.call(|broker, deadline| async move {
-                broker.change_job("", job, change, deadline).await
+        let told = self
+            .call(|broker, deadline| async move {
+                broker
+                    .change_job(names::namespace(""), job, change, deadline)
+                    .await
             })
             .await;
         self.wrote(&told);
@@ -123,7 +137,14 @@ impl Client {
         };
         let told = self
             .call(|broker, deadline| async move {
-                broker.create_exchange("", GRAVES, settings, deadline).await
+                broker
+                    .create_exchange(
+                        names::name("", GRAVES),
+                        broker.valid(settings),
+                        Valid::no_labels(),
+                        deadline,
+                    )
+                    .await
             })
             .await;
         if !self.changed(&told, &[]) {

@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use ticketrail_broker::{OnBehalf, Problem};
+use ticketrail_broker::Problem;
 use ticketrail_core::{QueueId, QueueSettings, RetryBackoff};
 use ticketrail_proto::error::Reason;
 use tokio::time::Instant;
@@ -29,6 +29,7 @@ use tokio::time::Instant;
 use super::dice::Dice;
 use super::history::History;
 use super::network::{Network, Reachable};
+use crate::sim::handle::Handle;
 
 /// The queue that all use; what it gives up goes to [`DEAD`].
 pub(crate) const WORK: &str = "work";
@@ -136,7 +137,7 @@ impl Client {
     }
 
     /// Asks a node; the answer may be lost.
-    pub(crate) async fn call<T, F>(&mut self, make: impl FnOnce(OnBehalf, Instant) -> F) -> Told<T>
+    pub(crate) async fn call<T, F>(&mut self, make: impl FnOnce(Handle, Instant) -> F) -> Told<T>
     where
         T: Send + 'static,
         F: Future<Output = Result<T, Problem>> + Send + 'static,
@@ -151,7 +152,7 @@ impl Client {
             PATIENCE
         };
         let deadline = Instant::now() + patience;
-        let broker = node.broker.on_behalf_of(&node.broker.own_caller());
+        let broker = Handle::of_node(&node.broker);
         let task = node.life.spawn(make(broker, deadline));
         let answer = tokio::time::timeout_at(deadline + ANSWER_WAIT, task).await;
         let answer = match answer {

@@ -7,15 +7,18 @@
 use std::collections::BTreeSet;
 use std::future::Future;
 
-use ticketrail_broker::internals::{self, Delivery, FailureReasons, settle_leases};
-use ticketrail_broker::{MessageFilter, NewMessage, OnBehalf, Problem, Urgency};
+use ticketrail_broker::internals::{Delivery, FailureReasons, settle_leases};
+use ticketrail_broker::{
+    JobRequest, MessageFilter, NewMessage, Problem, Urgency, Valid, internals,
+};
 use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_core::{
-    Binding, BindingRule, DeadLetter, Destination, ExchangeSettings, ExchangeType, JobId, JobState,
-    JobTask, MessageId, Offset, QueueSettings, Rate, State,
+    Binding, BindingRule, DeadLetter, Destination, ExchangeSettings, ExchangeType, JobId, JobTask,
+    MessageId, Offset, QueueSettings, Rate, State,
 };
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::v1;
+use ticketrail_proto::v1::JobState;
 use tokio::time::Instant;
 
 use super::super::history::ids;
@@ -23,6 +26,8 @@ use super::super::invariants::Violation;
 use super::messages::{batch_of, checked, span};
 use super::routing::ROUTING_KEY;
 use super::{COPIES, Client, DEAD, Told, WORK, plain_settings};
+use crate::sim::handle::Handle;
+use crate::sim::names;
 
 /// One character more than that of the others.
 const NAMESPACE: &str = "default2";
@@ -87,8 +92,12 @@ impl Neighbour {
     }
 
     async fn declare(&mut self) -> Result<(), Violation> {
-        self.insist(|broker, by| async move { broker.create_namespace(NAMESPACE, by).await })
-            .await?;
+        self.insist(|broker, by| async move {
+            broker
+                .create_namespace(names::namespace(NAMESPACE), Valid::no_labels(), by)
+                .await
+        })
+        .await?;
         for queue in [DEAD, WORK, ASIDE] {
             self.insist(|broker, by| async move {
                 let settings = QueueSettings {
@@ -96,7 +105,14 @@ impl Neighbour {
                     dead_letter: (queue == WORK).then(|| DeadLetter::queue(DEAD)),
                     ..plain_settings()
                 };
-                broker.create_queue(NAMESPACE, queue, settings, by).await
+                broker
+                    .create_queue(
+                        names::name(NAMESPACE, queue),
+                        broker.valid(settings),
+                        Valid::no_labels(),
+                        by,
+                    )
+                    .await
             })
             .await?;
         }
@@ -106,7 +122,12 @@ impl Neighbour {
                 alternate_exchange: None,
             };
             broker
-                .create_exchange(NAMESPACE, EXCHANGE, fanout, by)
+                .create_exchange(
+                    names::name(NAMESPACE, EXCHANGE),
+                    broker.valid(fanout),
+                    Valid::no_labels(),
+                    by,
+                )
                 .await?;
             let binding = Binding {
                 exchange: EXCHANGE.to_owned(),
@@ -114,7 +135,12 @@ impl Neighbour {
                 rule: BindingRule::default(),
             };
             broker
-                .create_binding(NAMESPACE, binding, by)
+                .create_binding(
+                    names::namespace(NAMESPACE),
+                    broker.valid(binding),
+                    Valid::no_labels(),
+                    by,
+                )
                 .await
                 .map(drop)
         })
@@ -227,7 +253,7 @@ impl Neighbour {
             }
             let ranges: Vec<_> = deliveries.iter().map(|got| range(got, kind)).collect();
             if !ranges.is_empty() {
-                let settle = |broker: OnBehalf, by| async move {
+                let settle = |broker: Handle, by| async move {
                     settle_leases(
                         &broker,
                         ranges,
@@ -271,7 +297,12 @@ impl Neighbour {
             let (task, filter) = (task.clone(), filter.clone());
             async move {
                 broker
-                    .start_job(NAMESPACE, DEAD, task, &filter, rate, by)
+                    .start_job(
+                        names::queue(NAMESPACE, DEAD),
+                        broker.valid(JobRequest { task, rate }),
+                        &filter,
+                        by,
+                    )
                     .await
             }
         });
@@ -281,12 +312,14 @@ impl Neighbour {
     /// Waits for the end of a job, which the owners of the other namespace cannot stop, though they try.
     async fn left_by(&mut self, id: JobId) -> Result<u64, Violation> {
         loop {
-            let job = self.insist(|broker, by| async move { broker.job(NAMESPACE, id, by).await });
+            let job = self.insist(|broker, by| async move {
+                broker.job(names::namespace(NAMESPACE), id, by).await
+            });
             let job = job.await?;
-            match job.state {
+            match job.state() {
                 JobState::Running => self.client.pause(100, 300).await,
                 JobState::Done => return Ok(job.left),
-                JobState::Paused | JobState::Cancelled => {
+                JobState::Paused | JobState::Cancelled | JobState::Unspecified => {
                     return Err(format!("somebody else has stopped {job:?}"));
                 }
             }
@@ -317,7 +350,7 @@ impl Neighbour {
     }
 
     /// Repeats a call until it is answered. Whoever waits for the neighbour has the deadline.
-    async fn insist<T, F>(&mut self, make: impl Fn(OnBehalf, Instant) -> F) -> Result<T, Violation>
+    async fn insist<T, F>(&mut self, make: impl Fn(Handle, Instant) -> F) -> Result<T, Violation>
     where
         T: Send + 'static,
         F: Future<Output = Result<T, Problem>> + Send + 'static,

@@ -1,10 +1,11 @@
 //! Whom the queues and most exchanges belong to: declares, changes, purges and removes them, works on dead letters, ends leases, and
 //! reads.
 
-use ticketrail_broker::Written;
+use ticketrail_broker::{Valid, Written};
 use ticketrail_core::{OnReject, QueueChanges};
 
 use super::{COPIES, Client, DEAD, PATIENCE, Told, WORK, plain_settings};
+use crate::sim::names;
 
 pub(super) async fn run(mut client: Client) {
     let mut paused = false;
@@ -83,7 +84,12 @@ impl Client {
         let told = self
             .call(|broker, deadline| async move {
                 broker
-                    .update_queue("", queue, changes, None, deadline)
+                    .update_queue(
+                        names::queue("", queue),
+                        broker.valid(changes),
+                        None,
+                        deadline,
+                    )
                     .await
             })
             .await;
@@ -101,7 +107,9 @@ impl Client {
         let queue = queue.to_owned();
         let told = self
             .call(|broker, deadline| async move {
-                broker.purge_queue("", &queue, delayed, deadline).await
+                broker
+                    .purge_queue(names::name("", &queue), delayed, deadline)
+                    .await
             })
             .await;
         self.wrote(&told);
@@ -121,9 +129,11 @@ impl Client {
     /// Takes back what consumers and receivers of a queue hold.
     async fn end_leases(&mut self) {
         let queue = self.some_queue();
-        let told =
-            self.call(|broker, deadline| async move {
-                broker.end_leases("", queue, None, deadline).await
+        let told = self
+            .call(|broker, deadline| async move {
+                broker
+                    .end_leases(names::queue("", queue), None, deadline)
+                    .await
             })
             .await;
         self.wrote(&told);
@@ -144,7 +154,14 @@ impl Client {
         let settings = plain_settings();
         let told = self
             .call(|broker, deadline| async move {
-                broker.create_queue("", &queue, settings, deadline).await
+                broker
+                    .create_queue(
+                        names::name("", &queue),
+                        broker.valid(settings),
+                        Valid::no_labels(),
+                        deadline,
+                    )
+                    .await
             })
             .await;
         self.wrote(&told);
@@ -157,7 +174,9 @@ impl Client {
         // Whatever comes of it.
         let _ = self
             .call(|broker, deadline| async move {
-                broker.delete_queue("", &name, if_empty, deadline).await
+                broker
+                    .delete_queue(names::queue("", &name), if_empty, deadline)
+                    .await
             })
             .await;
     }

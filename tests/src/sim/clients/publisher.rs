@@ -2,7 +2,7 @@
 //! then without.
 
 use ticketrail_broker::internals::Pipeline;
-use ticketrail_broker::{NewMessage, OnBehalf, Problem, Producer, Published, read_message};
+use ticketrail_broker::{NewMessage, Problem, Producer, Published, read_message};
 use ticketrail_core::limits::DEFAULT_NAMESPACE;
 use ticketrail_core::outcome::RefusedItem;
 use ticketrail_core::{MessageId, Rejection, State};
@@ -12,6 +12,8 @@ use ticketrail_proto::v1;
 use super::messages::batch_of;
 use super::routing::{CHANGING, STEADY, SteadyExchange};
 use super::{Client, DEAD, Told, WORK};
+use crate::sim::handle::Handle;
+use crate::sim::names;
 
 /// More in the queue than this, and publishers pause: the model is naive.
 const BACKLOG_MAX: u64 = 120;
@@ -282,7 +284,9 @@ impl Publisher {
         let told = self
             .client
             .call(|broker, deadline| async move {
-                broker.cancel_delayed("", None, waiting, deadline).await
+                broker
+                    .cancel_delayed(names::namespace(""), None, waiting, deadline)
+                    .await
             })
             .await;
         self.client.wrote(&told);
@@ -360,7 +364,7 @@ fn is_refused(published: &Published, messages: &[NewMessage]) -> bool {
 }
 
 async fn send_all(
-    broker: OnBehalf,
+    broker: Handle,
     producer: Producer,
     mut sequence: u64,
     frames: Vec<Vec<NewMessage>>,

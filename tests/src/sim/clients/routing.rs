@@ -3,8 +3,7 @@
 
 use std::iter;
 
-use ticketrail_broker::{Problem, Written};
-use ticketrail_core::exchange::Headers;
+use ticketrail_broker::{Problem, Valid, Written};
 use ticketrail_core::limits::DEFAULT_NAMESPACE;
 use ticketrail_core::view::BindingFilter;
 use ticketrail_core::{
@@ -15,6 +14,7 @@ use ticketrail_proto::error::Reason;
 use super::super::invariants::{Violation, connected, whole};
 use super::letters::GRAVES;
 use super::{COPIES, Client, Told, WORK};
+use crate::sim::names;
 
 /// An exchange that leads to the work queue from its declaration on: owners only change where else it leads.
 pub(super) struct SteadyExchange {
@@ -90,7 +90,14 @@ impl Client {
         let told = self
             .call(|broker, deadline| async move {
                 let name = exchange.name;
-                broker.create_exchange("", name, settings, deadline).await
+                broker
+                    .create_exchange(
+                        names::name("", name),
+                        broker.valid(settings),
+                        Valid::no_labels(),
+                        deadline,
+                    )
+                    .await
             })
             .await;
         let others = self.dice.between(1, 2) as usize;
@@ -130,7 +137,12 @@ impl Client {
         let told = self
             .call(|broker, deadline| async move {
                 broker
-                    .create_exchange("", exchange, settings, deadline)
+                    .create_exchange(
+                        names::name("", exchange),
+                        broker.valid(settings),
+                        Valid::no_labels(),
+                        deadline,
+                    )
                     .await
             })
             .await;
@@ -143,7 +155,7 @@ impl Client {
         let told = self
             .call(|broker, deadline| async move {
                 broker
-                    .update_exchange("", exchange, alternate, deadline)
+                    .update_exchange(names::name("", exchange), alternate, deadline)
                     .await
             })
             .await;
@@ -156,7 +168,7 @@ impl Client {
         let told = self
             .call(|broker, deadline| async move {
                 broker
-                    .delete_exchange("", exchange, with_bindings, deadline)
+                    .delete_exchange(names::name("", exchange), with_bindings, deadline)
                     .await
             })
             .await;
@@ -165,9 +177,16 @@ impl Client {
 
     /// Adds a binding; whether it is known to be there.
     pub(super) async fn bind(&mut self, binding: Binding, refusals: &[Reason]) -> bool {
-        let told =
-            self.call(|broker, deadline| async move {
-                broker.create_binding("", binding, deadline).await
+        let told = self
+            .call(|broker, deadline| async move {
+                broker
+                    .create_binding(
+                        names::namespace(""),
+                        broker.valid(binding),
+                        Valid::no_labels(),
+                        deadline,
+                    )
+                    .await
             })
             .await;
         self.changed(&told, refusals)
@@ -183,9 +202,11 @@ impl Client {
         if keeps_steady(&binding) {
             return;
         }
-        let told =
-            self.call(|broker, deadline| async move {
-                broker.delete_binding("", binding, deadline).await
+        let told = self
+            .call(|broker, deadline| async move {
+                broker
+                    .delete_binding(names::namespace(""), broker.valid(binding), deadline)
+                    .await
             })
             .await;
         self.changed(&told, &OWNER_REFUSALS);
@@ -206,7 +227,9 @@ impl Client {
     /// Asks for all that there is.
     pub(super) async fn export_topology(&mut self) {
         let told = self
-            .call(|broker, deadline| async move { broker.export_topology("", deadline).await })
+            .call(|broker, deadline| async move {
+                broker.export_topology(names::namespace(""), deadline).await
+            })
             .await;
         self.asked(&told, whole);
     }
@@ -216,9 +239,14 @@ impl Client {
         let exchange = self.some_exchange();
         let told = self
             .call(|broker, deadline| async move {
-                let headers = Headers::new();
                 broker
-                    .explain_route("", exchange, ROUTING_KEY, &headers, deadline)
+                    .explain_route(
+                        names::namespace(""),
+                        exchange,
+                        ROUTING_KEY,
+                        Vec::new(),
+                        deadline,
+                    )
                     .await
             })
             .await;

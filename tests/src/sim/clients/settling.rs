@@ -1,11 +1,12 @@
 //! What a client does with what it holds.
 
 use ticketrail_broker::internals::{Delivery, FailureReasons, Settled, settle_leases};
-use ticketrail_broker::{OnBehalf, Problem, Urgency};
+use ticketrail_broker::{Problem, Urgency};
 use ticketrail_core::command::{SettleKind, SettleRange};
 use tokio::time::Instant;
 
 use super::{Client, Told, WORK_ID};
+use crate::sim::handle::Handle;
 
 /// Tokens that are kept to be tried again.
 const OLD_MAX: usize = 32;
@@ -140,7 +141,7 @@ impl Client {
 
 /// Gives most failures a reason. Offset and fence choose it, so messages share reasons, and a message that fails again gets another one.
 async fn settle(
-    broker: OnBehalf,
+    broker: Handle,
     mut ranges: Vec<SettleRange>,
     urgency: Urgency,
     deadline: Instant,

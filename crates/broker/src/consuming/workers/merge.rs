@@ -11,6 +11,7 @@ use super::report::BETWEEN_PARTS;
 use super::roster::ROWS_PER_QUEUE;
 use super::{Identity, QueueWorkers, ServedQueue, Worker, WorkerQuery, WorkerReport, WorkerScope};
 use crate::consuming::Deliverer;
+use crate::input::names::QueueName;
 
 /// What all nodes report of one queue, with each program once.
 #[derive(Debug, Default)]
@@ -88,7 +89,7 @@ pub(super) fn part(
             found.push(QueueWorkers {
                 queue: view.id,
                 namespace: view.namespace.to_owned(),
-                name: view.name.to_owned(),
+                name: QueueName::of(&view),
                 streams: view.consumers,
                 receivers: merged.receivers,
                 workers,

@@ -20,6 +20,8 @@ use std::sync::Arc;
 
 use ticketrail_core::{NodeId, QueueId, SessionId, WallTime};
 
+use crate::input::names::QueueName;
+
 /// A consumer with a stream, or a program that calls `Receive`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Worker {
@@ -105,7 +107,7 @@ pub struct QueueWorkers {
     /// Its namespace.
     pub namespace: String,
     /// Its name.
-    pub name: String,
+    pub name: QueueName,
     /// Consumers with a stream, also those whose session is in its grace.
     pub streams: u64,
     /// Programs that call `Receive`.

@@ -21,9 +21,11 @@ use super::peek::PeekedMessage;
 use crate::bodies::{NotRead, Sieve};
 use crate::broker::Broker;
 use crate::broker::on_behalf::OnBehalf;
+use crate::input::check;
 use crate::input::message::read_message;
 use crate::input::namespace::namespace_or_default;
 use crate::input::search_text::{SearchText, TextMatch};
+use crate::input::valid::Valid;
 use crate::log::sight::Sight;
 use crate::runtime::half_way;
 
@@ -41,6 +43,33 @@ pub enum SearchScope<'a> {
     Namespace(&'a str),
     /// One queue, by its namespace and its name.
     Queue(&'a str, &'a str),
+}
+
+impl<'a> Valid<SearchScope<'a>> {
+    /// All namespaces, one namespace, or one queue if `queue` is not empty.
+    ///
+    /// # Errors
+    /// A name is invalid, or is given with `all_namespaces`.
+    pub fn search_scope(
+        all_namespaces: bool,
+        namespace: &'a str,
+        queue: &'a str,
+    ) -> Result<Self, Problem> {
+        let alone = |field| Problem::invalid_field(field, "empty together with `all_namespaces`");
+        let scope = match (all_namespaces, namespace, queue) {
+            (true, "", "") => Ok(SearchScope::Everywhere),
+            (true, "", _) => Err(alone("queue")),
+            (true, _, _) => Err(alone("namespace")),
+            (false, _, "") => {
+                check::namespace(namespace).map(|()| SearchScope::Namespace(namespace))
+            }
+            (false, _, _) => {
+                check::queue(namespace, queue, "queue")?;
+                Ok(SearchScope::Queue(namespace, queue))
+            }
+        };
+        scope.map(Self)
+    }
 }
 
 /// A message that has the text.
@@ -109,7 +138,7 @@ impl OnBehalf {
     /// No such namespace or queue; no leader in time; too many searches at once; the disk does not answer; what `take` says.
     pub async fn search(
         &self,
-        scope: SearchScope<'_>,
+        Valid(scope): Valid<SearchScope<'_>>,
         text: SearchText,
         rest: Option<SearchAgenda>,
         deadline: Instant,

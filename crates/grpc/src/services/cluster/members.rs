@@ -29,10 +29,10 @@ impl Cluster {
     ) -> Result<MembersAnswer, Status> {
         let asked = request.get_ref().clone();
         let wanted = MemberChange::add(
-            node_id(asked.node_id)?,
+            NodeId(asked.node_id),
             asked.client_address,
             asked.peer_address,
-        )?;
+        );
         self.change(request, wanted).await
     }
 
@@ -43,8 +43,7 @@ impl Cluster {
         node: u64,
         change: fn(NodeId) -> MembersRequest,
     ) -> Result<MembersAnswer, Status> {
-        let node = node_id(node)?;
-        self.change(request, MemberChange::Other(change(node)))
+        self.change(request, MemberChange::Other(change(NodeId(node))))
             .await
     }
 
@@ -53,6 +52,7 @@ impl Cluster {
         request: Request<T>,
         wanted: MemberChange,
     ) -> Result<MembersAnswer, Status> {
+        let wanted = wanted.checked()?;
         let (_, deadline, broker) = admitted(&self.0, request)?;
         Ok(self.0.change_members(&broker, &wanted, deadline).await?)
     }
@@ -107,12 +107,5 @@ impl Cluster {
             }
         });
         Ok(Box::pin(ReceiverStream::new(answers)))
-    }
-}
-
-fn node_id(node: u64) -> Result<NodeId, Problem> {
-    match node {
-        0 => Err(Problem::invalid_field("node_id", "1 or more")),
-        node => Ok(NodeId(node)),
     }
 }

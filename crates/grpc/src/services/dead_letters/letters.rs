@@ -1,6 +1,6 @@
 //! Counts dead letters, and replaces one with another message.
 
-use ticketrail_broker::{DeadLetterGroup, MessageFilter, NewMessage, Replacing, check};
+use ticketrail_broker::{DeadLetterGroup, MessageFilter, NewMessage, QueueRef, Replacing};
 use ticketrail_core::{MessageId, Offset, QueueId};
 use ticketrail_gateway::Gateway;
 use ticketrail_proto::error::Problem;
@@ -26,23 +26,18 @@ pub(super) async fn summarize(
         by_failure,
         group,
     } = request;
-    let queue = check::queue_or_group(&namespace, &queue, &group)?;
+    let queue = QueueRef::new(&namespace, &queue, &group)?;
     let filter = MessageFilter::new(filter)?;
     let mut asked = convert::filter_tag(&filter);
     // Without it a token is that of release 0.2.0, so that pages go on while a cluster is upgraded.
     if by_failure {
         asked += "/by_failure";
     }
-    let tag = convert::page_tag(&namespace, &queue, &asked);
+    let tag = convert::page_tag(queue.tag(), &asked);
     let from = place(&page_token, &tag)?;
-    let filter = &filter;
-    let summary = if by_failure {
-        let summary = broker.summarize_failures(&namespace, &queue, filter, from, deadline);
-        summary.await?
-    } else {
-        let summary = broker.summarize_dead_letters(&namespace, &queue, filter, from, deadline);
-        summary.await?
-    };
+    let summary = broker
+        .summarize_dead_letters(queue, &filter, by_failure, from, deadline)
+        .await?;
     let next = summary.next;
     let next = next.map(|(queue, offset)| format!("{tag}:{queue}:{offset}"));
     Ok(v1::SummarizeDeadLettersResponse {
@@ -65,14 +60,14 @@ fn place(page_token: &str, tag: &str) -> Checked<Option<PageStart>> {
 }
 
 fn group_to_proto(group: DeadLetterGroup) -> v1::DeadLetterGroup {
-    let (source_queue, source_group) = convert::queue_and_group(&group.source_queue);
+    let (source_queue, source_group) = group.source_queue.into_fields();
     let mut wire = v1::DeadLetterGroup {
         source_queue,
         source_group,
-        reason: convert::death_reason(group.reason) as i32,
+        reason: public::death_reason(group.reason) as i32,
         count: group.count,
-        first_time: Some(convert::timestamp(group.first_time)),
-        last_time: Some(convert::timestamp(group.last_time)),
+        first_time: Some(public::timestamp(group.first_time)),
+        last_time: Some(public::timestamp(group.last_time)),
         ..v1::DeadLetterGroup::default()
     };
     if let Some(failure) = group.failure {
@@ -101,13 +96,9 @@ pub(super) async fn replace(
         keep_times,
         group,
     } = request;
-    let queue = check::queue_or_group(&namespace, &queue, &group)?;
-    if message_id == 0 && offset.is_none() {
-        return Err(Problem::invalid_field(
-            "message_id",
-            "that of a dead letter",
-        ));
-    }
+    let queue = QueueRef::new(&namespace, &queue, &group)?;
+    let message_id = (message_id != 0).then_some(MessageId(message_id));
+    let replacing = Replacing::new(message_id, offset.map(Offset), keep_times)?;
     let message = message.ok_or_else(|| Problem::invalid_field("message", "given"))?;
     // A replacement that reached no queue would be lost, along with the dead letter.
     let is_mandatory = true;
@@ -120,19 +111,14 @@ pub(super) async fn replace(
         &trace,
         body_bytes_max,
     )?;
-    let replacing = Replacing {
-        message_id: (message_id != 0).then_some(MessageId(message_id)),
-        offset: offset.map(Offset),
-        keep_times,
-    };
     let written = broker
-        .replace_dead_letter(&namespace, &queue, replacing, message, deadline)
+        .replace_dead_letter(queue, replacing, message, deadline)
         .await?;
     let (message, queues) = written.value;
     Ok(v1::ReplaceDeadLetterResponse {
         message_id: message.0,
         queues,
-        position: written.position.map(convert::commit_position),
+        position: written.position.map(public::commit_position),
     })
 }
 
@@ -148,7 +134,8 @@ mod tests {
         };
         let tag = |queue: &str, filter| {
             let filter = MessageFilter::new(filter).unwrap();
-            convert::page_tag("", queue, &convert::filter_tag(&filter))
+            let queue = QueueRef::new("", queue, "").unwrap();
+            convert::page_tag(queue.tag(), &convert::filter_tag(&filter))
         };
         let all = tag("late", None);
         let token = format!("{all}:7:1099511627776");

@@ -2,18 +2,15 @@
 
 mod jobs;
 mod letters;
-mod progress;
 
 use std::sync::Arc;
 
 use ticketrail_core::command::JobChange;
 use ticketrail_gateway::Gateway;
-use ticketrail_gateway::clients::Removal;
-use ticketrail_proto::v1;
-use ticketrail_proto::v1::dead_letter_service_server::DeadLetterService;
+use ticketrail_proto::v1::{self, dead_letter_service_server::DeadLetterService};
 use tonic::{Request, Response, Status};
 
-use crate::call::{admitted, client_of};
+use crate::call::admitted;
 
 /// `ticketrail.v1.DeadLetterService`.
 pub(crate) struct DeadLetters(pub(crate) Arc<Gateway>);
@@ -41,14 +38,7 @@ impl DeadLetterService for DeadLetters {
         &self,
         request: Request<v1::DeleteDeadLettersRequest>,
     ) -> Answer<v1::DeleteDeadLettersResponse> {
-        let asked = request.get_ref();
-        let removal = Removal::by(client_of(&request), "started to delete dead letters");
-        let mut removal = removal
-            .of(&asked.namespace, Some(&asked.queue))
-            .in_group(&asked.group);
-        let job = removal.outcome(jobs::delete(&self.0, request)).await?;
-        removal.tell_job(job.id);
-        let job = Some(job);
+        let job = Some(jobs::delete(&self.0, request).await?);
         Ok(Response::new(v1::DeleteDeadLettersResponse { job }))
     }
 

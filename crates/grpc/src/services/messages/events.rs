@@ -1,44 +1,35 @@
 //! What happened to a message.
 
-use ticketrail_broker::{MessageEvent, MessageEventKind, check};
+use ticketrail_broker::{MessageEvent, MessageEventKind, Namespace};
 use ticketrail_core::MessageId;
 use ticketrail_gateway::Gateway;
-use ticketrail_proto::error::Problem;
 use ticketrail_proto::{public, v1};
 use tonic::Request;
 
 use crate::call::admitted;
-use crate::convert::{self, Checked};
+use crate::convert::Checked;
 
 pub(super) async fn list(
     gateway: &Gateway,
     request: Request<v1::ListMessageEventsRequest>,
 ) -> Checked<v1::ListMessageEventsResponse> {
     let (request, deadline, broker) = admitted(gateway, request)?;
-    let v1::ListMessageEventsRequest {
-        namespace,
-        message_id,
-    } = request;
-    check::namespace(&namespace)?;
-    if message_id == 0 {
-        let must = "the id of a message; ids begin at 1";
-        return Err(Problem::invalid_field("message_id", must));
-    }
+    let namespace = Namespace::new(&request.namespace)?;
     let past = broker
-        .message_events(&namespace, MessageId(message_id), deadline)
+        .message_events(namespace, MessageId(request.message_id), deadline)
         .await?;
     Ok(v1::ListMessageEventsResponse {
         events: past.events.into_iter().map(event_to_proto).collect(),
         omitted: past.omitted,
-        known_since: Some(convert::timestamp(past.known_since)),
+        known_since: Some(public::timestamp(past.known_since)),
         node_id: gateway.node_id.0,
     })
 }
 
 fn event_to_proto(event: MessageEvent) -> v1::MessageEvent {
-    let (queue, group) = convert::queue_and_group(&event.queue);
+    let (queue, group) = event.queue.into_fields();
     let mut wire = v1::MessageEvent {
-        time: Some(convert::timestamp(event.time)),
+        time: Some(public::timestamp(event.time)),
         queue,
         group,
         offset: event.offset.0,
@@ -63,21 +54,21 @@ fn event_to_proto(event: MessageEvent) -> v1::MessageEvent {
         }
         MessageEventKind::Released => v1::MessageEventKind::Released,
         MessageEventKind::Parked(reason) => {
-            wire.set_death_reason(convert::death_reason(reason));
+            wire.set_death_reason(public::death_reason(reason));
             v1::MessageEventKind::Parked
         }
         MessageEventKind::DeadLettered(reason, to_queue) => {
-            wire.set_death_reason(convert::death_reason(reason));
+            wire.set_death_reason(public::death_reason(reason));
             wire.to_queue = to_queue;
             v1::MessageEventKind::DeadLettered
         }
         MessageEventKind::Dropped(reason) => {
-            wire.set_death_reason(convert::death_reason(reason));
+            wire.set_death_reason(public::death_reason(reason));
             v1::MessageEventKind::Dropped
         }
         MessageEventKind::Moved(to_queue) => {
             // A dead letter may go back to a group.
-            (wire.to_queue, _) = convert::queue_and_group(&to_queue);
+            (wire.to_queue, _) = to_queue.into_fields();
             v1::MessageEventKind::Moved
         }
         MessageEventKind::Deleted => v1::MessageEventKind::Deleted,

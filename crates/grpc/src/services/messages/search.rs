@@ -3,22 +3,19 @@
 use std::time::Duration;
 
 use prost::Message as _;
-use ticketrail_broker::limits::ANSWER_BYTES_MAX;
-use ticketrail_broker::{MessageMatch, Offered, SearchAgenda, SearchScope, SearchText, check};
-use ticketrail_core::{LeaseTime, State};
+use ticketrail_broker::limits::{ANSWER_BYTES_MAX, FIELD_BYTES, SEARCH_PAGE_DEFAULT};
+use ticketrail_broker::{
+    MessageMatch, Offered, PageSize, SearchAgenda, SearchText, Valid, namespace_or_default,
+};
 use ticketrail_gateway::Gateway;
-use ticketrail_proto::error::Problem;
+use ticketrail_proto::receipt::queue_tag;
 use ticketrail_proto::v1;
 use tokio::time::Instant;
 use tonic::{Request, Response};
 
 use crate::call::{AnswerShare, admitted};
 use crate::convert::{self, Checked};
-use crate::limits;
-use crate::services::peek::peeked_to_proto;
 
-/// The default number of matches per page.
-const PAGE_DEFAULT: u32 = 50;
 /// What an answer needs beside its matches. Most of it is for a page token that lists queues.
 const SPARE_BYTES: usize = 8 << 10;
 /// How long a full page waits for its share of the budget for answers.
@@ -29,16 +26,17 @@ pub(super) async fn search(
     request: Request<v1::SearchMessagesRequest>,
 ) -> Checked<Response<v1::SearchMessagesResponse>> {
     let (request, deadline, broker) = admitted(gateway, request)?;
-    let scope = scope(&request)?;
+    let scope = Valid::search_scope(request.all_namespaces, &request.namespace, &request.queue)?;
     let text = SearchText::new(request.text.clone())?;
-    let size = convert::page_size(request.page_size, PAGE_DEFAULT)?;
+    let size = PageSize::new(request.page_size, SEARCH_PAGE_DEFAULT)?.get();
     let asked = format!("{}/{}", request.all_namespaces, request.text);
-    let tag = convert::page_tag(&request.namespace, &request.queue, &asked);
+    let queue = queue_tag(namespace_or_default(&request.namespace), &request.queue);
+    let tag = convert::page_tag(queue, &asked);
     let rest = agenda(&request.page_token, &tag)?;
     let (mut matches, mut bytes) = (Vec::new(), SPARE_BYTES);
     let take = |found| {
-        let found = match_to_proto(found, broker.replica().with_state(State::lease_now))?;
-        let more = found.encoded_len() + limits::FIELD_BYTES;
+        let found = match_to_proto(found)?;
+        let more = found.encoded_len() + FIELD_BYTES;
         if bytes + more > ANSWER_BYTES_MAX && !matches.is_empty() {
             return Ok(Offered::Refused);
         }
@@ -67,21 +65,6 @@ pub(super) async fn search(
     Ok(AnswerShare::with(answer, Some(share)))
 }
 
-fn scope(request: &v1::SearchMessagesRequest) -> Checked<SearchScope<'_>> {
-    let (namespace, queue) = (request.namespace.as_str(), request.queue.as_str());
-    let alone = |field| Problem::invalid_field(field, "empty together with `all_namespaces`");
-    match (request.all_namespaces, namespace, queue) {
-        (true, "", "") => Ok(SearchScope::Everywhere),
-        (true, "", _) => Err(alone("queue")),
-        (true, _, _) => Err(alone("namespace")),
-        (false, _, "") => check::namespace(namespace).map(|()| SearchScope::Namespace(namespace)),
-        (false, _, _) => {
-            check::queue(namespace, queue, "queue")?;
-            Ok(SearchScope::Queue(namespace, queue))
-        }
-    }
-}
-
 fn agenda(page_token: &str, tag: &str) -> Checked<Option<SearchAgenda>> {
     if page_token.is_empty() {
         return Ok(None);
@@ -91,8 +74,8 @@ fn agenda(page_token: &str, tag: &str) -> Checked<Option<SearchAgenda>> {
     rest.map(Some).ok_or_else(convert::bad_token)
 }
 
-fn match_to_proto(found: MessageMatch, lease_now: LeaseTime) -> Checked<v1::MessageMatch> {
-    let mut peeked = peeked_to_proto(found.message, lease_now)?;
+fn match_to_proto(found: MessageMatch) -> Checked<v1::MessageMatch> {
+    let mut peeked = found.message.into_public(true)?;
     if let Some(message) = &mut peeked.message {
         *message = v1::Message {
             properties: message.properties.take(),

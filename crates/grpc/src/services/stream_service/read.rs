@@ -1,14 +1,12 @@
 //! `StreamService.ReadStream`.
 
 use ticketrail_broker::{Bound, ReadStream};
-use ticketrail_core::LeaseTime;
 use ticketrail_gateway::Gateway;
 use ticketrail_proto::v1;
 use tonic::{Request, Response};
 
 use crate::call::{AnswerShare, admitted, slot};
 use crate::convert::Checked;
-use crate::services::peek::peeked_to_proto;
 
 pub(super) async fn read(
     gateway: &Gateway,
@@ -25,12 +23,7 @@ pub(super) async fn read(
     let page = broker.read_stream(asked, deadline).await?;
     let mut messages = Vec::with_capacity(page.messages.len());
     for kept in page.messages {
-        // A kept message has no lease and no delay that could be measured by that clock.
-        let mut kept = peeked_to_proto(kept, LeaseTime(0))?;
-        if let Some(message) = kept.message.as_mut().filter(|_| request.without_bodies) {
-            message.body = bytes::Bytes::new();
-        }
-        messages.push(kept);
+        messages.push(kept.into_public(request.without_bodies)?);
     }
     let answer = v1::ReadStreamResponse {
         messages,

@@ -1,41 +1,28 @@
 //! Namespaces, and their quotas.
 
-use ticketrail_broker::{Sight, check, namespace_or_default};
-use ticketrail_core::State;
-use ticketrail_core::command::{CreateNamespace, Creation, SetQuota};
-use ticketrail_core::row::LabelsOf;
-use ticketrail_gateway::clients::Removal;
-use ticketrail_proto::v1;
+use ticketrail_broker::limits::PAGE_DEFAULT;
+use ticketrail_broker::{Namespace, PageSize, Valid, check};
+use ticketrail_core::command::SetQuota;
+use ticketrail_proto::{public, v1};
 use tonic::Request;
 
 use super::Topology;
-use super::labels::{Found, page};
-use crate::call::{admitted, client_of};
-use crate::convert::{self, Checked, WireLabels};
-use crate::limits;
+use crate::call::admitted;
+use crate::convert::{self, Checked};
 
 pub(super) async fn create(
     topology: &Topology,
     request: Request<v1::CreateNamespaceRequest>,
 ) -> Checked<v1::CreateNamespaceResponse> {
     let (request, deadline, broker) = admitted(&topology.0, request)?;
-    let v1::CreateNamespaceRequest { name, labels } = request;
-    check::new_name(&name, "name")?;
-    let labels = convert::labels(&labels, "labels")?;
-    let exists = |state: &State| state.has_namespace(&name);
-    // Do not rely on this node's current state, which may be behind.
-    let already_existed = broker.read(deadline, exists).await?;
-    let creation = Creation::Namespace(CreateNamespace {
-        namespace: name.clone(),
-    });
-    let written = broker.declare(creation, labels, deadline).await?;
-    let look = |state: &State| (namespace(state, &name), state.applied_index());
-    let (found, index) = broker.replica().with_state(look);
-    let at = v1::CommitPosition { index, place: 0 };
+    let name = Namespace::to_create(&request.name)?;
+    let labels = Valid::labels(&request.labels, "labels")?;
+    let written = broker.create_namespace(name, labels, deadline).await?;
+    let (found, created) = written.value;
     Ok(v1::CreateNamespaceResponse {
-        namespace: Some(found.whole()),
-        already_existed,
-        position: Some(written.position.map_or(at, convert::commit_position)),
+        namespace: Some(found),
+        already_existed: !created,
+        position: Some(convert::position_or_applied(written.position, &broker)),
     })
 }
 
@@ -44,12 +31,10 @@ pub(super) async fn get(
     request: Request<v1::GetNamespaceRequest>,
 ) -> Checked<v1::GetNamespaceResponse> {
     let (request, deadline, broker) = admitted(&topology.0, request)?;
-    check::namespace(&request.name)?;
-    let name = namespace_or_default(&request.name);
-    let look = |state: &State, _: &Sight| namespace(state, name);
-    let found = broker.read_namespace(name, deadline, look).await?;
+    let name = Namespace::new(&request.name)?;
+    let found = broker.namespace(name, deadline).await?;
     Ok(v1::GetNamespaceResponse {
-        namespace: Some(found.whole()),
+        namespace: Some(found),
     })
 }
 
@@ -60,16 +45,10 @@ pub(super) async fn list(
 ) -> Checked<v1::ListNamespacesResponse> {
     let (request, deadline, broker) = admitted(&topology.0, request)?;
     check::not_yet(!request.filter.is_empty(), "filter")?;
-    let size = convert::page_size(request.page_size, limits::PAGE_DEFAULT)?;
+    let size = PageSize::new(request.page_size, PAGE_DEFAULT)?;
     let after = convert::page_token(&request.page_token)?;
-    let read = broker.read_seen(deadline, |state, sight| {
-        let rest = state.namespaces();
-        let rest = rest.filter(|name| after.is_none_or(|after| *name > after));
-        let seen = rest.filter(|name| sight.sees_namespace(name));
-        let found = seen.map(|name| namespace(state, name));
-        found.take(size + 1).collect()
-    });
-    let (namespaces, next_page_token) = page(read.await?, size, "");
+    let page = broker.namespaces(after, size, deadline).await?;
+    let (namespaces, next_page_token) = convert::page(page);
     Ok(v1::ListNamespacesResponse {
         namespaces,
         next_page_token,
@@ -80,14 +59,10 @@ pub(super) async fn delete(
     topology: &Topology,
     request: Request<v1::DeleteNamespaceRequest>,
 ) -> Checked<v1::DeleteNamespaceResponse> {
-    let removal = Removal::by(client_of(&request), "deleted a namespace");
     let (request, deadline, broker) = admitted(&topology.0, request)?;
-    check::name(&request.name, "name")?;
-    let mut removal = removal.of(&request.name, None);
-    let deleting = broker.delete_namespace(&request.name, deadline);
-    let written = removal.outcome(deleting).await?;
-    removal.tell();
-    let position = written.position.map(convert::commit_position);
+    let name = Namespace::required(&request.name, "name")?;
+    let written = broker.delete_namespace(name, deadline).await?;
+    let position = written.position.map(public::commit_position);
     Ok(v1::DeleteNamespaceResponse { position })
 }
 
@@ -96,40 +71,15 @@ pub(super) async fn set_quota(
     request: Request<v1::SetQuotaRequest>,
 ) -> Checked<v1::SetQuotaResponse> {
     let (request, deadline, broker) = admitted(&topology.0, request)?;
-    check::namespace(&request.namespace)?;
-    let name = namespace_or_default(&request.namespace);
     let quota = SetQuota {
-        namespace: name.to_owned(),
+        namespace: request.namespace,
         max_queues: request.max_queues,
         max_bytes: request.max_bytes,
         max_routes: request.max_routes,
     };
     let written = broker.set_quota(quota, deadline).await?;
-    let found = broker.replica().with_state(|state| namespace(state, name));
     Ok(v1::SetQuotaResponse {
-        namespace: Some(found.whole()),
-        position: written.position.map(convert::commit_position),
+        namespace: Some(written.value),
+        position: written.position.map(public::commit_position),
     })
-}
-
-/// A user with any right in a namespace sees its quota and usage, which decide whether their next queue or message fits.
-fn namespace(state: &State, name: &str) -> Found<v1::Namespace> {
-    let (quota, used) = state.quota(name).unzip();
-    let namespace = v1::Namespace {
-        name: name.to_owned(),
-        created_at: state.namespace_created_at(name).map(convert::timestamp),
-        labels: WireLabels::new(),
-        quota: quota.map(|quota| v1::Quota {
-            max_queues: quota.max_queues,
-            max_bytes: quota.max_bytes,
-            max_routes: quota.max_routes,
-        }),
-        quota_use: used.map(|used| v1::QuotaUse {
-            queues: used.queues,
-            bytes: used.bytes,
-            routes: used.routes,
-        }),
-    };
-    let labels = state.labels(&LabelsOf::Namespace(name.to_owned()));
-    Found(namespace, labels)
 }

@@ -1,13 +1,12 @@
 //! `UserService`: users, their secrets and rights, and the audit log.
 
 mod reports;
-mod requests;
 
 use std::sync::Arc;
 
 use prost::Message as _;
-use ticketrail_broker::{NewUser, Written, secret_id};
-use ticketrail_core::command::UpdateUser;
+use ticketrail_broker::limits::PAGE_DEFAULT;
+use ticketrail_broker::{PageSize, SecretDelay, Valid, Written, secret_id};
 use ticketrail_gateway::Gateway;
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1::user_service_server::UserService;
@@ -34,7 +33,7 @@ impl UserService for Users {
                 .secret()
                 .map(public::secret_id)
                 .unwrap_or_default(),
-            open: !broker.anonymous().permissions.is_empty(),
+            open: broker.is_cluster_open(),
         }))
     }
 
@@ -43,13 +42,7 @@ impl UserService for Users {
         request: Request<v1::CreateUserRequest>,
     ) -> Answer<v1::CreateUserResponse> {
         let (request, deadline, broker) = admitted(&self.0, request)?;
-        let new = NewUser {
-            name: request.name,
-            description: request.description,
-            permissions: requests::permissions(request.permissions, "permissions")?,
-            secret: request.secret.map(requests::secret).transpose()?,
-            max_connections: request.max_connections,
-        };
+        let new = Valid::new_user(request)?;
         let written = broker.create_user(new, deadline).await?;
         Ok(Response::new(v1::CreateUserResponse {
             user: Some(public::user(&written.value.user)),
@@ -70,11 +63,11 @@ impl UserService for Users {
         request: Request<v1::ListUsersRequest>,
     ) -> Answer<v1::ListUsersResponse> {
         let (request, deadline, broker) = admitted(&self.0, request)?;
-        let size = convert::page_size(request.page_size, limits::PAGE_DEFAULT)?;
+        let size = PageSize::new(request.page_size, PAGE_DEFAULT)?;
         let after = convert::page_token(&request.page_token)?.unwrap_or_default();
-        let rows = broker.users(after, size + 1, deadline).await?;
+        let rows = broker.users(after, size, deadline).await?;
         let (mut users, mut bytes) = (Vec::new(), 0);
-        for row in rows.iter().take(size) {
+        for row in rows.iter().take(size.get()) {
             let user = public::user(row);
             bytes += user.encoded_len();
             users.push(user);
@@ -95,15 +88,7 @@ impl UserService for Users {
         request: Request<v1::UpdateUserRequest>,
     ) -> Answer<v1::UpdateUserResponse> {
         let (request, deadline, broker) = admitted(&self.0, request)?;
-        let update = UpdateUser {
-            name: request.name,
-            description: request.description,
-            disabled: request.disabled,
-            max_connections: request.max_connections,
-            replace_permissions: request.replace_permissions,
-            disallow: requests::permissions(request.disallow, "disallow")?,
-            allow: requests::permissions(request.allow, "allow")?,
-        };
+        let update = Valid::user_update(request)?;
         let written = broker.update_user(update, deadline).await?;
         Ok(Response::new(v1::UpdateUserResponse {
             user: Some(public::user(&written.value.user)),
@@ -126,8 +111,8 @@ impl UserService for Users {
         request: Request<v1::AddSecretRequest>,
     ) -> Answer<v1::AddSecretResponse> {
         let (request, deadline, broker) = admitted(&self.0, request)?;
-        let secret = requests::secret(request.secret.unwrap_or_default())?;
-        let end_others = requests::delay(request.end_others_after.as_ref(), "end_others_after")?;
+        let secret = Valid::secret(request.secret.unwrap_or_default())?;
+        let end_others = SecretDelay::new(request.end_others_after.as_ref(), "end_others_after")?;
         let added = broker.add_secret(&request.user, &secret, end_others, deadline);
         let written = added.await?;
         Ok(Response::new(v1::AddSecretResponse {
@@ -150,8 +135,8 @@ impl UserService for Users {
         let must = "16 hexadecimal digits, as `ticketrail user show` lists them";
         let secret = secret_id(&request.secret_id);
         let secret = secret.ok_or_else(|| Problem::invalid_field("secret_id", must))?;
-        let after_ms = requests::delay(request.after.as_ref(), "after")?.unwrap_or(0);
-        let ended = broker.end_secret(&request.user, secret, after_ms, deadline);
+        let after = SecretDelay::new(request.after.as_ref(), "after")?.unwrap_or_default();
+        let ended = broker.end_secret(&request.user, secret, after, deadline);
         let written = ended.await?;
         Ok(Response::new(v1::EndSecretResponse {
             user: Some(public::user(&written.value.user)),
@@ -164,7 +149,7 @@ impl UserService for Users {
         request: Request<v1::ExplainAccessRequest>,
     ) -> Answer<v1::ExplainAccessResponse> {
         let (request, deadline, broker) = admitted(&self.0, request)?;
-        let wanted = requests::permission(request.wanted.unwrap_or_default(), "wanted")?;
+        let wanted = Valid::permission(request.wanted.unwrap_or_default(), "wanted")?;
         let explained = broker.explain_access(&request.user, &wanted, deadline);
         let explained = explained.await?;
         Ok(Response::new(v1::ExplainAccessResponse {
@@ -179,8 +164,8 @@ impl UserService for Users {
         request: Request<v1::ListAuditEntriesRequest>,
     ) -> Answer<v1::ListAuditEntriesResponse> {
         let (request, deadline, broker) = admitted(&self.0, request)?;
-        let size = convert::page_size(request.page_size, limits::PAGE_DEFAULT)?;
-        let query = requests::audit_query(request)?;
+        let size = PageSize::new(request.page_size, PAGE_DEFAULT)?;
+        let query = reports::audit_query(request)?;
         let page = broker.audit_page(&query, size, deadline).await?;
         Ok(Response::new(reports::audit_page(page)))
     }
@@ -196,5 +181,5 @@ impl UserService for Users {
 }
 
 fn position<T>(written: &Written<T>) -> Option<v1::CommitPosition> {
-    written.position.map(convert::commit_position)
+    written.position.map(public::commit_position)
 }

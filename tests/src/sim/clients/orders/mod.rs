@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use futures::future::{join, join_all};
-use ticketrail_broker::{MessageFilter, NewMessage, OnBehalf, Problem};
+use ticketrail_broker::{JobRequest, MessageFilter, NewMessage, Problem, Valid};
 use ticketrail_core::{JobTask, MessageId, Offset, OnKeyFailure, QueueSettings, State};
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::stored::decode_message;
@@ -22,6 +22,8 @@ use super::super::history::ids;
 use super::super::invariants::{Order, Violation, invoiced_once_in_order};
 use super::messages::{batch_of, to_queue};
 use super::{Client, Told, plain_settings};
+use crate::sim::handle::Handle;
+use crate::sim::names;
 
 /// Theirs alone.
 pub(crate) const NAMESPACE: &str = "shop";
@@ -68,10 +70,26 @@ impl Client {
                 on_key_failure: OnKeyFailure::Hold,
                 ..plain_settings()
             };
-            broker.create_namespace(NAMESPACE, by).await?;
-            broker.create_queue(NAMESPACE, ORDERS, orders, by).await?;
+            broker
+                .create_namespace(names::namespace(NAMESPACE), Valid::no_labels(), by)
+                .await?;
+            broker
+                .create_queue(
+                    names::name(NAMESPACE, ORDERS),
+                    broker.valid(orders),
+                    Valid::no_labels(),
+                    by,
+                )
+                .await?;
             let plain = plain_settings();
-            broker.create_queue(NAMESPACE, INVOICES, plain, by).await
+            broker
+                .create_queue(
+                    names::name(NAMESPACE, INVOICES),
+                    broker.valid(plain),
+                    Valid::no_labels(),
+                    by,
+                )
+                .await
         })
         .await;
     }
@@ -160,7 +178,12 @@ impl Client {
             self.call(|broker, by| async move {
                 let (task, all) = (JobTask::Redrive { to: None }, MessageFilter::new(None)?);
                 broker
-                    .start_job(NAMESPACE, ORDERS, task, &all, None, by)
+                    .start_job(
+                        names::queue(NAMESPACE, ORDERS),
+                        broker.valid(JobRequest { task, rate: None }),
+                        &all,
+                        by,
+                    )
                     .await
             })
             .await;
@@ -169,7 +192,7 @@ impl Client {
     }
 
     /// Repeats a call until it is answered. Whoever waits for these clients has the deadline.
-    async fn until_answered<T, F>(&mut self, make: impl Fn(OnBehalf, Instant) -> F) -> T
+    async fn until_answered<T, F>(&mut self, make: impl Fn(Handle, Instant) -> F) -> T
     where
         T: Send + 'static,
         F: Future<Output = Result<T, Problem>> + Send + 'static,

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use ticketrail_broker::internals::{self, Delivery, Receipts, attach};
-use ticketrail_broker::{MessageLimits, NewMessage, OnBehalf, Problem, Transacted, Transaction};
+use ticketrail_broker::internals::{Delivery, Receipts, attach};
+use ticketrail_broker::{MessageLimits, NewMessage, Problem, Transacted, Transaction, internals};
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::SettleKind;
 use tokio::sync::mpsc;
@@ -16,6 +16,7 @@ use tokio::time::Instant;
 use super::super::consumer::{News, ON_THE_WAY_MAX, pump};
 use super::super::messages::span;
 use super::{Client, INVOICES, NAMESPACE, ORDERS, Order, Told, message, order_in};
+use crate::sim::handle::Handle;
 
 pub(super) async fn run(mut client: Client, is_over: Arc<AtomicBool>) {
     while !is_over.load(Ordering::Relaxed) {
@@ -156,7 +157,7 @@ struct Work {
 }
 
 impl Work {
-    async fn transact(self, broker: OnBehalf, by: Instant) -> Result<Transacted, Problem> {
+    async fn transact(self, broker: Handle, by: Instant) -> Result<Transacted, Problem> {
         let cluster_id = broker.broker().cluster().cluster_id;
         let receipts = Receipts::new(cluster_id, broker.caller().key(), NAMESPACE, ORDERS);
         let (_, receipt) = receipts.of(vec![self.delivery]).next().expect("it has one");

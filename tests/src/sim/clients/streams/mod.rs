@@ -11,13 +11,15 @@ use std::future::Future;
 
 use futures::FutureExt;
 use futures::future::join_all;
-use ticketrail_broker::{OnBehalf, Place, Problem};
+use ticketrail_broker::{Place, Problem, Valid};
 use ticketrail_core::{DeadLetter, OnReject, QueueKind, QueueSettings, StreamPosition, WallTime};
 use ticketrail_proto::error::Reason;
 use tokio::time::Instant;
 
 use super::super::network::Wall;
 use super::{Client, Told, plain_settings};
+use crate::sim::handle::Handle;
+use crate::sim::names;
 
 /// Theirs alone.
 pub(crate) const NAMESPACE: &str = "streams";
@@ -65,16 +67,37 @@ impl Client {
             max_age_ms: Some(self.dice.between(2_000, 8_000)),
             ..QueueSettings::default()
         };
-        let declare = |broker: OnBehalf, by| async move {
-            broker.create_namespace(NAMESPACE, by).await?;
-            broker.create_queue(NAMESPACE, STREAM, settings, by).await?;
+        let declare = |broker: Handle, by| async move {
+            broker
+                .create_namespace(names::namespace(NAMESPACE), Valid::no_labels(), by)
+                .await?;
+            broker
+                .create_queue(
+                    names::name(NAMESPACE, STREAM),
+                    broker.valid(settings),
+                    Valid::no_labels(),
+                    by,
+                )
+                .await?;
             let plain = plain_settings();
-            broker.create_queue(NAMESPACE, LETTERS, plain, by).await?;
+            broker
+                .create_queue(
+                    names::name(NAMESPACE, LETTERS),
+                    broker.valid(plain),
+                    Valid::no_labels(),
+                    by,
+                )
+                .await?;
             for group in GROUPS {
                 let (start, settings) =
                     (Place::At(StreamPosition::Earliest), group_settings(group));
                 broker
-                    .create_group(NAMESPACE, STREAM, group, start, settings, by)
+                    .create_group(
+                        names::group(NAMESPACE, STREAM, group),
+                        start,
+                        broker.valid(settings),
+                        by,
+                    )
                     .await?;
             }
             Ok(())
@@ -87,7 +110,7 @@ impl Client {
     /// Asks a node. A refusal must be one of these, or one that trouble explains.
     async fn ask<T, F>(
         &mut self,
-        make: impl FnOnce(OnBehalf, Instant) -> F,
+        make: impl FnOnce(Handle, Instant) -> F,
         refusals: &[Reason],
     ) -> Option<T>
     where

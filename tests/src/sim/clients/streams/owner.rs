@@ -1,10 +1,12 @@
 //! Whom the stream belongs to: moves a group, changes the retention, purges, sends dead letters back, and has a group for a while.
 
-use ticketrail_broker::{MessageFilter, OnBehalf};
+use ticketrail_broker::{JobRequest, MessageFilter};
 use ticketrail_core::{JobTask, QueueChanges, join_group};
 use ticketrail_proto::error::Reason;
 
 use super::{Client, GROUPS, LETTERS, NAMESPACE, STREAM, group_settings};
+use crate::sim::handle::Handle;
+use crate::sim::names;
 
 /// A group that nobody works in.
 const IDLE: &str = "idle";
@@ -29,7 +31,7 @@ impl Client {
         let sought = self.ask(
             |broker, by| async move {
                 broker
-                    .seek_group(NAMESPACE, STREAM, GROUPS[1], to, false, by)
+                    .seek_group(names::group(NAMESPACE, STREAM, GROUPS[1]), to, false, by)
                     .await
             },
             &[Reason::PositionOutOfRange],
@@ -50,9 +52,14 @@ impl Client {
             max_bytes: limit(500, 3_000),
             ..QueueChanges::default()
         };
-        let change = |broker: OnBehalf, by| async move {
+        let change = |broker: Handle, by| async move {
             broker
-                .update_queue(NAMESPACE, STREAM, changes, None, by)
+                .update_queue(
+                    names::queue(NAMESPACE, STREAM),
+                    broker.valid(changes),
+                    None,
+                    by,
+                )
                 .await
         };
         self.ask(change, &[]).await;
@@ -60,7 +67,11 @@ impl Client {
 
     async fn purge_stream(&mut self) {
         self.ask(
-            |broker, by| async move { broker.purge_queue(NAMESPACE, STREAM, false, by).await },
+            |broker, by| async move {
+                broker
+                    .purge_queue(names::name(NAMESPACE, STREAM), false, by)
+                    .await
+            },
             &[],
         )
         .await;
@@ -76,7 +87,12 @@ impl Client {
         self.ask(
             |broker, by| async move {
                 broker
-                    .start_job(NAMESPACE, &queue, task, &all, None, by)
+                    .start_job(
+                        names::queue(NAMESPACE, &queue),
+                        broker.valid(JobRequest { task, rate: None }),
+                        &all,
+                        by,
+                    )
                     .await
             },
             &[],
@@ -89,7 +105,12 @@ impl Client {
         self.ask(
             |broker, by| async move {
                 broker
-                    .create_group(NAMESPACE, STREAM, IDLE, start, settings, by)
+                    .create_group(
+                        names::group(NAMESPACE, STREAM, IDLE),
+                        start,
+                        broker.valid(settings),
+                        by,
+                    )
                     .await
             },
             &[Reason::PositionOutOfRange],
@@ -100,7 +121,11 @@ impl Client {
     async fn delete_idle_group(&mut self) {
         let name = join_group(STREAM, IDLE);
         self.ask(
-            |broker, by| async move { broker.delete_queue(NAMESPACE, &name, false, by).await },
+            |broker, by| async move {
+                broker
+                    .delete_queue(names::queue(NAMESPACE, &name), false, by)
+                    .await
+            },
             &[Reason::GroupNotFound],
         )
         .await;

@@ -58,8 +58,8 @@ impl Client {
         }
         let mut read = Vec::new();
         for kept in &page.messages {
-            history.check_bytes(kept.peeked.message_id, &kept.message);
-            read.push((kept.peeked.offset, kept.peeked.message_id));
+            history.check_bytes(kept.id(), &kept.message);
+            read.push((kept.offset(), kept.id()));
         }
         let first = read.first().map(|(offset, _)| *offset);
         let from = from.or(first).unwrap_or(page.next_offset);

@@ -1,3 +1,5 @@
+//! How far a job has come.
+
 use ticketrail_core::{JobRow, JobState, JobTask, State};
 
 /// The fraction of its work that a job has examined, 0..1. For an undo it is a lower bound.

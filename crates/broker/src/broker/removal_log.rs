@@ -2,54 +2,43 @@
 //!
 //! The node that took the call writes it, since only that one knows the client. A call that was refused has no line.
 
-use std::net::SocketAddr;
-use std::sync::Arc;
-
-use ticketrail_broker::{Sought, namespace_or_default};
+use ticketrail_core::{JobId, Offset};
 use ticketrail_proto::error::{Problem, Reason};
 
-use super::Client;
+use crate::access::on::On;
+use crate::access::source::Source;
+use crate::broker::on_behalf::OnBehalf;
 
-/// A call that removes something.
-pub struct Removal {
-    client: Option<Arc<Client>>,
+/// The log line of a call that removes something.
+pub(crate) struct RemovalLog<'a> {
+    source: &'a Source,
     /// Such as "purged a queue": it fits behind "a client" and behind "a client may have".
     did: &'static str,
-    namespace: String,
-    name: Option<String>,
-    group: Option<String>,
+    on: On<'a>,
     /// The request went to the cluster, and no definite answer has arrived.
     is_unknown: bool,
 }
 
-impl Removal {
-    /// What the client did, if its call succeeds. The admin socket has no `client`.
-    pub fn by(client: Option<Arc<Client>>, did: &'static str) -> Self {
-        Self {
-            client,
+impl OnBehalf {
+    /// Prepares the line. `name` is that of a queue, a group or an exchange, or empty.
+    pub(crate) fn removal_log<'a>(
+        &'a self,
+        did: &'static str,
+        namespace: &'a str,
+        name: &'a str,
+    ) -> RemovalLog<'a> {
+        RemovalLog {
+            source: self.caller().source(),
             did,
-            namespace: String::new(),
-            name: None,
-            group: None,
+            on: On::queue(namespace, name),
             is_unknown: false,
         }
     }
+}
 
-    /// Sets the namespace, and the name of the queue or exchange, if any.
-    pub fn of(mut self, namespace: &str, name: Option<&str>) -> Self {
-        namespace_or_default(namespace).clone_into(&mut self.namespace);
-        self.name = name.map(str::to_owned);
-        self
-    }
-
-    /// The consumer group of that stream; empty for none.
-    pub fn in_group(mut self, group: &str) -> Self {
-        self.group = (!group.is_empty()).then(|| group.to_owned());
-        self
-    }
-
+impl RemovalLog<'_> {
     /// Waits for the work. Where its outcome stays unknown, also because the client goes away meanwhile, the log says so.
-    pub async fn outcome<T>(
+    pub(crate) async fn outcome<T>(
         &mut self,
         work: impl Future<Output = Result<T, Problem>>,
     ) -> Result<T, Problem> {
@@ -59,57 +48,51 @@ impl Removal {
         outcome
     }
 
-    /// Logs a completed removal that has no message count.
-    pub fn tell(&self) {
-        self.write("", None, None);
-    }
-
-    /// Logs a completed removal with the number of removed messages.
-    pub fn tell_messages(&self, messages: u64) {
-        self.write("", Some(messages), None);
+    /// Logs a completed removal, with the number of its messages if it has one.
+    pub(crate) fn done(&self, messages: Option<u64>) {
+        self.write("", messages, None);
     }
 
     /// Logs the job that performs the removal. The leader logs the count when the job ends.
-    pub fn tell_job(&self, job: u64) {
-        self.write("", None, Some(job));
+    pub(crate) fn job_started(&self, job: JobId) {
+        self.write("", None, Some(job.0));
     }
 
     /// Logs a seek with the group's old position, so that an operator can move it back.
-    pub fn tell_seek(&self, sought: &Sought) {
-        let client = self.client.as_deref();
+    pub(crate) fn group_moved(&self, from: Offset, to: Offset, replayed: u64, skipped: u64) {
+        let (client, program) = self.source.client().unzip();
         tracing::info!(
-            namespace = self.namespace,
-            name = self.name,
-            group = self.group,
-            from = sought.previous.0,
-            to = sought.offset.0,
-            replayed = sought.replayed,
-            skipped = sought.skipped,
-            client = client.map(|client| tracing::field::display(client.address)),
-            program = client.map(Client::program),
+            namespace = self.on.namespace,
+            name = self.on.name,
+            group = self.on.group,
+            from = from.0,
+            to = to.0,
+            replayed,
+            skipped,
+            client = client.map(tracing::field::display),
+            program,
             "a client {}",
             self.did
         );
     }
 
     fn write(&self, perhaps: &str, messages: Option<u64>, job: Option<u64>) {
-        let client = self.client.as_deref();
-        let address: Option<SocketAddr> = client.map(|client| client.address);
+        let (client, program) = self.source.client().unzip();
         tracing::info!(
-            namespace = self.namespace,
-            name = self.name,
-            group = self.group,
+            namespace = self.on.namespace,
+            name = Some(self.on.name).filter(|name| !name.is_empty()),
+            group = Some(self.on.group).filter(|group| !group.is_empty()),
             messages,
             job,
-            client = address.map(tracing::field::display),
-            program = client.map(Client::program),
+            client = client.map(tracing::field::display),
+            program,
             "a client {perhaps}{}",
             self.did
         );
     }
 }
 
-impl Drop for Removal {
+impl Drop for RemovalLog<'_> {
     fn drop(&mut self) {
         if self.is_unknown {
             self.write("may have ", None, None);
@@ -137,7 +120,12 @@ mod tests {
     use super::*;
 
     fn is_unknown_after(work: impl Future<Output = Result<(), Problem>>) -> bool {
-        let mut removal = Removal::by(None, "purged a queue");
+        let mut removal = RemovalLog {
+            source: &Source::admin_socket(),
+            did: "purged a queue",
+            on: On::default(),
+            is_unknown: false,
+        };
         // Polled once and dropped, as when its client goes away.
         drop(removal.outcome(work).now_or_never());
         removal.is_unknown

@@ -1,11 +1,12 @@
-use ticketrail_broker::MessageFilter;
+//! A job as clients see it.
+
 use ticketrail_core::{JobId, JobRow, JobState, JobTask};
 use ticketrail_proto::{public, v1};
 
-use super::{queue_and_group, timestamp};
+use crate::contents::filter::MessageFilter;
+use crate::input::names::QueueName;
 
-/// A job as a client sees it.
-pub(crate) fn job(id: JobId, row: JobRow, progress: f64) -> v1::Job {
+pub(super) fn job(id: JobId, row: JobRow, progress: f64) -> v1::Job {
     let (kind, to, undone_job_id) = match &row.task {
         JobTask::Redrive { to } => (v1::JobKind::Redrive, to.as_ref(), 0),
         JobTask::Delete => (v1::JobKind::Delete, None, 0),
@@ -18,7 +19,7 @@ pub(crate) fn job(id: JobId, row: JobRow, progress: f64) -> v1::Job {
         JobState::Cancelled => v1::JobState::Cancelled,
     };
     let filter = MessageFilter::decode(&row.filter);
-    let (queue, group) = queue_and_group(&row.queue_name);
+    let (queue, group) = QueueName(row.queue_name).into_fields();
     v1::Job {
         id: id.0,
         kind: kind as i32,
@@ -31,8 +32,8 @@ pub(crate) fn job(id: JobId, row: JobRow, progress: f64) -> v1::Job {
         left: row.left,
         progress,
         waits_for_queue: row.waits_for.unwrap_or_default(),
-        created_at: Some(timestamp(row.created_at)),
-        ended_at: row.ended_at.map(timestamp),
+        created_at: Some(public::timestamp(row.created_at)),
+        ended_at: row.ended_at.map(public::timestamp),
         namespace: row.namespace,
         queue,
         group,

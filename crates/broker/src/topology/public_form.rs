@@ -1,77 +1,85 @@
+//! A topology and its changes in the messages of the public protos.
+
 use prost::Message as _;
-use ticketrail_broker::check::new_name;
-use ticketrail_broker::{
-    ChangeKind, DeclaredGroup, DeclaredTopology, Place, SettingChange, Subject, TopologyChange,
-    queue_settings,
-};
 use ticketrail_core::{Labels, QueueKind, QueueSettings};
 use ticketrail_proto::error::{Problem, Problems};
 use ticketrail_proto::{public, v1};
 
-use super::exchange::exchange_settings_to_proto;
-use super::{
-    Checked, binding, binding_to_proto, exchange_settings, labels, labels_to_proto, queue_and_group,
-};
-use crate::limits;
+use super::changes::{ChangeKind, Subject, TopologyChange};
+use crate::input::check::new_name;
+use crate::input::limits::TOPOLOGY_BYTES_MAX;
+use crate::input::names::QueueName;
+use crate::input::queue_settings;
+use crate::input::routing::binding;
+use crate::input::valid::Valid;
+use crate::streams::place::Place;
+use crate::topology::declared::{DeclaredGroup, DeclaredTopology};
 
-/// Converts a declared topology, and reports all errors in it. Field paths begin with `topology`.
-pub(crate) fn topology(wire: Option<v1::Topology>) -> Checked<DeclaredTopology> {
-    let wire = wire.ok_or_else(|| Problem::invalid_field("topology", "given"))?;
-    let (max, bytes) = (limits::TOPOLOGY_BYTES_MAX, wire.encoded_len());
-    if bytes > max {
-        let must = format!("up to {max} bytes, it has {bytes}");
-        return Err(Problem::invalid_field("topology", must));
-    }
-    let at = |list: &str, place: usize| format!("topology.{list}[{place}]");
-    let mut problems = Problems::default();
-    let mut declared = DeclaredTopology::default();
-    let mut labelled = |subject, labels: Labels| {
-        if !labels.is_empty() {
-            declared.labels.insert(subject, labels);
+impl Valid<DeclaredTopology> {
+    /// A declared topology.
+    ///
+    /// # Errors
+    /// All that is wrong with it. Field paths begin with `topology`.
+    pub fn topology(wire: Option<v1::Topology>) -> Result<Self, Problem> {
+        let wire = wire.ok_or_else(|| Problem::invalid_field("topology", "given"))?;
+        let (max, bytes) = (TOPOLOGY_BYTES_MAX, wire.encoded_len());
+        if bytes > max {
+            let must = format!("up to {max} bytes, it has {bytes}");
+            return Err(Problem::invalid_field("topology", must));
         }
-    };
-    let own = problems.checked(labels(&wire.labels, "topology.labels"));
-    labelled(Subject::Namespace, own.unwrap_or_default());
-    for (place, queue) in wire.queues.into_iter().enumerate() {
-        let checked = new_name(&queue.name, "name");
-        let checked = checked.and_then(|()| queue_settings::of_queue(queue.settings.as_ref()));
-        let checked = checked.and_then(|it| Ok((it, labels(&queue.labels, "labels")?)));
-        let checked = checked.map_err(|problem| problem.inside(&at("queues", place)));
-        if let Some((settings, labels)) = problems.checked(checked) {
-            labelled(Subject::Queue(queue.name.clone()), labels);
-            let groups = groups(
-                &queue.groups,
-                &settings,
-                &at("queues", place),
-                &mut problems,
-            );
-            if !groups.is_empty() {
-                declared.groups.insert(queue.name.clone(), groups);
+        let at = |list: &str, place: usize| format!("topology.{list}[{place}]");
+        let mut problems = Problems::default();
+        let mut declared = DeclaredTopology::default();
+        let mut labelled = |subject, Valid(labels): Valid<Labels>| {
+            if !labels.is_empty() {
+                declared.labels.insert(subject, labels);
             }
-            declared.queues.push((queue.name, settings));
+        };
+        let own = problems.checked(Valid::labels(&wire.labels, "topology.labels"));
+        labelled(Subject::Namespace, own.unwrap_or_else(Valid::no_labels));
+        for (place, queue) in wire.queues.into_iter().enumerate() {
+            let checked = new_name(&queue.name, "name");
+            let checked = checked.and_then(|()| queue_settings::of_queue(queue.settings.as_ref()));
+            let checked = checked.and_then(|it| Ok((it, Valid::labels(&queue.labels, "labels")?)));
+            let checked = checked.map_err(|problem| problem.inside(&at("queues", place)));
+            if let Some((settings, labels)) = problems.checked(checked) {
+                labelled(Subject::Queue(queue.name.clone()), labels);
+                let groups = groups(
+                    &queue.groups,
+                    &settings,
+                    &at("queues", place),
+                    &mut problems,
+                );
+                if !groups.is_empty() {
+                    declared.groups.insert(queue.name.clone(), groups);
+                }
+                declared.queues.push((queue.name, settings));
+            }
         }
-    }
-    for (place, exchange) in wire.exchanges.into_iter().enumerate() {
-        let checked = new_name(&exchange.name, "name");
-        let checked = checked.and_then(|()| exchange_settings(exchange.settings.as_ref()));
-        let checked = checked.and_then(|it| Ok((it, labels(&exchange.labels, "labels")?)));
-        let checked = checked.map_err(|problem| problem.inside(&at("exchanges", place)));
-        if let Some((settings, labels)) = problems.checked(checked) {
-            labelled(Subject::Exchange(exchange.name.clone()), labels);
-            declared.exchanges.push((exchange.name, settings));
+        for (place, exchange) in wire.exchanges.into_iter().enumerate() {
+            let checked = new_name(&exchange.name, "name");
+            let checked =
+                checked.and_then(|()| Valid::exchange_settings(exchange.settings.as_ref()));
+            let checked =
+                checked.and_then(|it| Ok((it, Valid::labels(&exchange.labels, "labels")?)));
+            let checked = checked.map_err(|problem| problem.inside(&at("exchanges", place)));
+            if let Some((settings, labels)) = problems.checked(checked) {
+                labelled(Subject::Exchange(exchange.name.clone()), labels);
+                declared.exchanges.push((exchange.name, settings.0));
+            }
         }
-    }
-    for (place, wire) in wire.bindings.into_iter().enumerate() {
-        let checked = labels(&wire.labels, "labels");
-        let checked = checked.and_then(|labels| Ok((binding(wire)?, labels)));
-        let checked = checked.map_err(|problem| problem.inside(&at("bindings", place)));
-        if let Some((binding, labels)) = problems.checked(checked) {
-            labelled(Subject::Binding(binding.clone()), labels);
-            declared.bindings.push(binding);
+        for (place, wire) in wire.bindings.into_iter().enumerate() {
+            let checked = Valid::labels(&wire.labels, "labels");
+            let checked = checked.and_then(|labels| Ok((binding(wire)?, labels)));
+            let checked = checked.map_err(|problem| problem.inside(&at("bindings", place)));
+            if let Some((binding, labels)) = problems.checked(checked) {
+                labelled(Subject::Binding(binding.clone()), labels);
+                declared.bindings.push(binding);
+            }
         }
+        problems.check()?;
+        Ok(Self(declared))
     }
-    problems.check()?;
-    Ok(declared)
 }
 
 /// The groups of the queue at this path, which has these settings.
@@ -93,7 +101,7 @@ fn groups(
     wire.iter().enumerate().filter_map(checked).collect()
 }
 
-fn group(wire: &v1::DeclaredGroup) -> Checked<DeclaredGroup> {
+fn group(wire: &v1::DeclaredGroup) -> Result<DeclaredGroup, Problem> {
     new_name(&wire.name, "name")?;
     Ok(DeclaredGroup {
         name: wire.name.clone(),
@@ -112,58 +120,59 @@ fn group_to_proto(group: &DeclaredGroup) -> v1::DeclaredGroup {
     }
 }
 
-/// All that a namespace has, as [`topology`] takes it.
-pub(crate) fn topology_to_proto(declared: &DeclaredTopology) -> Checked<v1::Topology> {
-    let max = limits::TOPOLOGY_BYTES_MAX;
-    // Check the size before copying the labels: they may be many times larger than an answer can be.
-    let bytes: usize = declared.labels.values().map(Labels::bytes).sum();
-    if bytes > max {
-        let what = format!("{bytes} bytes of labels, at most {max}");
-        return Err(Problem::topology_too_large(&what));
-    }
-    let labels = |subject: Subject| {
-        let labels = declared.labels.get(&subject);
-        labels
-            .map(|labels| labels_to_proto(labels, ""))
-            .unwrap_or_default()
-    };
-    let queues = declared.queues.iter();
-    let queues = queues.map(|(name, settings)| v1::DeclaredQueue {
-        name: name.clone(),
-        settings: chosen(settings, public::queue_settings(settings)),
-        groups: declared
-            .groups_of(name)
-            .iter()
-            .map(group_to_proto)
-            .collect(),
-        labels: labels(Subject::Queue(name.clone())),
-    });
-    let exchanges = declared.exchanges.iter();
-    let exchanges = exchanges.map(|(name, settings)| {
-        let alternate = settings.alternate_exchange.as_deref();
-        v1::DeclaredExchange {
-            name: name.clone(),
-            settings: Some(exchange_settings_to_proto(settings.kind, alternate)),
-            labels: labels(Subject::Exchange(name.clone())),
+impl DeclaredTopology {
+    /// The topology as [`Valid::topology`] takes it.
+    ///
+    /// # Errors
+    /// It is too large for an answer.
+    pub fn to_public(&self) -> Result<v1::Topology, Problem> {
+        let max = TOPOLOGY_BYTES_MAX;
+        // Check the size before copying the labels: they may be many times larger than an answer can be.
+        let bytes: usize = self.labels.values().map(Labels::bytes).sum();
+        if bytes > max {
+            let what = format!("{bytes} bytes of labels, at most {max}");
+            return Err(Problem::topology_too_large(&what));
         }
-    });
-    let bindings = declared.bindings.iter().map(|binding| v1::Binding {
-        labels: labels(Subject::Binding(binding.clone())),
-        ..binding_to_proto(binding)
-    });
-    let wire = v1::Topology {
-        queues: queues.collect(),
-        exchanges: exchanges.collect(),
-        bindings: bindings.collect(),
-        labels: labels(Subject::Namespace),
-    };
-    let bytes = wire.encoded_len();
-    if bytes > max {
-        let what =
-            format!("{bytes} bytes of queues, groups, exchanges and bindings, at most {max}");
-        return Err(Problem::topology_too_large(&what));
+        let labels = |subject: Subject| {
+            let labels = self.labels.get(&subject);
+            labels
+                .map(|labels| public::labels(labels, ""))
+                .unwrap_or_default()
+        };
+        let queues = self.queues.iter();
+        let queues = queues.map(|(name, settings)| v1::DeclaredQueue {
+            name: name.clone(),
+            settings: chosen(settings, public::queue_settings(settings)),
+            groups: self.groups_of(name).iter().map(group_to_proto).collect(),
+            labels: labels(Subject::Queue(name.clone())),
+        });
+        let exchanges = self.exchanges.iter();
+        let exchanges = exchanges.map(|(name, settings)| {
+            let alternate = settings.alternate_exchange.as_deref();
+            v1::DeclaredExchange {
+                name: name.clone(),
+                settings: Some(public::exchange_settings(settings.kind, alternate)),
+                labels: labels(Subject::Exchange(name.clone())),
+            }
+        });
+        let bindings = self.bindings.iter().map(|binding| v1::Binding {
+            labels: labels(Subject::Binding(binding.clone())),
+            ..public::binding(binding)
+        });
+        let wire = v1::Topology {
+            queues: queues.collect(),
+            exchanges: exchanges.collect(),
+            bindings: bindings.collect(),
+            labels: labels(Subject::Namespace),
+        };
+        let bytes = wire.encoded_len();
+        if bytes > max {
+            let what =
+                format!("{bytes} bytes of queues, groups, exchanges and bindings, at most {max}");
+            return Err(Problem::topology_too_large(&what));
+        }
+        Ok(wire)
     }
-    Ok(wire)
 }
 
 /// Settings but for those that are left open or have their default; absent where that leaves none.
@@ -208,36 +217,27 @@ pub(crate) fn topology_change(change: TopologyChange) -> v1::TopologyChange {
         Subject::Namespace => v1::topology_change::Subject::NamespaceItself(true),
         Subject::Queue(name) => {
             let queue;
-            (queue, group) = queue_and_group(&name);
+            (queue, group) = QueueName(name).into_fields();
             v1::topology_change::Subject::Queue(queue)
         }
         Subject::Exchange(name) => v1::topology_change::Subject::Exchange(name),
         Subject::Binding(binding) => {
-            v1::topology_change::Subject::Binding(binding_to_proto(&binding))
+            v1::topology_change::Subject::Binding(public::binding(&binding))
         }
     };
     v1::TopologyChange {
         kind: kind as i32,
         subject: Some(subject),
-        settings: setting_changes(change.settings),
+        settings: change.settings,
         messages: change.messages,
         group,
     }
 }
 
-pub(crate) fn setting_changes(changes: Vec<SettingChange>) -> Vec<v1::SettingChange> {
-    let changes = changes.into_iter().map(|setting| v1::SettingChange {
-        name: setting.name,
-        before: setting.before,
-        after: setting.after,
-    });
-    changes.collect()
-}
-
 #[cfg(test)]
 mod tests {
-    use ticketrail_broker::SettingChange;
     use ticketrail_core::{OnReject, Overflow, RetryBackoff};
+    use ticketrail_proto::v1::SettingChange;
 
     use super::*;
 
@@ -268,11 +268,11 @@ mod tests {
             ],
             ..DeclaredTopology::default()
         };
-        let wire = topology_to_proto(&declared).unwrap();
+        let wire = declared.to_public().unwrap();
         assert_eq!(wire.queues[1], queue("plain", None));
         let shown = wire.queues[0].settings.clone().unwrap();
         assert_eq!((shown.kind, shown.max_deliveries), (0, None));
-        assert_eq!(topology(Some(wire)), Ok(declared));
+        assert_eq!(Valid::topology(Some(wire)), Ok(Valid(declared)));
     }
 
     #[test]
@@ -338,7 +338,7 @@ mod tests {
             (Some(binding), "topology.bindings[0].exchange"),
             (None, "topology"),
         ] {
-            let problem = topology(wire).unwrap_err();
+            let problem = Valid::topology(wire).unwrap_err();
             let named = format!("`{field}`");
             assert!(problem.message().starts_with(&named), "{field}: {problem}");
         }

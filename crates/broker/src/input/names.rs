@@ -1,0 +1,239 @@
+//! Names as types. A request names its subject with a [`Namespace`], a [`Name`], a [`GroupRef`] or a [`QueueRef`], whose constructors check
+//! it. An answer has a [`QueueName`].
+//!
+//! The state machine knows a consumer group by a joined name ([`join_group`]). These types keep that name inside the broker.
+
+use std::borrow::Cow;
+use std::fmt;
+
+use ticketrail_core::{QueueView, join_group, split_group};
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::receipt::queue_tag;
+
+use crate::input::check;
+use crate::input::namespace::namespace_or_default;
+
+/// A valid name of a namespace.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Namespace<'a>(pub(crate) &'a str);
+
+impl<'a> Namespace<'a> {
+    /// The field `namespace`. Empty means the default namespace.
+    ///
+    /// # Errors
+    /// The name is invalid.
+    pub fn new(text: &'a str) -> Result<Self, Problem> {
+        Self::required(namespace_or_default(text), "namespace")
+    }
+
+    /// A namespace that `field` must name.
+    ///
+    /// # Errors
+    /// The name is empty or invalid.
+    pub fn required(text: &'a str, field: &str) -> Result<Self, Problem> {
+        check::name(text, field).map(|()| Self(text))
+    }
+
+    /// The field `name` of a namespace that is to be created.
+    ///
+    /// # Errors
+    /// The name is invalid or reserved.
+    pub fn to_create(text: &'a str) -> Result<Self, Problem> {
+        check::new_name(text, "name").map(|()| Self(text))
+    }
+}
+
+/// A valid name of a queue, a stream or an exchange, with its namespace.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Name<'a> {
+    namespace: &'a str,
+    name: &'a str,
+}
+
+impl<'a> Name<'a> {
+    /// The fields `namespace` and `field`.
+    ///
+    /// # Errors
+    /// A name is invalid.
+    pub fn new(namespace: &'a str, name: &'a str, field: &str) -> Result<Self, Problem> {
+        let Namespace(namespace) = Namespace::new(namespace)?;
+        check::name(name, field).map(|()| Self { namespace, name })
+    }
+
+    /// The fields `namespace` and `name` of something that is to be created.
+    ///
+    /// # Errors
+    /// A name is invalid or reserved.
+    pub fn to_create(namespace: &'a str, name: &'a str) -> Result<Self, Problem> {
+        let Namespace(namespace) = Namespace::new(namespace)?;
+        check::new_name(name, "name").map(|()| Self { namespace, name })
+    }
+
+    pub(crate) fn parts(self) -> (&'a str, &'a str) {
+        (self.namespace, self.name)
+    }
+}
+
+/// The valid names of a consumer group, its stream and its namespace.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct GroupRef<'a>(pub(crate) QueueRef<'a>);
+
+impl<'a> GroupRef<'a> {
+    /// The fields `namespace`, `stream` and `name`.
+    ///
+    /// # Errors
+    /// A name is invalid.
+    pub fn new(namespace: &'a str, stream: &'a str, group: &'a str) -> Result<Self, Problem> {
+        let queue = Name::new(namespace, stream, "stream")?;
+        check::name(group, "name").map(|()| Self(QueueRef { queue, group }))
+    }
+
+    /// The same fields, for a group that is to be created.
+    ///
+    /// # Errors
+    /// A name is invalid or reserved.
+    pub fn to_create(namespace: &'a str, stream: &'a str, group: &'a str) -> Result<Self, Problem> {
+        let valid = Self::new(namespace, stream, group)?;
+        check::new_name(group, "name").map(|()| valid)
+    }
+
+    pub(crate) fn parts(self) -> (&'a str, &'a str, &'a str) {
+        (self.0.namespace(), self.0.queue(), self.0.group)
+    }
+}
+
+/// The valid names of a queue or of a consumer group, for the calls that work on both.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct QueueRef<'a> {
+    queue: Name<'a>,
+    group: &'a str,
+}
+
+impl<'a> QueueRef<'a> {
+    /// The fields `namespace`, `queue` and `group`. An empty `group` means the queue itself.
+    ///
+    /// # Errors
+    /// A name is invalid.
+    pub fn new(namespace: &'a str, queue: &'a str, group: &'a str) -> Result<Self, Problem> {
+        let queue = Name::new(namespace, queue, "queue")?;
+        if !group.is_empty() {
+            check::name(group, "group")?;
+        }
+        Ok(Self { queue, group })
+    }
+
+    /// The namespace; never empty.
+    #[must_use]
+    pub fn namespace(self) -> &'a str {
+        self.queue.namespace
+    }
+
+    /// The queue, or the group's stream.
+    #[must_use]
+    pub fn queue(self) -> &'a str {
+        self.queue.name
+    }
+
+    /// The group, if it is one.
+    #[must_use]
+    pub fn group(self) -> Option<&'a str> {
+        Some(self.group).filter(|group| !group.is_empty())
+    }
+
+    /// A hash of the names, which ties a page token to them.
+    #[must_use]
+    pub fn tag(self) -> u32 {
+        queue_tag(self.namespace(), &self.joined())
+    }
+
+    /// The error for a queue or group that was deleted during a call.
+    #[must_use]
+    pub fn not_found(self) -> Problem {
+        Problem::queue_not_found(self.namespace(), &*self.joined())
+    }
+
+    pub(crate) fn joined(self) -> Cow<'a, str> {
+        match self.group() {
+            Some(group) => join_group(self.queue(), group).into(),
+            None => self.queue().into(),
+        }
+    }
+}
+
+impl<'a> From<Name<'a>> for QueueRef<'a> {
+    fn from(queue: Name<'a>) -> Self {
+        Self { queue, group: "" }
+    }
+}
+
+impl<'a> From<GroupRef<'a>> for QueueRef<'a> {
+    fn from(group: GroupRef<'a>) -> Self {
+        group.0
+    }
+}
+
+/// The name of a queue or of a consumer group in an answer. Names sort by queue, then by group.
+#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct QueueName(pub(crate) String);
+
+impl QueueName {
+    /// The name of a queue or group in the state.
+    #[must_use]
+    pub fn of(view: &QueueView<'_>) -> Self {
+        Self(view.name.to_owned())
+    }
+
+    /// The queue, or the group's stream.
+    #[must_use]
+    pub fn queue(&self) -> &str {
+        split_group(&self.0).0
+    }
+
+    /// The group, if it is one.
+    #[must_use]
+    pub fn group(&self) -> Option<&str> {
+        split_group(&self.0).1
+    }
+
+    /// The queue and the group as fields of an answer. The group is empty for a queue.
+    #[must_use]
+    pub fn into_fields(mut self) -> (String, String) {
+        let group = self.group().unwrap_or_default().to_owned();
+        self.0.truncate(self.queue().len());
+        (self.0, group)
+    }
+}
+
+impl fmt::Display for QueueName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.group() {
+            Some(group) => write!(f, "group {group} of {}", self.queue()),
+            None => write!(f, "queue {}", self.queue()),
+        }
+    }
+}
+
+impl fmt::Debug for QueueName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_joined_name_is_neither_accepted_nor_shown() {
+        let joined = join_group("events", "billing");
+        assert!(QueueRef::new("", &joined, "").is_err());
+        assert_eq!(
+            QueueRef::new("", "events", "billing").unwrap().joined(),
+            joined
+        );
+        let name = QueueName(joined);
+        assert_eq!(name.to_string(), "group billing of events");
+        assert_eq!(format!("{name:?}"), name.to_string());
+        assert_eq!(name.into_fields(), ("events".into(), "billing".into()));
+    }
+}

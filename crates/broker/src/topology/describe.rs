@@ -1,0 +1,186 @@
+//! Namespaces, queues, groups and exchanges as clients see them.
+//!
+//! Ages count up to `now`, the time of day: replicated time stands still while nothing is written.
+
+use std::collections::BTreeMap;
+
+use ticketrail_core::row::LabelsOf;
+use ticketrail_core::view::ExchangeView;
+use ticketrail_core::{Position, QueueView, Right, State, WallTime};
+use ticketrail_proto::settings::duration;
+use ticketrail_proto::{public, v1};
+
+use super::pages::Found;
+use crate::input::names::QueueName;
+use crate::log::sight::Sight;
+
+/// A user with any right in a namespace sees its quota and usage, which decide whether their next queue or message fits.
+pub(super) fn namespace(state: &State, name: &str) -> Found<v1::Namespace> {
+    let (quota, used) = state.quota(name).unzip();
+    let namespace = v1::Namespace {
+        name: name.to_owned(),
+        created_at: state.namespace_created_at(name).map(public::timestamp),
+        labels: BTreeMap::new(),
+        quota: quota.map(|quota| v1::Quota {
+            max_queues: quota.max_queues,
+            max_bytes: quota.max_bytes,
+            max_routes: quota.max_routes,
+        }),
+        quota_use: used.map(|used| v1::QuotaUse {
+            queues: used.queues,
+            bytes: used.bytes,
+            routes: used.routes,
+        }),
+    };
+    let labels = state.labels(&LabelsOf::Namespace(name.to_owned()));
+    Found(namespace, labels)
+}
+
+pub(super) fn queue(state: &State, view: QueueView<'_>) -> Found<v1::Queue> {
+    let queue = v1::Queue {
+        namespace: view.namespace.to_owned(),
+        name: view.name.to_owned(),
+        settings: Some(public::queue_settings(view.settings)),
+        incarnation: view.id.0,
+        etag: public::etag(view.revision),
+        created_at: view.created_at.map(public::timestamp),
+        paused: view.settings.paused,
+        dead_letter_blocked: view.parked > 0,
+        exclusive: view.exclusive,
+        stats: None,
+        active_consumer: None,
+        first_failing: None,
+        labels: BTreeMap::new(),
+        stream: view.stream.map(|stream| v1::StreamState {
+            first_offset: stream.first_offset.0,
+            end_offset: stream.end_offset.0,
+            first_time: stream.first_time.map(public::timestamp),
+            last_time: stream.last_time.map(public::timestamp),
+            bytes: stream.bytes,
+            groups: u32::try_from(stream.groups).unwrap_or(u32::MAX),
+        }),
+    };
+    Found(queue, state.labels(&LabelsOf::Queue(view.id)))
+}
+
+/// A queue with its active consumer and its first failing message.
+pub(super) fn queue_in_detail(
+    state: &State,
+    sight: &Sight,
+    view: QueueView<'_>,
+) -> Found<v1::Queue> {
+    let mut found = queue(state, view);
+    found.0.active_consumer = active_consumer(state, view);
+    found.0.first_failing = first_failing(sight, view);
+    found
+}
+
+pub(super) fn group(state: &State, sight: &Sight, view: QueueView<'_>, now: WallTime) -> v1::Group {
+    let group = view.group.expect("only groups have joined names");
+    let (stream, name) = QueueName::of(&view).into_fields();
+    let age_ms = |came: WallTime| now.0.saturating_sub(came.0);
+    v1::Group {
+        namespace: view.namespace.to_owned(),
+        stream,
+        name,
+        settings: Some(public::group_settings(view.settings)),
+        incarnation: view.id.0,
+        etag: public::etag(view.revision),
+        created_at: view.created_at.map(public::timestamp),
+        paused: view.settings.paused,
+        next_offset: group.next_offset.0,
+        oldest_pending_offset: group.oldest_pending_offset.0,
+        lag: group.lag,
+        lag_time: Some(duration(group.oldest_pending_time.map_or(0, age_ms))),
+        stats: Some(stats(state, view, now)),
+        active_consumer: active_consumer(state, view),
+        first_failing: first_failing(sight, view),
+    }
+}
+
+/// The counts of a queue.
+pub(super) fn stats(state: &State, view: QueueView<'_>, now: WallTime) -> v1::QueueStats {
+    let counters = view.counters;
+    let position = Position {
+        index: state.applied_index(),
+        place: 0,
+    };
+    let age = |published: WallTime| duration(now.0.saturating_sub(published.0));
+    v1::QueueStats {
+        position: Some(public::commit_position(position)),
+        ready: view.ready,
+        delayed: view.delayed,
+        in_flight: view.in_flight,
+        parked: view.parked,
+        published: counters.published,
+        dead_lettered_in: counters.dead_lettered_in,
+        redriven_in: counters.redriven_in,
+        acknowledged: counters.acknowledged,
+        dead_lettered_out: counters.dead_lettered_out,
+        expired: counters.expired,
+        dropped: counters.dropped,
+        purged: counters.purged,
+        moved: counters.moved,
+        granted: counters.granted,
+        redelivered: counters.redelivered,
+        bytes: view.bytes,
+        consumers: u32::try_from(view.consumers).unwrap_or(u32::MAX),
+        oldest_ready_age: view.oldest_ready.map(age),
+        paused: view.settings.paused,
+        failing: view.failing,
+        kept: view.stream.map_or(0, |stream| stream.kept()),
+        cut: counters.cut,
+        replayed: counters.replayed,
+        skipped: counters.skipped,
+        waiting_for_key: view.waiting_for_key,
+        keys: view.keys,
+        held_keys: view.held_keys,
+        deduplication_ids: view.deduplication_ids,
+        deduplicated: counters.deduplicated,
+    }
+}
+
+pub(super) fn exchange(
+    state: &State,
+    namespace: &str,
+    view: ExchangeView<'_>,
+) -> Found<v1::Exchange> {
+    let labels = state.labels(&LabelsOf::Exchange(view.id));
+    let exchange = v1::Exchange {
+        namespace: namespace.to_owned(),
+        name: view.name.to_owned(),
+        settings: Some(public::exchange_settings(
+            view.kind,
+            view.alternate_exchange,
+        )),
+        bindings: view.bindings,
+        unroutable: view.unroutable,
+        created_at: view.created_at.map(public::timestamp),
+        labels: BTreeMap::new(),
+    };
+    Found(exchange, labels)
+}
+
+fn active_consumer(state: &State, view: QueueView<'_>) -> Option<v1::ActiveConsumer> {
+    let active = state.session(view.active?)?;
+    let client = active.client.map(|address| address.to_string());
+    Some(v1::ActiveConsumer {
+        session_id: public::id(active.session.0),
+        client: client.unwrap_or_default(),
+        node_id: active.owner.node.0,
+    })
+}
+
+/// The reason of a failure may quote the message, so it needs `peek`.
+fn first_failing(sight: &Sight, view: QueueView<'_>) -> Option<v1::FailingMessage> {
+    let first = view.first_failing?;
+    let mut failures = public::failures(first.failures());
+    if !sight.may(Right::Peek, view.namespace, view.name) {
+        failures.reason.clear();
+    }
+    Some(v1::FailingMessage {
+        message_id: first.message_id.0,
+        offset: first.offset.0,
+        failures: Some(failures),
+    })
+}

@@ -1,0 +1,135 @@
+//! Checks the requests about users, and fills in their defaults. The calls check names and sizes, after the right.
+
+use ticketrail_core::command::UpdateUser;
+use ticketrail_core::limits::SECRET_MS_MAX;
+use ticketrail_core::{Permission, Right};
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1::new_secret::Kind;
+use ticketrail_proto::{public, v1};
+
+use crate::input::check;
+use crate::input::namespace::namespace_or_default;
+use crate::input::valid::Valid;
+use crate::users::changes::NewUser;
+use crate::users::secrets::{SecretRequest, WantedSecret};
+
+impl Valid<NewUser> {
+    /// A user to create.
+    ///
+    /// # Errors
+    /// A permission or the secret is invalid.
+    pub fn new_user(request: v1::CreateUserRequest) -> Result<Self, Problem> {
+        Ok(Self(NewUser {
+            name: request.name,
+            description: request.description,
+            permissions: permissions(request.permissions, "permissions")?,
+            secret: request
+                .secret
+                .map(Valid::secret)
+                .transpose()?
+                .map(|valid| valid.0),
+            max_connections: request.max_connections,
+        }))
+    }
+}
+
+impl Valid<UpdateUser> {
+    /// A change of a user.
+    ///
+    /// # Errors
+    /// A permission is invalid.
+    pub fn user_update(request: v1::UpdateUserRequest) -> Result<Self, Problem> {
+        Ok(Self(UpdateUser {
+            name: request.name,
+            description: request.description,
+            disabled: request.disabled,
+            max_connections: request.max_connections,
+            replace_permissions: request.replace_permissions,
+            disallow: permissions(request.disallow, "disallow")?,
+            allow: permissions(request.allow, "allow")?,
+        }))
+    }
+}
+
+impl Valid<Permission> {
+    /// The permission in `field`, with defaults for omitted parts.
+    ///
+    /// # Errors
+    /// The right is unknown, or the patterns do not fit it.
+    pub fn permission(given: v1::Permission, field: &str) -> Result<Self, Problem> {
+        let wrong =
+            |part: &str, must: &str| Problem::invalid_field(format!("{field}.{part}"), must);
+        let is_it = |right: &Right| i32::from(public::right(*right)) == given.right;
+        let Some(right) = Right::ALL.into_iter().find(is_it) else {
+            let words = Right::ALL.map(Right::word).join(", ");
+            return Err(wrong("right", &format!("one of {words}")));
+        };
+        if right.is_cluster_wide() {
+            let parts = [
+                ("namespace", &given.namespace),
+                ("name", &given.name),
+                ("group", &given.group),
+            ];
+            return match parts
+                .iter()
+                .find(|(_, text)| !["", "*"].contains(&text.as_str()))
+            {
+                Some((part, _)) => {
+                    let must = format!("left out: `{}` holds for the whole cluster", right.word());
+                    Err(wrong(part, &must))
+                }
+                None => Ok(Self(Permission::everywhere(right))),
+            };
+        }
+        if given.name.is_empty() {
+            let must = "given: a name, the beginning of names followed by `*`, or `*` for all";
+            return Err(wrong("name", must));
+        }
+        Ok(Self(Permission {
+            right,
+            namespace: namespace_or_default(&given.namespace).to_owned(),
+            name: given.name,
+            group: given.group,
+        }))
+    }
+}
+
+impl Valid<SecretRequest> {
+    /// A secret that a client asks for.
+    ///
+    /// # Errors
+    /// Its kind is missing, or its lifetime is out of bounds.
+    pub fn secret(given: v1::NewSecret) -> Result<Self, Problem> {
+        let valid_for = given.valid_for.as_ref();
+        let valid_for_ms = check::millis(valid_for, 1..=SECRET_MS_MAX, "secret.valid_for")?;
+        let kind = match given.kind {
+            Some(Kind::Token(true)) => WantedSecret::Token,
+            Some(Kind::Password(password)) => WantedSecret::Password(password),
+            Some(Kind::CertificateName(name)) => WantedSecret::Certificate(name),
+            Some(Kind::Token(false)) | None => {
+                let must = "given, with `token` set to true, a `password` or a `certificate_name`";
+                return Err(Problem::invalid_field("secret", must));
+            }
+        };
+        Ok(Self(SecretRequest { kind, valid_for_ms }))
+    }
+}
+
+/// The valid time until a secret ends. The default is at once.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SecretDelay(pub(super) u64);
+
+impl SecretDelay {
+    /// The delay in `field`, if it has one.
+    ///
+    /// # Errors
+    /// The delay is out of bounds.
+    pub fn new(span: Option<&prost_types::Duration>, field: &str) -> Result<Option<Self>, Problem> {
+        Ok(check::millis(span, 0..=SECRET_MS_MAX, field)?.map(Self))
+    }
+}
+
+fn permissions(given: Vec<v1::Permission>, field: &str) -> Result<Vec<Permission>, Problem> {
+    let one = |(place, given)| Ok(Valid::permission(given, &format!("{field}[{place}]"))?.0);
+    given.into_iter().enumerate().map(one).collect()
+}
