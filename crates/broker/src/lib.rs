@@ -1,6 +1,6 @@
 //! What a client asks of us, on any protocol: checks, admission, batching, waiting and waking, sessions, and the clocks.
 //!
-//! Called by `server`, one call or stream per client request. Never speaks a protocol, never
+//! Called by the protocols through [`OnBehalf`], one call or stream per client request. Never speaks a protocol, never
 //! touches a disk, never decides what a command does (that is `core`).
 //!
 //! A folder uses only folders that stand before it in this table, and never calls a method that a later folder adds to a type.
@@ -30,13 +30,14 @@
 //!
 //! A protocol reads requests and writes answers; what lies between is here. It says what a call does
 //! ([`CallKind`]) and takes the share of its messages ([`CallBudgets`]). It states a request in the types of the public protos, which the
-//! broker checks; errors name their fields.
+//! broker checks; errors name their fields. Other calls take parts whose constructors check them: [`Name`], [`QueueRef`], [`Valid`].
 //!
 //! | to | a protocol calls |
 //! | --- | --- |
 //! | publish with confirms | [`OnBehalf::publisher`], then [`Publisher::send`] and [`Publisher::next`] |
 //! | consume | [`OnBehalf::consumer`], then [`Consumer::next`] and [`Consumer::settle`] |
 //! | do either in single calls | [`OnBehalf::publish`], [`OnBehalf::receive`], [`OnBehalf::settle`], [`OnBehalf::transact`] |
+//! | declare a queue | [`Name::to_create`] and [`Valid::queue_settings`], then [`OnBehalf::create_queue`] |
 //!
 //! Start reading at `log/mod.rs` and `hub/mod.rs`, then the calls: `publishing/publish.rs`, `consumer/mod.rs`.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
@@ -92,7 +93,7 @@ pub use contents::search::{MessageMatch, Offered, SearchAgenda, SearchScope, Sea
 pub use dead_letters::{DeadLetterGroup, DeadLetterSummary, FailureGroup, JobRequest, Replacing};
 pub use hub::recent_losses::{Loss, Losses};
 pub use input::batch::MessageLimits;
-pub use input::message::{NewMessage, check_headers, read_message};
+pub use input::message::{NewMessage, read_message};
 pub use input::names::{GroupRef, Name, Namespace, QueueName, QueueRef};
 pub use input::namespace::namespace_or_default;
 pub use input::search_text::{SearchText, TextMatch};
@@ -103,7 +104,6 @@ pub use input::{check, limits, queue_settings};
 pub use log::peers::PeerProcess;
 pub use log::proposer::ACKS_HELD_MAX;
 pub use log::route::{Forward, Link, LinkError, Urgency};
-pub use log::sight::Sight;
 pub use needed_version::needed_version;
 pub use overload::{
     Admission, AdmissionConfig, Blocked, Bound, Budget, BudgetSource, CallBudgets, CallKind, Level,

@@ -40,8 +40,7 @@ impl<'a> On<'a> {
     }
 
     /// A queue, or a consumer group by its joined name.
-    #[must_use]
-    pub fn queue(namespace: &'a str, name: &'a str) -> Self {
+    pub(crate) fn queue(namespace: &'a str, name: &'a str) -> Self {
         let (name, group) = split_group(name);
         Self::group(namespace, name, group.unwrap_or_default())
     }

@@ -7,6 +7,7 @@ use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_raft::Source;
 use tokio::time::{Instant, timeout_at};
 
+use super::Broker;
 use super::on_behalf::OnBehalf;
 use crate::access::On;
 use crate::runtime::half_way;
@@ -25,11 +26,12 @@ impl OnBehalf {
     pub async fn export(&self, deadline: Instant) -> Result<Source, Problem> {
         self.caller().require(Right::Backup, On::CLUSTER).await?;
         self.log().read_barrier(deadline).await?;
-        self.try_to_note(
-            self.caller().act_in_cluster("Backup", "", String::new()),
-            deadline,
-        )
-        .await;
+        self.broker()
+            .try_to_note(
+                self.caller().act_in_cluster("Backup", "", String::new()),
+                deadline,
+            )
+            .await;
         let export = timeout_at(deadline, self.replica().export()).await;
         let export = export.unwrap_or_else(|_| Err("it was not ready in time".to_owned()));
         export.map_err(|why| {
@@ -39,12 +41,15 @@ impl OnBehalf {
             Problem::new(Reason::Overloaded, message).retry_after(EXPORT_AGAIN_AFTER)
         })
     }
+}
 
+impl Broker {
     /// Writes an audit entry if that goes quickly, and returns whether it did. A backup or a membership change may be needed to
     /// rescue a cluster that cannot write, so these proceed without the entry. The act is then in the node's log.
     pub async fn try_to_note(&self, act: Act, deadline: Instant) -> bool {
         let until = half_way(deadline).min(Instant::now() + NOTE_WAIT_MAX);
-        let Err(problem) = self.note(act.clone(), until).await else {
+        let node = self.on_behalf_of(&self.own_caller());
+        let Err(problem) = node.note(act.clone(), until).await else {
             return true;
         };
         tracing::warn!(

@@ -9,7 +9,7 @@ use ticketrail_raft::Status;
 use tokio::time::Instant;
 
 use super::Broker;
-use super::on_behalf::OnBehalf;
+use crate::access::caller::Caller;
 use crate::cluster::health::{Health, Unwell};
 use crate::cluster::members::{MembersAnswer, MembersRequest, Standing};
 use crate::cluster::view::ClusterView;
@@ -117,28 +117,25 @@ impl Broker {
     pub fn accept_forward(&self, forward: Forward) -> Result<(), LinkError> {
         self.log().accept_forward(forward)
     }
-}
 
-impl OnBehalf {
-    /// Sets the cluster's TLS policy, and returns whether that changed it. The server has checked that all nodes can enforce it.
+    /// Sets the cluster's TLS policy, and returns whether that changed it. The gateway has checked that all nodes can enforce it.
     ///
     /// # Errors
     /// The caller is no administrator; `NOT_YET` while the cluster is being upgraded; no leader in time.
     pub async fn set_tls_policy(
         &self,
+        caller: &Caller,
         policy: TlsPolicy,
         deadline: Instant,
     ) -> Result<bool, Problem> {
-        self.caller().require_admin().await?;
+        caller.require_admin().await?;
         let detail = match policy {
             TlsPolicy::AllowPlain => "allow plain connections",
             TlsPolicy::RequireForClients => "require TLS for clients",
             TlsPolicy::Require => "require TLS for clients and nodes",
         };
-        let act = self
-            .caller()
-            .act_in_cluster("SetTlsPolicy", "", detail.to_owned());
-        let cluster = &self.broker().parts.cluster;
+        let act = caller.act_in_cluster("SetTlsPolicy", "", detail.to_owned());
+        let cluster = &self.parts.cluster;
         cluster.set_tls_policy(&act, policy, deadline).await
     }
 }

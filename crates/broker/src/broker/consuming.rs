@@ -38,7 +38,7 @@ impl OnBehalf {
         let caller = self.caller();
         let is_named_here = request.exclusive && request.queue.is_empty();
         if is_named_here {
-            request.queue = format!("{EXCLUSIVE_PREFIX}{:032x}", self.random());
+            request.queue = format!("{EXCLUSIVE_PREFIX}{:032x}", self.broker().random());
         }
         let (namespace, queue) = (request.namespace.clone(), request.queue.clone());
         let right = match is_named_here || request.session.is_some() {

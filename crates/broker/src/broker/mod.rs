@@ -1,4 +1,5 @@
-//! [`Broker`], the one handle that a protocol needs. It contains the parts of the folders before this one, and no part knows it.
+//! [`Broker`], the node's own handle, and [`OnBehalf`], the one that protocols get.
+//! The broker contains the parts of the folders before this one, and no part knows it.
 //!
 //! The calls here pass on to a part (`consuming`, `workers`, `cluster`, `figures`), or read and write the state (`state`). The folders after this one have no
 //! state of their own. They add their calls to [`Broker`], and build them from those in `state`.

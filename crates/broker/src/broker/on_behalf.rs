@@ -1,18 +1,22 @@
 //! [`OnBehalf`]: the broker, as one user may use it.
 
-use std::ops::Deref;
+use std::sync::Arc;
 
 use ticketrail_core::{Act, Command, Outcome};
 use ticketrail_proto::error::Problem;
+use ticketrail_raft::Replica;
 use tokio::time::Instant;
 
 use super::Broker;
 use super::state::{Written, done};
 use crate::access::caller::Caller;
+use crate::log::Log;
 use crate::log::route::Urgency;
 use crate::log::submit::{tell_act, unexpected};
+use crate::overload::Admission;
 
-/// The calls that a client causes. Each checks the caller's rights, so no protocol can make one without a user. Cheap to clone.
+/// The calls that a client causes. Each checks the caller's rights. It is all that a protocol gets, and it leads neither to the [`Broker`]
+/// nor to the state. Cheap to clone.
 #[derive(Clone)]
 pub struct OnBehalf {
     broker: Broker,
@@ -37,17 +41,26 @@ impl OnBehalf {
         &self.caller
     }
 
-    /// The broker itself.
+    /// This node's admission control.
     #[must_use]
-    pub fn broker(&self) -> &Broker {
+    pub fn admission(&self) -> &Arc<Admission> {
+        self.broker.admission()
+    }
+
+    pub(crate) fn broker(&self) -> &Broker {
         &self.broker
     }
 
+    pub(crate) fn log(&self) -> &Arc<Log> {
+        self.broker.log()
+    }
+
+    pub(crate) fn replica(&self) -> &Replica {
+        self.broker.replica()
+    }
+
     /// Puts an act that has no command into the audit log. While the cluster is being upgraded, only this node's log gets it.
-    ///
-    /// # Errors
-    /// No leader in time.
-    pub async fn note(&self, act: Act, deadline: Instant) -> Result<(), Problem> {
+    pub(crate) async fn note(&self, act: Act, deadline: Instant) -> Result<(), Problem> {
         if !self.log().keeps_acts() {
             tell_act(&act);
             return Ok(());
@@ -75,13 +88,5 @@ impl OnBehalf {
             position: Some(position),
             value,
         })
-    }
-}
-
-impl Deref for OnBehalf {
-    type Target = Broker;
-
-    fn deref(&self) -> &Broker {
-        &self.broker
     }
 }

@@ -56,7 +56,9 @@ impl OnBehalf {
                     .queue(namespace_or_default(namespace), queue)
                     .is_some()
             };
-            if !self.replica().with_state(is_known) && !self.read(deadline, is_known).await? {
+            if !self.replica().with_state(is_known)
+                && !self.broker().read(deadline, is_known).await?
+            {
                 return Err(self.not_found(namespace, queue));
             }
             batch

@@ -66,8 +66,7 @@ impl Broker {
 
 impl OnBehalf {
     /// What the caller may see now.
-    #[must_use]
-    pub fn sight(&self) -> Sight {
+    pub(crate) fn sight(&self) -> Sight {
         Sight::of(self.caller().row())
     }
 
@@ -80,10 +79,7 @@ impl OnBehalf {
 
     /// A linearizable read of a queue, or of a group by its joined name, on which the caller needs a right. To watch the exclusive
     /// queue of one of his own consumers he needs none: no permission can name it.
-    ///
-    /// # Errors
-    /// The caller lacks the right; no such namespace or queue; no leader in time.
-    pub async fn read_queue_as<T>(
+    pub(crate) async fn read_queue<T>(
         &self,
         right: Right,
         namespace: &str,
@@ -102,15 +98,12 @@ impl OnBehalf {
             self.require(right, namespace, queue).await?;
         }
         let look = |state: &State| state.queue(named, queue).map(|view| read(state, view));
-        let found = self.read(deadline, look).await?;
+        let found = self.broker().read(deadline, look).await?;
         found.ok_or_else(|| self.not_found(namespace, queue))
     }
 
     /// A linearizable read of a namespace in which the caller has any right. `read` filters by what the caller sees.
-    ///
-    /// # Errors
-    /// The caller has no right there; no such namespace; no leader in time.
-    pub async fn read_namespace<T>(
+    pub(crate) async fn read_namespace<T>(
         &self,
         namespace: &str,
         deadline: Instant,
@@ -127,10 +120,7 @@ impl OnBehalf {
     }
 
     /// A linearizable read that needs no right. `read` filters by what the caller sees.
-    ///
-    /// # Errors
-    /// No leader in time.
-    pub async fn read_seen<T>(
+    pub(crate) async fn read_seen<T>(
         &self,
         deadline: Instant,
         read: impl FnOnce(&State, &Sight) -> T,
@@ -142,14 +132,12 @@ impl OnBehalf {
 
     /// Why a command was refused, without the names that the caller may not watch. Where the namespace is known,
     /// [`Self::problem_in`] can name more.
-    #[must_use]
-    pub fn problem_for(&self, rejection: &Rejection) -> Problem {
+    pub(crate) fn problem_for(&self, rejection: &Rejection) -> Problem {
         self.log().problem_for(&self.sight(), rejection)
     }
 
     /// Why a command in this namespace was refused, without names that are hidden from the caller.
-    #[must_use]
-    pub fn problem_in(&self, namespace: &str, rejection: &Rejection) -> Problem {
+    pub(crate) fn problem_in(&self, namespace: &str, rejection: &Rejection) -> Problem {
         self.log().problem_in(&self.sight(), namespace, rejection)
     }
 
@@ -160,8 +148,7 @@ impl OnBehalf {
     }
 
     /// The error that names what is missing: the group, its stream, the queue, or the namespace. Check the caller's right first.
-    #[must_use]
-    pub fn not_found(&self, namespace: &str, queue: &str) -> Problem {
+    pub(crate) fn not_found(&self, namespace: &str, queue: &str) -> Problem {
         self.log().not_found_for(&self.sight(), namespace, queue)
     }
 

@@ -69,7 +69,7 @@ impl OnBehalf {
                     return Err(Problem::invalid_field(field, "empty with `all_namespaces`"));
                 }
             }
-            return self.read(deadline, |_| WorkerScope::All).await;
+            return self.broker().read(deadline, |_| WorkerScope::All).await;
         }
         if !queue.is_empty() {
             let scope = |_: &State, view: QueueView<'_>| match view.stream {
@@ -78,7 +78,7 @@ impl OnBehalf {
                 None => WorkerScope::Queue(view.id),
             };
             return self
-                .read_queue_as(Right::Watch, namespace, name, deadline, scope)
+                .read_queue(Right::Watch, namespace, name, deadline, scope)
                 .await;
         }
         let Namespace(namespace) = Namespace::new(namespace)?;

@@ -71,7 +71,11 @@ impl OnBehalf {
                 Some(split_group(state.queue_by_id(own.queue)?.name).0.to_owned())
             };
             let deadline = Instant::now() + limits::STREAM_COMMAND_WAIT_MAX;
-            let queue = self.read(deadline, find).await?.ok_or_else(no_session)?;
+            let queue = self
+                .broker()
+                .read(deadline, find)
+                .await?
+                .ok_or_else(no_session)?;
             if open.queue.is_empty() {
                 open.queue = queue;
             }
@@ -141,7 +145,7 @@ impl OnBehalf {
             let view = state.queue(&right.namespace, &right.queue);
             view.map(|_| state.session(session))
         };
-        let found = self.read(deadline, find).await?;
+        let found = self.broker().read(deadline, find).await?;
         let found = found.ok_or_else(|| self.not_found(&request.namespace, &request.queue))?;
         let own = found.filter(|found| found.user == self.caller().user());
         own.map(|own| own.key_prefetch).ok_or_else(no_session)

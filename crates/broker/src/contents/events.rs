@@ -159,7 +159,7 @@ impl OnBehalf {
             }
         });
         let events = events.collect();
-        let now = || WallTime(self.wall_now_ms());
+        let now = || WallTime(self.broker().wall_now_ms());
         Ok(MessageEvents {
             events,
             omitted,

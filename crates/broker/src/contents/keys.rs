@@ -96,7 +96,7 @@ impl OnBehalf {
         deadline: Instant,
     ) -> Result<ListedKeys, Problem> {
         let (namespace, queue) = (queue.namespace(), &*queue.joined());
-        let id = self.read_queue_as(Right::Peek, namespace, queue, deadline, |_, view| {
+        let id = self.read_queue(Right::Peek, namespace, queue, deadline, |_, view| {
             view.stream.is_none().then_some(view.id)
         });
         let id = id.await?;

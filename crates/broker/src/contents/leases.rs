@@ -37,7 +37,7 @@ impl OnBehalf {
         deadline: Instant,
     ) -> Result<LeaseHolders, Problem> {
         let (namespace, queue) = (queue.namespace(), &*queue.joined());
-        let id = self.read_queue_as(Right::Watch, namespace, queue, deadline, |_, view| view.id);
+        let id = self.read_queue(Right::Watch, namespace, queue, deadline, |_, view| view.id);
         let mut count = HolderCount::new(id.await?);
         while !self.replica().with_state(|state| count.go_on(state)) {
             tokio::time::sleep(BETWEEN_PARTS).await;
@@ -68,7 +68,7 @@ impl OnBehalf {
         }
         let (namespace, queue) = (queue.namespace(), &*queue.joined());
         // Leases that are granted meanwhile must not be ended.
-        let held = self.read_queue_as(Right::Pause, namespace, queue, deadline, |_, view| {
+        let held = self.read_queue(Right::Pause, namespace, queue, deadline, |_, view| {
             view.in_flight
         });
         let held = held.await?;

@@ -204,8 +204,7 @@ impl OnBehalf {
             if count == 0 {
                 break Some(from);
             }
-            let queue =
-                self.read_queue_as(Right::Peek, namespace, name, deadline, |_, view| view.id);
+            let queue = self.read_queue(Right::Peek, namespace, name, deadline, |_, view| view.id);
             let (queue, broker) = (queue.await?, self.broker());
             let part = broker.scan(queue, filter, from, count, deadline).await?;
             let is_empty = part.messages.is_empty();

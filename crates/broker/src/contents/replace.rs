@@ -35,13 +35,15 @@ impl OnBehalf {
         let (namespace, queue) = queue.parts();
         self.require(Right::Operate, namespace, queue).await?;
         self.check_replacement(&message, keep_times)?;
-        let id = self.read_queue_as(Right::Peek, namespace, queue, deadline, |_, view| view.id);
+        let id = self.read_queue(Right::Peek, namespace, queue, deadline, |_, view| view.id);
         let id = id.await?;
         let not_found = || self.problem_for(&Rejection::MessageNotFound);
         let look = |state: &State| state.peek(id, None, old.offset, 1).pop();
         let found = self.replica().with_state(look);
         let found = found.filter(|at| (at.offset, at.message_id) == (old.offset, old.message));
-        let found = self.peeked_message(id, found.ok_or_else(not_found)?, deadline);
+        let found = self
+            .broker()
+            .peeked_message(id, found.ok_or_else(not_found)?, deadline);
         let found = found.await?.ok_or_else(not_found)?;
         let message = NewMessage {
             exchange: String::new(),
@@ -70,7 +72,7 @@ impl OnBehalf {
         self.admission().check_publish()?;
         match keep_times {
             true => Ok(()),
-            false => self.check_deliver_at(message),
+            false => self.broker().check_deliver_at(message),
         }
     }
 

@@ -77,7 +77,7 @@ impl OnBehalf {
         };
         self.require_all(&wants).await?;
         self.check_replacement(&message, replacing.keep_times)?;
-        let id = self.read_queue_as(Right::Watch, namespace, queue, deadline, |_, view| view.id);
+        let id = self.read_queue(Right::Watch, namespace, queue, deadline, |_, view| view.id);
         let id = id.await?;
         let not_found = || self.problem_for(&Rejection::DeadLetterNotFound);
         let mut found = self.find_letters(id, replacing, deadline).await?;
@@ -90,7 +90,7 @@ impl OnBehalf {
             offset: found.offset,
             message: found.message_id,
         };
-        let letter = self.peeked_message(id, found, deadline).await?;
+        let letter = self.broker().peeked_message(id, found, deadline).await?;
         let letter = letter.ok_or_else(not_found)?;
         // A message that says nothing of where it goes is for the queue that gave the letter up last.
         if message.exchange.is_empty()
@@ -100,7 +100,7 @@ impl OnBehalf {
             let source = last.queue.as_str();
             // Unlike a redrive, this puts a body of the caller's choice there.
             if split_group(source).1.is_some() && source != queue {
-                self.read_queue_as(Right::Operate, namespace, source, deadline, |_, _| ())
+                self.read_queue(Right::Operate, namespace, source, deadline, |_, _| ())
                     .await?;
                 if self.log().state_version() < GROUP_REPAIRS {
                     return Err(Problem::being_upgraded(
@@ -138,7 +138,7 @@ impl OnBehalf {
             }
             let mut reader = Reader::new(
                 self.replica(),
-                self.browsed(),
+                self.broker().browsed(),
                 queue,
                 filter,
                 from,

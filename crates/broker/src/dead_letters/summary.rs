@@ -79,7 +79,7 @@ impl OnBehalf {
         deadline: Instant,
     ) -> Result<DeadLetterSummary, Problem> {
         let (namespace, queue) = (queue.namespace(), &*queue.joined());
-        let queue = self.read_queue_as(Right::Peek, namespace, queue, deadline, |_, view| view.id);
+        let queue = self.read_queue(Right::Peek, namespace, queue, deadline, |_, view| view.id);
         let queue = queue.await?;
         let (of, from) = from.unwrap_or((queue, Offset(0)));
         let mut summary = DeadLetterSummary::default();
@@ -93,7 +93,7 @@ impl OnBehalf {
         };
         let mut reader = Reader::new(
             self.replica(),
-            self.browsed(),
+            self.broker().browsed(),
             queue,
             letters,
             from,
@@ -187,12 +187,7 @@ mod tests {
             .values()
             .map(|group| {
                 let times = (group.first_time.0, group.last_time.0);
-                (
-                    group.source_queue.queue(),
-                    group.reason,
-                    group.count,
-                    times,
-                )
+                (group.source_queue.queue(), group.reason, group.count, times)
             })
             .collect();
         let expected = [

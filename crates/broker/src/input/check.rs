@@ -26,10 +26,7 @@ pub fn not_yet(is_set: bool, field: &str) -> Result<(), Problem> {
 
 /// Converts a duration, if it is given, to milliseconds within `bounds`. It is rounded, since programs calculate with
 /// fractions, but a positive duration is never rounded to 0.
-///
-/// # Errors
-/// The duration is invalid or out of bounds.
-pub fn millis(
+pub(crate) fn millis(
     span: Option<&prost_types::Duration>,
     bounds: RangeInclusive<u64>,
     field: &str,
@@ -132,10 +129,7 @@ pub fn wall_time((seconds, nanos): (i64, i32), field: &str) -> Result<WallTime, 
 }
 
 /// Refuses text that is too long.
-///
-/// # Errors
-/// It has more than `max` bytes.
-pub fn at_most(bytes: usize, max: usize, field: &str) -> Result<(), Problem> {
+pub(crate) fn at_most(bytes: usize, max: usize, field: &str) -> Result<(), Problem> {
     if bytes > max {
         return Err(Problem::invalid_field(
             field,
@@ -166,10 +160,7 @@ pub fn name(text: &str, field: &str) -> Result<(), Problem> {
 
 /// A name of something to be made: the core refuses the reserved prefix too, but does not know what
 /// the field is called here.
-///
-/// # Errors
-/// The name is invalid or reserved.
-pub fn new_name(text: &str, field: &str) -> Result<(), Problem> {
+pub(crate) fn new_name(text: &str, field: &str) -> Result<(), Problem> {
     name(text, field)?;
     if text.starts_with(core::RESERVED_PREFIX) {
         let must = format!(
@@ -182,10 +173,7 @@ pub fn new_name(text: &str, field: &str) -> Result<(), Problem> {
 }
 
 /// The namespace of a request; empty is the default one.
-///
-/// # Errors
-/// The name is invalid.
-pub fn namespace(text: &str) -> Result<(), Problem> {
+pub(crate) fn namespace(text: &str) -> Result<(), Problem> {
     if text.is_empty() {
         Ok(())
     } else {
@@ -194,10 +182,7 @@ pub fn namespace(text: &str) -> Result<(), Problem> {
 }
 
 /// Namespace and queue of a request.
-///
-/// # Errors
-/// One of the names is invalid.
-pub fn queue(in_namespace: &str, text: &str, field: &str) -> Result<(), Problem> {
+pub(crate) fn queue(in_namespace: &str, text: &str, field: &str) -> Result<(), Problem> {
     namespace(in_namespace)?;
     name(text, field)
 }

@@ -146,10 +146,7 @@ fn check(message: &v1::Message, body_bytes_max: usize) -> Result<(), Problem> {
 }
 
 /// Checks the headers of a message against their limits.
-///
-/// # Errors
-/// The first that is wrong, as `headers[3].key`; too many, or too much, as `headers`.
-pub fn check_headers(headers: &[v1::Header]) -> Result<(), Problem> {
+pub(crate) fn check_headers(headers: &[v1::Header]) -> Result<(), Problem> {
     if headers.len() > limits::HEADERS_MAX {
         let must = format!(
             "up to {} headers, it has {}",

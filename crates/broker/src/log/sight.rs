@@ -16,7 +16,7 @@ pub(crate) const NOT_SHOWN: &str = "(not shown)";
 ///
 /// A `name` is that of a queue or an exchange, or the joined name of a group.
 #[derive(Clone, Debug)]
-pub struct Sight(Arc<UserRow>);
+pub(crate) struct Sight(Arc<UserRow>);
 
 impl Sight {
     pub(crate) fn of(user: Arc<UserRow>) -> Self {
@@ -34,8 +34,7 @@ impl Sight {
     }
 
     /// Whether the user has a right on a name.
-    #[must_use]
-    pub fn may(&self, right: Right, namespace: &str, name: &str) -> bool {
+    pub(crate) fn may(&self, right: Right, namespace: &str, name: &str) -> bool {
         let (name, group) = split_group(name);
         let namespace = namespace_or_default(namespace);
         self.0
@@ -43,14 +42,12 @@ impl Sight {
     }
 
     /// Whether the user may know that a name exists.
-    #[must_use]
-    pub fn sees(&self, namespace: &str, name: &str) -> bool {
+    pub(crate) fn sees(&self, namespace: &str, name: &str) -> bool {
         self.may(Right::Watch, namespace, name)
     }
 
     /// Whether the user has any right in a namespace.
-    #[must_use]
-    pub fn sees_namespace(&self, namespace: &str) -> bool {
+    pub(crate) fn sees_namespace(&self, namespace: &str) -> bool {
         self.0
             .may_somewhere(Right::Watch, namespace_or_default(namespace))
     }
@@ -75,7 +72,7 @@ impl Sight {
     }
 
     /// Those of [`State::queues`] that the user sees. The others take no time, however many they are.
-    pub fn queues<'a>(
+    pub(crate) fn queues<'a>(
         &'a self,
         state: &'a State,
         namespace: &'a str,
@@ -100,7 +97,7 @@ impl Sight {
     }
 
     /// Those of [`State::exchanges`] that the user sees.
-    pub fn exchanges<'a>(
+    pub(crate) fn exchanges<'a>(
         &'a self,
         state: &'a State,
         namespace: &'a str,
@@ -112,7 +109,7 @@ impl Sight {
     }
 
     /// Those of [`State::groups`] that the user sees.
-    pub fn groups<'a>(
+    pub(crate) fn groups<'a>(
         &'a self,
         state: &'a State,
         namespace: &'a str,

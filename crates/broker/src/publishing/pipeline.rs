@@ -104,7 +104,7 @@ impl Pipeline {
     /// # Errors
     /// `NOT_YET`: the cluster is being upgraded. It is to be delivered at a time that is too far away.
     pub fn understood(&self, message: NewMessage) -> Result<NewMessage, Problem> {
-        self.broker.check_deliver_at(&message)?;
+        self.broker.broker().check_deliver_at(&message)?;
         self.log.check_message(&message).map(|()| message)
     }
 

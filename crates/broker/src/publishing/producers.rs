@@ -36,7 +36,7 @@ impl OnBehalf {
         let caller = self.caller();
         caller.require_somewhere(Right::Publish, &namespace).await?;
         let may_take_over = caller.may_everywhere(Right::Operate, &namespace);
-        let fresh_id = ProducerId(self.random());
+        let fresh_id = ProducerId(self.broker().random());
         let command = Command::OpenProducer(OpenProducer {
             namespace,
             name,
@@ -45,15 +45,16 @@ impl OnBehalf {
             user: caller.user(),
             may_take_over,
         });
-        self.write(command, deadline, |outcome| match *outcome {
-            Outcome::Producer {
-                id,
-                epoch,
-                last_sequence,
-            } => Some((Producer { id, epoch }, last_sequence)),
-            _ => None,
-        })
-        .await
+        self.broker()
+            .write(command, deadline, |outcome| match *outcome {
+                Outcome::Producer {
+                    id,
+                    epoch,
+                    last_sequence,
+                } => Some((Producer { id, epoch }, last_sequence)),
+                _ => None,
+            })
+            .await
     }
 
     /// Hands the named producers behind `after` to `take`: the caller's own, or all if he may watch everything in the namespace.
@@ -122,7 +123,7 @@ impl OnBehalf {
                 owner.map(|owner| owner.user),
             )
         };
-        let found = self.read(deadline, find).await?;
+        let found = self.broker().read(deadline, find).await?;
         match found {
             _ if !self.caller().may_somewhere(Right::Publish, namespace) => Ok(false),
             (_, Some(owner)) => Ok(owner == self.caller().user()),

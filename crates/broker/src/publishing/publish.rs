@@ -139,7 +139,7 @@ impl OnBehalf {
     ) -> Result<Published, Problem> {
         let (namespace, known_by, messages) = (batch.namespace, batch.known_by, batch.messages);
         targets::require_all(self.caller(), namespace, &messages).await?;
-        self.check_batch(&messages)?;
+        self.broker().check_batch(&messages)?;
         let atomic = Publishing {
             known_by: known_by.map(|known_by| (known_by, self.caller())),
             atomic: true,
@@ -156,7 +156,7 @@ impl OnBehalf {
                     // The wait counts from the refusal, which an election may have delayed: that is when batches overtake each other.
                     let until = Instant::now() + TURN_WAIT_MAX;
                     let until = *turn_by.get_or_insert(deadline.min(until));
-                    let turn = self.await_turn(producer, first);
+                    let turn = self.broker().await_turn(producer, first);
                     timeout_at(until, turn).await.is_ok()
                 }
                 _ => false,

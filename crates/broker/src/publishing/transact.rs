@@ -143,7 +143,7 @@ impl OnBehalf {
         targets::require_all(self.caller(), namespace, &transaction.messages).await?;
         // Settlements alone free space, so they go on while publishes are refused.
         if !transaction.messages.is_empty() {
-            self.check_batch(&transaction.messages)?;
+            self.broker().check_batch(&transaction.messages)?;
         }
         let request = request(self.caller().key(), namespace, &transaction);
         let publishing = Publishing {

@@ -151,7 +151,7 @@ impl OnBehalf {
         let (namespace, stream, group) = group.parts();
         let name = join_group(stream, group);
         let mut line = self.removal_log("moved a group", namespace, &name);
-        self.read_queue_as(Right::Operate, namespace, &name, deadline, |_, _| ())
+        self.read_queue(Right::Operate, namespace, &name, deadline, |_, _| ())
             .await?;
         let now = self.log().wall_now();
         let (id, to) = self.with_stream(namespace, stream, |stream| {

@@ -185,7 +185,7 @@ impl OnBehalf {
             tokio::select! {
                 biased;
                 () = sleep_until(until) => return Ok(page),
-                () = self.farewell_begun() => return Ok(page),
+                () = self.broker().farewell_begun() => return Ok(page),
                 () = rung => {}
             }
         }
@@ -235,7 +235,7 @@ impl OnBehalf {
         most: usize,
         until: Instant,
     ) -> Result<(usize, bool), Problem> {
-        let mut browser = self.browsed().browser(until);
+        let mut browser = self.broker().browsed().browser(until);
         let (mut bytes, mut turn_at) = (ANSWER_SPARE_BYTES, TURN_BYTES);
         let mut looked = Vec::new().into_iter();
         while page.messages.len() < most && !page.is_at_end() && browser.bytes() < READ_BYTES_MAX {

@@ -24,6 +24,7 @@ impl OnBehalf {
     ) -> Result<Written<(v1::Namespace, bool)>, Problem> {
         // The outcome of the command does not say this.
         let existed = self
+            .broker()
             .read(deadline, |state| state.has_namespace(namespace))
             .await?;
         let creation = Creation::Namespace(CreateNamespace {

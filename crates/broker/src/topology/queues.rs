@@ -110,7 +110,7 @@ impl OnBehalf {
         self.require_all(&Wants::to_manage(namespace, queue))
             .await?;
         loop {
-            let read = self.read_queue_as(Right::Watch, namespace, queue, deadline, |_, view| {
+            let read = self.read_queue(Right::Watch, namespace, queue, deadline, |_, view| {
                 (view.settings.clone(), view.revision)
             });
             let (settings, current) = read.await?;

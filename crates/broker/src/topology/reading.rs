@@ -177,7 +177,7 @@ impl OnBehalf {
         let (namespace, exchange) = name.parts();
         self.require(Right::Watch, namespace, exchange).await?;
         let find = |state: &State| state.find_exchange(namespace, exchange).map(drop);
-        let found = self.read(deadline, find).await?;
+        let found = self.broker().read(deadline, find).await?;
         found.map_err(|rejection| self.problem_in(namespace, &rejection))?;
         self.known_exchange(name)
     }
@@ -224,7 +224,7 @@ impl OnBehalf {
     ) -> Result<T, Problem> {
         let (namespace, name, sight) = (queue.namespace(), queue.joined(), self.sight());
         let show = |state: &State, view: QueueView<'_>| show(state, &sight, view);
-        self.read_queue_as(Right::Watch, namespace, &name, deadline, show)
+        self.read_queue(Right::Watch, namespace, &name, deadline, show)
             .await
     }
 

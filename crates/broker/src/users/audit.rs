@@ -55,7 +55,8 @@ impl OnBehalf {
         deadline: Instant,
     ) -> Result<AuditPage, Problem> {
         self.caller().require(Right::Audit, On::CLUSTER).await?;
-        self.read(deadline, |state| page(state, query, size.get()))
+        self.broker()
+            .read(deadline, |state| page(state, query, size.get()))
             .await
     }
 }

@@ -70,7 +70,7 @@ impl OnBehalf {
             permissions: new.permissions,
             secret,
             max_connections: new.max_connections,
-            key: self.random(),
+            key: self.broker().random(),
         });
         let change = self.change_user("CreateUser", &new.name, words, command, deadline);
         let mut written = change.await?;

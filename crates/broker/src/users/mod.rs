@@ -31,7 +31,7 @@ impl OnBehalf {
     /// The login is over.
     pub async fn who_am_i(&self) -> Result<Arc<UserRow>, Problem> {
         // If catching up fails, answer from what this node knows.
-        let _ = timeout(CATCH_UP_MAX, self.access().catch_up_briefly()).await;
+        let _ = timeout(CATCH_UP_MAX, self.broker().access().catch_up_briefly()).await;
         if !self.caller().is_anonymous() {
             self.caller().check_login()?;
         }
@@ -64,7 +64,7 @@ impl OnBehalf {
         deadline: Instant,
     ) -> Result<Vec<Arc<UserRow>>, Problem> {
         self.caller().require_admin().await?;
-        let read = self.read(deadline, |state| {
+        let read = self.broker().read(deadline, |state| {
             state.users(after).take(size.get() + 1).cloned().collect()
         });
         read.await
@@ -76,7 +76,11 @@ impl OnBehalf {
     /// The caller lacks the right `audit`.
     pub async fn login_activity(&self, user: &str) -> Result<LoginActivity, Problem> {
         self.caller().require(Right::Audit, On::CLUSTER).await?;
-        Ok(self.access().activity.report(user, self.log().wall_now()))
+        Ok(self
+            .broker()
+            .access()
+            .activity
+            .report(user, self.log().wall_now()))
     }
 
     async fn read_user(
@@ -86,7 +90,9 @@ impl OnBehalf {
         deadline: Instant,
     ) -> Result<Arc<UserRow>, Problem> {
         check_user_name(name, field)?;
-        let found = self.read(deadline, |state| state.user(name).cloned());
+        let found = self
+            .broker()
+            .read(deadline, |state| state.user(name).cloned());
         found.await?.ok_or_else(|| {
             let user = name.to_owned();
             self.problem_for(&Rejection::UserNotFound { user })

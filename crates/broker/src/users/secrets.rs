@@ -164,7 +164,7 @@ impl OnBehalf {
             }
             wanted if !self.caller().is_private() => return Err(needs_tls(wanted)),
             WantedSecret::Token => {
-                let (token, hash) = TokenHash::new_token(|| self.random());
+                let (token, hash) = TokenHash::new_token(|| self.broker().random());
                 return Ok(Made {
                     secret: hash.secret(valid_for_ms),
                     token: Some(token),
@@ -173,8 +173,8 @@ impl OnBehalf {
             WantedSecret::Password(password) => {
                 check_password(password)?;
                 let shared = of.and_then(|user| user.secrets.iter().find_map(salt_of));
-                let salt = shared.unwrap_or_else(|| self.random().to_le_bytes());
-                let hashers = &self.access().hashers;
+                let salt = shared.unwrap_or_else(|| self.broker().random().to_le_bytes());
+                let hashers = &self.broker().access().hashers;
                 // All who set their own password share the places of one host.
                 let host = (!self.caller().is_admin()).then_some(Ipv4Addr::UNSPECIFIED.into());
                 let verifier = hashers.verifier(password, salt, host, deadline).await?;
@@ -182,7 +182,7 @@ impl OnBehalf {
             }
         };
         let secret = NewSecret {
-            id: SecretId(self.random() as u64),
+            id: SecretId(self.broker().random() as u64),
             kind,
             verifier,
             valid_for_ms,

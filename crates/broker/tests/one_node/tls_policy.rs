@@ -31,8 +31,20 @@ async fn a_cluster_follows_its_own_rule_and_not_that_of_another() {
     .await;
     assert_eq!(broker.node.tls_rule(), None);
 
-    assert!(broker.set_tls_policy(policy, soon()).await.unwrap());
-    assert!(!broker.set_tls_policy(policy, soon()).await.unwrap());
+    assert!(
+        broker
+            .node
+            .set_tls_policy(broker.caller(), policy, soon())
+            .await
+            .unwrap()
+    );
+    assert!(
+        !broker
+            .node
+            .set_tls_policy(broker.caller(), policy, soon())
+            .await
+            .unwrap()
+    );
     let own = TlsRule {
         cluster_id: CLUSTER,
         policy,
@@ -46,7 +58,10 @@ async fn a_cluster_follows_its_own_rule_and_not_that_of_another() {
 #[tokio::test]
 async fn a_policy_waits_for_the_upgrade() {
     let node = Node::start_knowing(RELEASE_0_2_0).await;
-    let set = node.broker.set_tls_policy(TlsPolicy::Require, soon());
+    let set = node
+        .broker
+        .node
+        .set_tls_policy(node.broker.caller(), TlsPolicy::Require, soon());
     assert_eq!(set.await.unwrap_err().reason(), Reason::NotYet);
     assert_eq!(node.broker.node.tls_rule(), None);
     node.broker.node.shutdown().await;

@@ -63,7 +63,9 @@ impl Gateway {
         self.control
             .check_tls_policy(policy, connection.protection)
             .await?;
-        broker.set_tls_policy(policy, deadline).await
+        self.broker
+            .set_tls_policy(broker.caller(), policy, deadline)
+            .await
     }
 
     /// Asks every node for its workers.

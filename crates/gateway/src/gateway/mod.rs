@@ -11,7 +11,7 @@ mod stopping;
 
 use std::sync::Arc;
 
-use ticketrail_broker::{Broker, MessageLimits};
+use ticketrail_broker::{Admission, Broker, MessageLimits};
 use ticketrail_core::NodeId;
 use tokio::sync::{Semaphore, watch};
 
@@ -21,7 +21,6 @@ use crate::limits;
 use crate::metrics::Calls;
 use crate::spans::Spans;
 use crate::tls::Encryption;
-
 pub use cluster::WorkerReports;
 pub use gate::{Admitted, Call, Route};
 pub use health::Readiness;
@@ -53,8 +52,8 @@ pub struct GatewayParts {
 
 /// A node, as its protocols see it.
 pub struct Gateway {
-    /// The broker that executes the calls.
-    pub broker: Broker,
+    /// It checks no permission, so protocols get only what [`Self::admit`] returns.
+    pub(crate) broker: Broker,
     /// The cluster.
     pub cluster_id: u128,
     /// This node.
@@ -98,6 +97,11 @@ impl Gateway {
             readiness: watch::Sender::default(),
             backups: Arc::new(Semaphore::new(limits::BACKUPS_MAX)),
         })
+    }
+
+    /// This node's admission control, which has the budgets of calls.
+    pub fn admission(&self) -> &Arc<Admission> {
+        self.broker.admission()
     }
 
     /// Where clients reach the leader, where it is another node and known.

@@ -216,7 +216,7 @@ impl CallLayer {
         }
         let connection = parts.extensions.get::<Arc<Connection>>();
         let budget = connection.map(|connection| &connection.publish);
-        let admission = self.gateway.broker.admission();
+        let admission = self.gateway.admission();
         // A call's shares are released when it is answered; streams keep their own.
         let (body, shares) = counted::count(kind, body, admission, budget, self.request_bytes_max);
         parts.extensions.insert(shares.clone());

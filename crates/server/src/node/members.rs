@@ -27,11 +27,11 @@ pub(crate) async fn change_for(
     // Without a leader, the change itself soon reports that.
     let has_leader = node.broker.leadership().borrow().leader.is_some();
     if is_due && has_leader {
-        is_due = !broker.try_to_note(act.clone(), deadline).await;
+        is_due = !node.broker.try_to_note(act.clone(), deadline).await;
     }
     let answer = change(&node.broker, &node.peers, wanted, deadline).await?;
     if is_due && !answer.unchanged {
-        broker.try_to_note(act, deadline).await;
+        node.broker.try_to_note(act, deadline).await;
     }
     Ok(answer)
 }

@@ -145,10 +145,10 @@ impl OnBehalf {
         take: impl FnMut(MessageMatch) -> Result<Offered, Problem>,
     ) -> Result<Searched, Problem> {
         let one_queue = self.find_scope(scope, deadline).await?;
-        let (text, sieves) = (Arc::new(text), self.browsed().sieves());
+        let (text, sieves) = (Arc::new(text), self.broker().browsed().sieves());
         let sieve = sieves.take(self.replica(), Arc::clone(&text), half_way(deadline));
         let mut search = Search {
-            broker: self,
+            broker: self.broker(),
             scope,
             sight: self.sight(),
             sieve: sieve.await?,
@@ -187,7 +187,7 @@ impl OnBehalf {
     ) -> Result<Option<SearchAgenda>, Problem> {
         if let SearchScope::Queue(namespace, queue) = scope {
             let agenda = |_: &State, view: QueueView<'_>| Some(SearchAgenda::of_queue(&view));
-            let found = self.read_queue_as(Right::Peek, namespace, queue, deadline, agenda);
+            let found = self.read_queue(Right::Peek, namespace, queue, deadline, agenda);
             return found.await;
         }
         let caller = self.caller();

@@ -16,19 +16,16 @@ use ticketrail_proto::error::Problem;
 use ticketrail_proto::settings::given;
 use ticketrail_proto::v1;
 
-pub use self::rate::rate;
+pub(crate) use self::rate::rate;
 use self::roles::{check_no_kind, check_retention, check_role, kind};
-pub use self::target::target;
+pub(crate) use self::target::target;
 pub use self::update::{Update, update};
 use self::values::{check_window, deduplication, read};
 
 type Checked<T> = Result<T, Problem>;
 
 /// The declared settings of a work queue or a stream. Absent ones are left open, and the queue is not paused.
-///
-/// # Errors
-/// A setting is invalid, or does not apply.
-pub fn of_queue(wire: Option<&v1::QueueSettings>) -> Checked<QueueSettings> {
+pub(crate) fn of_queue(wire: Option<&v1::QueueSettings>) -> Checked<QueueSettings> {
     let Some(wire) = wire else {
         return Ok(QueueSettings::default());
     };
@@ -42,10 +39,7 @@ pub fn of_queue(wire: Option<&v1::QueueSettings>) -> Checked<QueueSettings> {
 }
 
 /// The declared settings of a consumer group.
-///
-/// # Errors
-/// A setting is invalid, or does not apply.
-pub fn of_group(wire: Option<&v1::QueueSettings>) -> Checked<QueueSettings> {
+pub(crate) fn of_group(wire: Option<&v1::QueueSettings>) -> Checked<QueueSettings> {
     let Some(wire) = wire else {
         return Ok(QueueSettings::default());
     };

@@ -10,10 +10,7 @@ use super::Checked;
 const PARTS: f64 = 1e3;
 
 /// A rate in messages per second; `None` is unlimited.
-///
-/// # Errors
-/// The rate is out of bounds, or finer than a thousandth.
-pub fn rate(asked: Option<f64>, field: &str) -> Checked<Option<Rate>> {
+pub(crate) fn rate(asked: Option<f64>, field: &str) -> Checked<Option<Rate>> {
     let Some(asked) = asked else { return Ok(None) };
     let parts = (asked * PARTS).round();
     let is_whole = (asked * PARTS - parts).abs() < 1e-6;

@@ -9,10 +9,7 @@ use super::Checked;
 use crate::input::check::{at_most, name};
 
 /// Where messages are sent. `field` is the path of the target.
-///
-/// # Errors
-/// The exchange or the routing key is invalid.
-pub fn target(wire: &v1::DeadLetterTarget, field: &str) -> Checked<DeadLetter> {
+pub(crate) fn target(wire: &v1::DeadLetterTarget, field: &str) -> Checked<DeadLetter> {
     let key_field = format!("{field}.routing_key");
     if wire.exchange.is_empty() {
         let queue = wire.routing_key.as_deref().ok_or_else(|| {

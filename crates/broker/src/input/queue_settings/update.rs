@@ -36,10 +36,7 @@ pub struct Update {
 
 impl Update {
     /// The changes of a queue that has these settings now.
-    ///
-    /// # Errors
-    /// A named setting does not apply, or does not fit the others.
-    pub fn of(&self, now: &QueueSettings) -> Checked<QueueChanges> {
+    pub(crate) fn of(&self, now: &QueueSettings) -> Checked<QueueChanges> {
         if self.kind.is_some_and(|kind| kind != now.kind) {
             let must =
                 "the kind that the queue has, or absent: for another kind create another queue";
@@ -61,10 +58,7 @@ impl Update {
     }
 
     /// The changes of a consumer group that has these settings now.
-    ///
-    /// # Errors
-    /// A named setting does not apply, or does not fit the others.
-    pub fn of_group(&self, now: &QueueSettings) -> Checked<QueueChanges> {
+    pub(crate) fn of_group(&self, now: &QueueSettings) -> Checked<QueueChanges> {
         check_no_kind(self.kind)?;
         check_role(Role::Group, self.named.iter().map(String::as_str))?;
         self.of_deliveries(now)

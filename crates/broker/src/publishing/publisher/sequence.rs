@@ -47,7 +47,7 @@ impl NextSequence {
         };
         let deadline = Instant::now() + limits::STREAM_COMMAND_WAIT_MAX;
         Ok(Self {
-            next: broker.read(deadline, last_sequence).await?? + 1,
+            next: broker.broker().read(deadline, last_sequence).await?? + 1,
             may_repeat: producer.is_some(),
             open: None,
         })

@@ -158,7 +158,7 @@ struct Work {
 
 impl Work {
     async fn transact(self, broker: Handle, by: Instant) -> Result<Transacted, Problem> {
-        let cluster_id = broker.broker().cluster().cluster_id;
+        let cluster_id = broker.node.cluster().cluster_id;
         let receipts = Receipts::new(cluster_id, broker.caller().key(), NAMESPACE, ORDERS);
         let (_, receipt) = receipts.of(vec![self.delivery]).next().expect("it has one");
         let settlements = [v1::SettleItem {
