@@ -8,7 +8,7 @@ use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use tokio::time::Instant;
 
-use crate::broker::OnBehalf;
+use crate::broker::AuthorizedBroker;
 pub use crate::consuming::attachment::{
     Attachment, AttachmentEnd, AttachmentEvent, AttachmentHandle,
 };
@@ -22,7 +22,7 @@ pub use crate::publishing::pipeline::Pipeline;
 
 /// Attaches a consumer. A session that does not exist is created.
 pub async fn attach(
-    broker: &OnBehalf,
+    broker: &AuthorizedBroker,
     open: v1::ConsumeOpen,
     deadline: Instant,
 ) -> Result<Attachment, Problem> {
@@ -32,7 +32,7 @@ pub async fn attach(
 
 /// Receives messages with their leases in place of receipts.
 pub async fn lease(
-    broker: &OnBehalf,
+    broker: &AuthorizedBroker,
     request: v1::ReceiveRequest,
     deadline: Instant,
 ) -> Result<(Option<Position>, Deliveries), Problem> {
@@ -42,7 +42,7 @@ pub async fn lease(
 
 /// Settles leases without their receipts.
 pub async fn settle_leases(
-    broker: &OnBehalf,
+    broker: &AuthorizedBroker,
     ranges: Vec<SettleRange>,
     reasons: &FailureReasons,
     urgency: Urgency,

@@ -1,6 +1,6 @@
 //! What a client asks of us, on any protocol: checks, admission, batching, waiting and waking, sessions, and the clocks.
 //!
-//! Called by the protocols through [`OnBehalf`], one call or stream per client request. Never speaks a protocol, never
+//! Called by the protocols through [`AuthorizedBroker`], one call or stream per client request. Never speaks a protocol, never
 //! touches a disk, never decides what a command does (that is `core`).
 //!
 //! A folder uses only folders that stand before it in this table, and never calls a method that a later folder adds to a type.
@@ -34,10 +34,10 @@
 //!
 //! | to | a protocol calls |
 //! | --- | --- |
-//! | publish with confirms | [`OnBehalf::publisher`], then [`Publisher::send`] and [`Publisher::next`] |
-//! | consume | [`OnBehalf::consumer`], then [`Consumer::next`] and [`Consumer::settle`] |
-//! | do either in single calls | [`OnBehalf::publish`], [`OnBehalf::receive`], [`OnBehalf::settle`], [`OnBehalf::transact`] |
-//! | declare a queue | [`Name::to_create`] and [`Valid::queue_settings`], then [`OnBehalf::create_queue`] |
+//! | publish with confirms | [`AuthorizedBroker::publisher`], then [`Publisher::send`] and [`Publisher::next`] |
+//! | consume | [`AuthorizedBroker::consumer`], then [`Consumer::next`] and [`Consumer::settle`] |
+//! | do either in single calls | [`AuthorizedBroker::publish`], [`AuthorizedBroker::receive`], [`AuthorizedBroker::settle`], [`AuthorizedBroker::transact`] |
+//! | declare a queue | [`Name::to_create`] and [`Valid::queue_settings`], then [`AuthorizedBroker::create_queue`] |
 //!
 //! Start reading at `log/mod.rs` and `hub/mod.rs`, then the calls: `publishing/publish.rs`, `consumer/mod.rs`.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
@@ -69,13 +69,13 @@ pub use access::log_in::Credentials;
 pub use access::open_to::OpenTo;
 pub use access::source::Source;
 pub use access::token::{TokenHash, secret_id};
-pub use access::{Caller, On, is_same_secret};
+pub use access::{Caller, Resource, is_same_secret};
 pub use broker::consuming::Received;
 pub use broker::figures::BrokerFigures;
-pub use broker::state::Written;
-pub use broker::{Broker, OnBehalf};
-pub use cluster::health::{Health, Unwell, has_quorum};
-pub use cluster::members::{LAG_ENTRIES_MAX, MembersAnswer, MembersRequest, Standing};
+pub use broker::state::Committed;
+pub use broker::{AuthorizedBroker, Broker};
+pub use cluster::health::{Health, Unhealthy, has_quorum};
+pub use cluster::members::{LAG_ENTRIES_MAX, MembersAnswer, MembersRequest, NodeIdStatus};
 pub use cluster::view::{ClusterView, NodeView};
 pub use consumer::{Consumer, ConsumerEnd, ConsumerEvent, OpenedConsumer};
 pub use consuming::delivery_ids;
@@ -89,8 +89,8 @@ pub use contents::keys::{KeyOrder, KeyQuery, ListedKeys};
 pub use contents::leases::LeaseHolders;
 pub use contents::peek::{PeekPage, PeekQuery, PeekedMessage, PeekedPart};
 pub use contents::reader::PeekFilter;
-pub use contents::search::{MessageMatch, Offered, SearchAgenda, SearchScope, Searched};
-pub use dead_letters::{DeadLetterGroup, DeadLetterSummary, FailureGroup, JobRequest, Replacing};
+pub use contents::search::{MessageMatch, Offered, SearchCursor, SearchProgress, SearchScope};
+pub use dead_letters::{DeadLetterGroup, DeadLetterSummary, FailureGroup, JobRequest, Replacement};
 pub use hub::recent_losses::{Loss, Losses};
 pub use input::batch::MessageLimits;
 pub use input::message::{NewMessage, read_message};
@@ -116,8 +116,8 @@ pub use runtime::host::{Buffered, Host, Step};
 pub use runtime::when_woken::WhenWoken;
 pub use runtime::{Enclose, Entropy, WallClockSource};
 pub use start::{BrokerConfig, StartError};
-pub use streams::groups::Sought;
-pub use streams::place::Place;
+pub use streams::groups::SeekResult;
+pub use streams::position::StartPosition;
 pub use streams::read::{ReadStream, StreamPage};
 pub use ticketrail_proto::error::Problem;
 pub use ticketrail_raft::HistogramCounts;
@@ -127,4 +127,4 @@ pub use users::audit::{AuditPage, AuditQuery};
 pub use users::changes::{ChangedUser, NewUser};
 pub use users::explain::ExplainedAccess;
 pub use users::requests::SecretDelay;
-pub use users::secrets::{SecretRequest, WantedSecret};
+pub use users::secrets::{RequestedSecret, SecretRequest};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use futures::future::BoxFuture;
 use http::Uri;
 use ticketrail_broker::{
-    Health, MembersAnswer, MembersRequest, OnBehalf, WorkerQuery, WorkerReport,
+    AuthorizedBroker, Health, MembersAnswer, MembersRequest, WorkerQuery, WorkerReport,
 };
 use ticketrail_core::{NodeId, TlsPolicy};
 use ticketrail_proto::error::Problem;
@@ -24,7 +24,7 @@ pub trait ClusterControl: Send + Sync {
     /// Changes the members through the leader, and records that in the audit log.
     fn change_members<'a>(
         &'a self,
-        broker: &'a OnBehalf,
+        broker: &'a AuthorizedBroker,
         change: &'a MemberChange,
         deadline: Instant,
     ) -> BoxFuture<'a, Result<MembersAnswer, Problem>>;

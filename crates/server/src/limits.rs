@@ -76,7 +76,7 @@ pub(crate) const STOP_WAIT_HARD: Duration = Duration::from_secs(600);
 /// chosen node does not take over.
 pub(crate) const HAND_OVER_MAX: Duration = Duration::from_millis(1_500);
 /// How long a stop waits until the log knows of the connections that ended.
-pub(crate) const FAREWELL_END_MAX: Duration = Duration::from_secs(1);
+pub(crate) const DRAIN_END_MAX: Duration = Duration::from_secs(1);
 /// How long a failed node waits for Raft to end.
 pub(crate) const ABORT_WAIT_MAX: Duration = Duration::from_millis(500);
 

@@ -2,7 +2,7 @@
 
 use std::ops::Deref;
 
-use ticketrail_broker::{Broker, OnBehalf, Valid};
+use ticketrail_broker::{AuthorizedBroker, Broker, Valid};
 use ticketrail_core::{QueueView, State};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
@@ -10,7 +10,7 @@ use tokio::time::Instant;
 /// Makes the calls of `user`.
 #[derive(Clone)]
 pub(crate) struct Handle {
-    pub(crate) user: OnBehalf,
+    pub(crate) user: AuthorizedBroker,
     pub(crate) node: Broker,
 }
 
@@ -18,7 +18,7 @@ impl Handle {
     /// The node itself as the user, with every right.
     pub(crate) fn of_node(node: &Broker) -> Self {
         Self {
-            user: node.on_behalf_of(&node.own_caller()),
+            user: node.authorized_for(&node.own_caller()),
             node: node.clone(),
         }
     }
@@ -43,9 +43,9 @@ impl Handle {
 }
 
 impl Deref for Handle {
-    type Target = OnBehalf;
+    type Target = AuthorizedBroker;
 
-    fn deref(&self) -> &OnBehalf {
+    fn deref(&self) -> &AuthorizedBroker {
         &self.user
     }
 }

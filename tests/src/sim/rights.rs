@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use ticketrail_broker::internals::{Pipeline, attach};
-use ticketrail_broker::{Credentials, NewUser, SecretRequest, Source, Valid, WantedSecret};
+use ticketrail_broker::{Credentials, NewUser, RequestedSecret, SecretRequest, Source, Valid};
 use ticketrail_core::command::UpdateUser;
 use ticketrail_core::{Permission, Right, STATE_VERSION};
 use ticketrail_proto::error::Reason;
@@ -108,7 +108,7 @@ async fn create_queue_and_user(admin: Handle) -> String {
         description: String::new(),
         permissions: Vec::new(),
         secret: Some(SecretRequest {
-            kind: WantedSecret::Token,
+            kind: RequestedSecret::Token,
             valid_for_ms: None,
         }),
         max_connections: 0,
@@ -141,7 +141,7 @@ async fn open_streams(node: &Reachable, token: &str) -> JoinHandle<[Instant; 2]>
         let (broker, address) = (&admin.node, ([127, 0, 0, 1], 1).into());
         let source = Arc::new(Source::network(address, true));
         let caller = broker.log_in(Credentials::Token(&token), &source, deadline());
-        let user = broker.on_behalf_of(&caller.await.expect("the token fits"));
+        let user = broker.authorized_for(&caller.await.expect("the token fits"));
         let consumer = attach(&user, consume_request(), deadline()).await;
         let publisher = Pipeline::open(&user, "", None).await;
         (

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ticketrail_broker::Unwell;
+use ticketrail_broker::Unhealthy;
 use tokio::time::{sleep, timeout};
 
 use super::world::World;
@@ -19,12 +19,13 @@ impl World {
             return;
         };
         self.network.bar(Some((node, leader)));
-        self.wait_for(|unwell| !unwell.is_empty()).await;
+        self.wait_for(|unhealthy| !unhealthy.is_empty()).await;
         self.pause(0, 2_000).await;
-        let unwell = self.unwell();
-        let is_told = matches!(unwell[..], [(id, Unwell::LeaderUnreachable { .. })] if id == node);
+        let unhealthy = self.unhealthy();
+        let is_told =
+            matches!(unhealthy[..], [(id, Unhealthy::LeaderUnreachable { .. })] if id == node);
         if !is_told && self.leader() == Some(leader) {
-            let told = format!("n{node} cannot reach its leader, and not well are: {unwell:?}");
+            let told = format!("n{node} cannot reach its leader, and not well are: {unhealthy:?}");
             self.history.violation(told);
         }
         self.network.bar(None);
@@ -34,24 +35,24 @@ impl World {
     /// No alarm outlasts its trouble.
     pub(crate) async fn all_get_well(&self) {
         if !self.wait_for(<[_]>::is_empty).await {
-            let told = format!("nothing is wrong, and not well are: {:?}", self.unwell());
+            let told = format!("nothing is wrong, and not well are: {:?}", self.unhealthy());
             self.history.violation(told);
         }
     }
 
-    async fn wait_for(&self, is_so: impl Fn(&[(u64, Unwell)]) -> bool) -> bool {
+    async fn wait_for(&self, is_so: impl Fn(&[(u64, Unhealthy)]) -> bool) -> bool {
         let seen = async {
-            while !is_so(&self.unwell()) {
+            while !is_so(&self.unhealthy()) {
                 sleep(LOOK_EVERY).await;
             }
         };
         timeout(TOLD_WITHIN, seen).await.is_ok()
     }
 
-    fn unwell(&self) -> Vec<(u64, Unwell)> {
+    fn unhealthy(&self) -> Vec<(u64, Unhealthy)> {
         let running = self.network.running().into_iter();
         running
-            .filter_map(|node| Some((node.id, node.life.look(|| node.broker.health()).unwell?)))
+            .filter_map(|node| Some((node.id, node.life.look(|| node.broker.health()).unhealthy?)))
             .collect()
     }
 }

@@ -198,7 +198,7 @@ fn a_stored_message_has_no_part_that_the_newest_release_lacks() {
     let new = &today.parts("StoredMessage") - &released.parts("StoredMessage");
     assert!(
         new.is_empty(),
-        "hold back messages with {new:?} in `Broker::understood` and `OnBehalf::publish`, then except it here"
+        "hold back messages with {new:?} in `Broker::understood` and `AuthorizedBroker::publish`, then except it here"
     );
 }
 

@@ -9,7 +9,7 @@ use ticketrail_proto::error::{Problem, RequiredRight};
 
 use super::Access;
 use super::directory::{Account, Standing, without_rights};
-use super::on::On;
+use super::resource::Resource;
 use super::source::Source;
 use super::tallies::Recent;
 use crate::input::namespace::namespace_or_default;
@@ -134,8 +134,8 @@ impl Caller {
 
     /// Whether it has a right. Nothing is noted: this is for filters.
     #[must_use]
-    pub fn may(&self, right: Right, on: On<'_>) -> bool {
-        self.holds(|row| allows(row, right, on))
+    pub fn may(&self, right: Right, resource: Resource<'_>) -> bool {
+        self.holds(|row| allows(row, right, resource))
     }
 
     /// Like `may`, for any name in a namespace.
@@ -172,26 +172,26 @@ impl Caller {
 
     /// Whether `anonymous` has a right, whoever this caller is.
     #[must_use]
-    pub fn anonymous_may(&self, right: Right, on: On<'_>) -> bool {
+    pub fn anonymous_may(&self, right: Right, resource: Resource<'_>) -> bool {
         let standing = self.0.access.directory.anonymous.standing.load();
-        allows(&standing.row, right, on)
+        allows(&standing.row, right, resource)
     }
 
     /// Checks a right, and notes the refusal or the use by `anonymous`.
     ///
     /// # Errors
     /// `NOT_ALLOWED`; `NOT_LOGGED_IN` for `anonymous`, and once the login is over.
-    pub fn check(&self, right: Right, on: On<'_>) -> Result<(), Problem> {
-        self.verdict(self.may(right, on), right, on)
+    pub fn check(&self, right: Right, resource: Resource<'_>) -> Result<(), Problem> {
+        self.verdict(self.may(right, resource), right, resource)
     }
 
     /// Like `check`, but this node catches up before it refuses, so a newly granted right works on every node.
     ///
     /// # Errors
     /// As [`Self::check`]; `NO_LEADER` if this node cannot catch up.
-    pub async fn require(&self, right: Right, on: On<'_>) -> Result<(), Problem> {
-        let may = self.may(right, on) || self.caught_up().await?.may(right, on);
-        self.verdict(may, right, on)
+    pub async fn require(&self, right: Right, resource: Resource<'_>) -> Result<(), Problem> {
+        let may = self.may(right, resource) || self.caught_up().await?.may(right, resource);
+        self.verdict(may, right, resource)
     }
 
     /// Like `require`, for any name in a namespace.
@@ -201,7 +201,7 @@ impl Caller {
     pub async fn require_somewhere(&self, right: Right, namespace: &str) -> Result<(), Problem> {
         let may = self.may_somewhere(right, namespace)
             || self.caught_up().await?.may_somewhere(right, namespace);
-        self.verdict(may, right, On::name(namespace, ""))
+        self.verdict(may, right, Resource::name(namespace, ""))
     }
 
     /// Like `require`, for all names and groups in a namespace.
@@ -211,7 +211,7 @@ impl Caller {
     pub async fn require_everywhere(&self, right: Right, namespace: &str) -> Result<(), Problem> {
         let may = self.may_everywhere(right, namespace)
             || self.caught_up().await?.may_everywhere(right, namespace);
-        self.verdict(may, right, On::name(namespace, "*"))
+        self.verdict(may, right, Resource::name(namespace, "*"))
     }
 
     /// Like `require`, for the right `admin`.
@@ -220,7 +220,7 @@ impl Caller {
     /// As [`Self::require`].
     pub async fn require_admin(&self) -> Result<(), Problem> {
         let may = self.is_admin() || self.caught_up().await?.is_admin();
-        self.verdict(may, Right::Admin, On::default())
+        self.verdict(may, Right::Admin, Resource::default())
     }
 
     /// Requires `admin`, unless the caller is `node` itself, which asks to be added or promoted.
@@ -278,16 +278,16 @@ impl Caller {
     }
 
     /// Notes that it uses a right without a login.
-    pub(crate) fn note_use(&self, right: Right, on: On<'_>) {
+    pub(crate) fn note_use(&self, right: Right, resource: Resource<'_>) {
         let Login { access, source, .. } = &*self.0;
-        let wanted = wanted(right, on);
+        let wanted = wanted(right, resource);
         access.activity.used(&self.0.recent, source, wanted);
     }
 
     /// Resolves with the refusal when the caller does not have this right. Cancel safe.
-    pub async fn lost(&self, right: Right, on: On<'_>) -> Problem {
-        self.until_not(|| self.may(right, on)).await;
-        self.refusal(right, on)
+    pub async fn lost(&self, right: Right, resource: Resource<'_>) -> Problem {
+        self.until_not(|| self.may(right, resource)).await;
+        self.refusal(right, resource)
     }
 
     /// Resolves with the refusal when [`Self::is_let_in`] is false. Cancel safe.
@@ -297,18 +297,22 @@ impl Caller {
     }
 
     /// What the audit log says when this caller does something. `action` is the name of the call. With an empty name and namespace, or
-    /// with [`On::default`], it is about no namespace.
+    /// with [`Resource::default`], it is about no namespace.
     #[must_use]
-    pub fn act(&self, action: &'static str, on: On<'_>, detail: String) -> Act {
-        let on = if on.name.is_empty() { on } else { on.in_full() };
+    pub fn act(&self, action: &'static str, resource: Resource<'_>, detail: String) -> Act {
+        let resource = if resource.name.is_empty() {
+            resource
+        } else {
+            resource.in_full()
+        };
         Act {
             user: self.0.name.clone(),
             address: self.0.source.address(),
             node: self.0.access.log.node(),
             action: action.to_owned(),
-            namespace: on.namespace.to_owned(),
-            name: on.name.to_owned(),
-            group: on.group.to_owned(),
+            namespace: resource.namespace.to_owned(),
+            name: resource.name.to_owned(),
+            group: resource.group.to_owned(),
             detail,
         }
     }
@@ -318,7 +322,7 @@ impl Caller {
     pub fn act_in_cluster(&self, action: &'static str, name: &str, detail: String) -> Act {
         Act {
             name: name.to_owned(),
-            ..self.act(action, On::default(), detail)
+            ..self.act(action, Resource::default(), detail)
         }
     }
 
@@ -363,23 +367,23 @@ impl Caller {
         }
     }
 
-    fn verdict(&self, may: bool, right: Right, on: On<'_>) -> Result<(), Problem> {
+    fn verdict(&self, may: bool, right: Right, resource: Resource<'_>) -> Result<(), Problem> {
         if !may {
-            return Err(self.refusal(right, on));
+            return Err(self.refusal(right, resource));
         }
         if self.is_noted() {
-            self.note_use(right, on);
+            self.note_use(right, resource);
         }
         Ok(())
     }
 
     #[cold]
-    fn refusal(&self, right: Right, on: On<'_>) -> Problem {
+    fn refusal(&self, right: Right, resource: Resource<'_>) -> Problem {
         let Login { access, source, .. } = &*self.0;
         if !self.works(&self.0.account.standing.load()) {
             return self.shut_out_now();
         }
-        let wanted = wanted(right, on);
+        let wanted = wanted(right, resource);
         access.activity.refused(self.name(), source, wanted);
         match self.0.proof {
             Proof::Anonymous(_) => Problem::login_missing(Some(wanted), self.remark().as_deref()),
@@ -423,21 +427,21 @@ impl Caller {
     }
 }
 
-fn allows(row: &UserRow, right: Right, on: On<'_>) -> bool {
-    let on = on.in_full();
-    row.may(right, on.namespace, on.name, on.group)
+fn allows(row: &UserRow, right: Right, resource: Resource<'_>) -> bool {
+    let resource = resource.in_full();
+    row.may(right, resource.namespace, resource.name, resource.group)
 }
 
-fn wanted(right: Right, on: On<'_>) -> RequiredRight<'_> {
-    let on = match right {
-        Right::Admin => On::name("*", "*"),
-        _ => on.in_full(),
+fn wanted(right: Right, resource: Resource<'_>) -> RequiredRight<'_> {
+    let resource = match right {
+        Right::Admin => Resource::name("*", "*"),
+        _ => resource.in_full(),
     };
     RequiredRight {
         right,
-        namespace: on.namespace,
-        name: on.name,
-        group: on.group,
+        namespace: resource.namespace,
+        name: resource.name,
+        group: resource.group,
     }
 }
 

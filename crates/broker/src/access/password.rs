@@ -22,7 +22,7 @@ const FORM: u8 = 1;
 const MEMORY_KIB: u32 = 19 * 1_024;
 const ROUNDS: u32 = 2;
 const HASH_BYTES: usize = 32;
-/// The retry delay for a password that got no place in the hashing queue.
+/// The retry delay for a password that got no slot in the hashing queue.
 const AGAIN_AFTER: Duration = Duration::from_millis(500);
 
 pub(crate) type Salt = [u8; 16];
@@ -34,8 +34,8 @@ pub(crate) struct Hashers {
     present: Mutex<BTreeMap<Option<IpAddr>, usize>>,
 }
 
-/// A place in the hashing queue.
-struct Place<'a>(&'a Hashers, Option<IpAddr>);
+/// A slot in the hashing queue.
+struct HashingSlot<'a>(&'a Hashers, Option<IpAddr>);
 
 impl Default for Hashers {
     fn default() -> Self {
@@ -47,8 +47,8 @@ impl Default for Hashers {
 }
 
 impl Hashers {
-    /// Computes the verifier of a password with this salt. `host` is the client's; one host cannot take all places. Administrators who
-    /// set a password pass `None`: they have places of their own, which no flood of logins takes.
+    /// Computes the verifier of a password with this salt. `host` is the client's; one host cannot take all slots. Administrators who
+    /// set a password pass `None`: they have slots of their own, which no flood of logins takes.
     pub(crate) async fn verifier(
         &self,
         password: &str,
@@ -56,7 +56,7 @@ impl Hashers {
         host: Option<IpAddr>,
         deadline: Instant,
     ) -> Result<Vec<u8>, Problem> {
-        let _place = self.place(host).ok_or_else(busy)?;
+        let _slot = self.slot(host).ok_or_else(busy)?;
         let hashed = async {
             let turn = Arc::clone(&self.turns).acquire_owned().await.ok()?;
             let (password, (tell, told)) = (password.to_owned(), oneshot::channel());
@@ -75,7 +75,7 @@ impl Hashers {
         hashed.ok().flatten().ok_or_else(busy)
     }
 
-    fn place(&self, host: Option<IpAddr>) -> Option<Place<'_>> {
+    fn slot(&self, host: Option<IpAddr>) -> Option<HashingSlot<'_>> {
         let mut present = lock(&self.present);
         let of_host = present.get(&host).copied().unwrap_or(0);
         let all: usize = present.values().sum();
@@ -83,11 +83,11 @@ impl Hashers {
             return None;
         }
         present.insert(host, of_host + 1);
-        Some(Place(self, host))
+        Some(HashingSlot(self, host))
     }
 }
 
-impl Drop for Place<'_> {
+impl Drop for HashingSlot<'_> {
     fn drop(&mut self) {
         let mut present = lock(&self.0.present);
         if let Some(left) = present.remove(&self.1).filter(|count| *count > 1) {
@@ -135,9 +135,9 @@ mod tests {
     fn one_host_leaves_places_for_the_others() {
         let hashers = Hashers::default();
         let host = |last: u8| Some(IpAddr::from([127, 0, 0, last]));
-        let taken: Vec<_> = std::iter::from_fn(|| hashers.place(host(1))).collect();
+        let taken: Vec<_> = std::iter::from_fn(|| hashers.slot(host(1))).collect();
         assert_eq!(taken.len(), PASSWORDS_OF_HOST_MAX);
-        let others: Vec<_> = (2..=255).map_while(|n| hashers.place(host(n))).collect();
+        let others: Vec<_> = (2..=255).map_while(|n| hashers.slot(host(n))).collect();
         assert_eq!(taken.len() + others.len(), PASSWORDS_WAITING_MAX);
         drop((taken, others));
         assert!(lock(&hashers.present).is_empty());

@@ -11,9 +11,9 @@ use ticketrail_core::{
     StreamPosition, join_group, split_group,
 };
 
-use super::on_behalf::OnBehalf;
+use super::authorized::AuthorizedBroker;
 use super::wants::{pauses, plain_command, target_name};
-use crate::access::on::On;
+use crate::access::resource::Resource;
 use crate::log::sight::name_of;
 
 /// An act without its user. `name` is joined for a group.
@@ -24,7 +24,7 @@ struct Told {
     detail: String,
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// The audit entry for a command; `None` if it is not administrative, or its call writes the entry itself.
     pub(crate) fn act_of(&self, command: &Command) -> Option<Act> {
         let told = told(command)?;
@@ -50,7 +50,7 @@ impl OnBehalf {
         detail: String,
     ) -> Act {
         self.caller()
-            .act(action, On::queue(namespace, name), detail)
+            .act(action, Resource::queue(namespace, name), detail)
     }
 }
 

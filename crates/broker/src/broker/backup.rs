@@ -8,8 +8,8 @@ use ticketrail_raft::Source;
 use tokio::time::{Instant, timeout_at};
 
 use super::Broker;
-use super::on_behalf::OnBehalf;
-use crate::access::On;
+use super::authorized::AuthorizedBroker;
+use crate::access::Resource;
 use crate::runtime::half_way;
 
 /// The retry delay for a client whose export was refused.
@@ -17,14 +17,16 @@ const EXPORT_AGAIN_AFTER: Duration = Duration::from_secs(1);
 /// How long an act waits for its entry in the audit log.
 const NOTE_WAIT_MAX: Duration = Duration::from_secs(2);
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// A consistent copy of this node's state and bodies, to be read in pieces, with everything in it that
     /// was confirmed before this call.
     ///
     /// # Errors
     /// The caller lacks the right `backup`; no leader in time; too many copies are made already, or this one was not made in time.
     pub async fn export(&self, deadline: Instant) -> Result<Source, Problem> {
-        self.caller().require(Right::Backup, On::CLUSTER).await?;
+        self.caller()
+            .require(Right::Backup, Resource::CLUSTER)
+            .await?;
         self.log().read_barrier(deadline).await?;
         self.broker()
             .try_to_note(
@@ -48,7 +50,7 @@ impl Broker {
     /// rescue a cluster that cannot write, so these proceed without the entry. The act is then in the node's log.
     pub async fn try_to_note(&self, act: Act, deadline: Instant) -> bool {
         let until = half_way(deadline).min(Instant::now() + NOTE_WAIT_MAX);
-        let node = self.on_behalf_of(&self.own_caller());
+        let node = self.authorized_for(&self.own_caller());
         let Err(problem) = node.note(act.clone(), until).await else {
             return true;
         };

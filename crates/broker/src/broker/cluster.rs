@@ -10,8 +10,8 @@ use tokio::time::Instant;
 
 use super::Broker;
 use crate::access::caller::Caller;
-use crate::cluster::health::{Health, Unwell};
-use crate::cluster::members::{MembersAnswer, MembersRequest, Standing};
+use crate::cluster::health::{Health, Unhealthy};
+use crate::cluster::members::{MembersAnswer, MembersRequest, NodeIdStatus};
 use crate::cluster::view::ClusterView;
 use crate::log::peers::PeerProcess;
 use crate::log::route::{Forward, LinkError};
@@ -37,7 +37,7 @@ impl Broker {
 
     /// As the leader: what it finds wrong with another member.
     #[must_use]
-    pub fn finding(&self, status: &Status, member: NodeId) -> Option<Unwell> {
+    pub fn finding(&self, status: &Status, member: NodeId) -> Option<Unhealthy> {
         self.parts.cluster.finding(status, member)
     }
 
@@ -72,8 +72,8 @@ impl Broker {
 
     /// What this node's state says of an id and a disk.
     #[must_use]
-    pub fn standing(&self, node: NodeId, disk: DiskId) -> Standing {
-        self.parts.cluster.standing(node, disk)
+    pub fn node_id_status(&self, node: NodeId, disk: DiskId) -> NodeIdStatus {
+        self.parts.cluster.node_id_status(node, disk)
     }
 
     /// Binds a node id to a disk in the log, for a node that is not part of the cluster yet.

@@ -7,8 +7,8 @@ use ticketrail_proto::v1;
 use tokio::time::Instant;
 
 use super::Broker;
-use super::on_behalf::OnBehalf;
-use crate::access::On;
+use super::authorized::AuthorizedBroker;
+use crate::access::Resource;
 use crate::consuming::attachment::Attachment;
 use crate::consuming::deliver::Deliveries;
 use crate::consuming::requests::{ConsumeRequest, ReceiveRequest};
@@ -28,7 +28,7 @@ pub struct Received {
     pub share: Option<Share>,
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Attaches a consumer whose user has the right to it.
     pub(crate) async fn attach(
         &self,
@@ -47,13 +47,13 @@ impl OnBehalf {
         };
         right.require().await?;
         if request.exclusive && !is_named_here {
-            let on = On::name(&namespace, &queue);
+            let resource = Resource::name(&namespace, &queue);
             match request.session {
-                None => caller.require(Right::Configure, on).await?,
+                None => caller.require(Right::Configure, resource).await?,
                 // A resuming client creates a queue only if its session has ended. It must not then get a name that it could not choose.
                 Some(_) => {
-                    request.exclusive =
-                        caller.may(Right::Configure, on) && caller.may(Right::Consume, on);
+                    request.exclusive = caller.may(Right::Configure, resource)
+                        && caller.may(Right::Consume, resource);
                 }
             }
         }
@@ -117,18 +117,18 @@ impl OnBehalf {
 
 impl Broker {
     /// The node stops soon: long polls are answered at once, empty where nothing is ready.
-    pub fn begin_farewell(&self) {
-        self.parts.deliverer.farewell.begin();
+    pub fn begin_drain(&self) {
+        self.parts.deliverer.drain.begin();
     }
 
     /// Resolves when the node has begun to stop.
-    pub(crate) async fn farewell_begun(&self) {
-        self.parts.deliverer.farewell.begun().await;
+    pub(crate) async fn drain_begun(&self) {
+        self.parts.deliverer.drain.begun().await;
     }
 
     /// Waits until the log knows of all connections that ended here, and of what their clients have not seen; `false`: not by
     /// `deadline`.
-    pub async fn end_farewell(&self, deadline: Instant) -> bool {
-        self.parts.deliverer.farewell.end(deadline).await
+    pub async fn end_drain(&self, deadline: Instant) -> bool {
+        self.parts.deliverer.drain.end(deadline).await
     }
 }

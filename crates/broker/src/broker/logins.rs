@@ -12,7 +12,7 @@ use crate::access::caller::Caller;
 use crate::access::log_in::Credentials;
 use crate::access::open_to::OpenTo;
 use crate::access::source::Source;
-use crate::cluster::health::Unwell;
+use crate::cluster::health::Unhealthy;
 use crate::log::submit::RETRY_AFTER;
 use crate::runtime::half_way;
 
@@ -62,14 +62,14 @@ impl Broker {
         let access = self.access();
         let contact_by = access.started + FIRST_CONTACT_MAX;
         let is_about_to = || {
-            let unwell = self.health().unwell;
+            let unhealthy = self.health().unhealthy;
             let advances = matches!(
-                unwell,
+                unhealthy,
                 None | Some(
-                    Unwell::LeaderUntried
-                        | Unwell::Fetches
-                        | Unwell::CatchesUp
-                        | Unwell::Lags { .. }
+                    Unhealthy::LeaderUntried
+                        | Unhealthy::Fetches
+                        | Unhealthy::CatchesUp
+                        | Unhealthy::Lags { .. }
                 )
             );
             !self.knows_users() && (advances || Instant::now() < contact_by)

@@ -1,16 +1,16 @@
-//! [`Broker`], the node's own handle, and [`OnBehalf`], the one that protocols get.
+//! [`Broker`], the node's own handle, and [`AuthorizedBroker`], the one that protocols get.
 //! The broker contains the parts of the folders before this one, and no part knows it.
 //!
 //! The calls here pass on to a part (`consuming`, `workers`, `cluster`, `figures`), or read and write the state (`state`). The folders after this one have no
 //! state of their own. They add their calls to [`Broker`], and build them from those in `state`.
 
 mod acts;
+pub(crate) mod authorized;
 mod backup;
 mod cluster;
 pub(crate) mod consuming;
 pub(crate) mod figures;
 mod logins;
-pub(crate) mod on_behalf;
 mod receipts;
 mod removal_log;
 pub(crate) mod settle;
@@ -24,7 +24,7 @@ use std::sync::Arc;
 use ticketrail_raft::{Leadership, Replica, Watcher};
 use tokio::task::JoinSet;
 
-pub use self::on_behalf::OnBehalf;
+pub use self::authorized::AuthorizedBroker;
 use crate::access::Access;
 use crate::bodies::Bodies;
 use crate::cluster::Cluster;

@@ -9,8 +9,8 @@ use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::receipt::{Receipt, ReceiptKey};
 use tokio::time::Instant;
 
-use super::on_behalf::OnBehalf;
-use crate::access::On;
+use super::authorized::AuthorizedBroker;
+use crate::access::Resource;
 use crate::consuming::receipts::Receipts;
 use crate::input::namespace::namespace_or_default;
 
@@ -26,7 +26,7 @@ enum Verdict {
     Refused(String, String),
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Returns the maker of receipts for a queue's deliveries to the caller. The receipts of a group name its stream.
     pub(crate) fn receipts(&self, namespace: &str, queue: &str) -> Receipts {
         let cluster_id = self.broker().parts.cluster.cluster_id;
@@ -117,7 +117,7 @@ impl OnBehalf {
         }
         let required = match queue {
             "" => caller.require_somewhere(Right::Consume, namespace).await,
-            _ => (caller.require(Right::Consume, On::name(namespace, queue))).await,
+            _ => (caller.require(Right::Consume, Resource::name(namespace, queue))).await,
         };
         // This node has caught up meanwhile.
         required.or_else(|problem| may().then_some(()).ok_or(problem))
@@ -157,9 +157,9 @@ impl OnBehalf {
 
     /// A user knows the queue of their own receipt. Without a login, forged receipts with consecutive ids would reveal all queue names.
     fn check_consumer(&self, namespace: &str, queue: &str) -> Result<(), Problem> {
-        let (caller, on) = (self.caller(), On::queue(namespace, queue));
-        if !caller.is_anonymous() || caller.may(Right::Watch, on) {
-            return caller.check(Right::Consume, on);
+        let (caller, resource) = (self.caller(), Resource::queue(namespace, queue));
+        if !caller.is_anonymous() || caller.may(Right::Watch, resource) {
+            return caller.check(Right::Consume, resource);
         }
         let message = "a client without a login may not consume the queue of this receipt; log in as a user who may";
         Err(Problem::new(Reason::NotLoggedIn, message).with("login", "missing"))
@@ -171,8 +171,8 @@ impl OnBehalf {
             .replica()
             .with_state(|state| state.queue_by_id(queue).as_ref().map(names));
         names.is_some_and(|(namespace, queue)| {
-            let on = On::queue(&namespace, &queue);
-            self.caller().anonymous_may(Right::Consume, on)
+            let resource = Resource::queue(&namespace, &queue);
+            self.caller().anonymous_may(Right::Consume, resource)
         })
     }
 }

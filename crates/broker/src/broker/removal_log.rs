@@ -5,21 +5,21 @@
 use ticketrail_core::{JobId, Offset};
 use ticketrail_proto::error::{Problem, Reason};
 
-use crate::access::on::On;
+use crate::access::resource::Resource;
 use crate::access::source::Source;
-use crate::broker::on_behalf::OnBehalf;
+use crate::broker::authorized::AuthorizedBroker;
 
 /// The log line of a call that removes something.
 pub(crate) struct RemovalLog<'a> {
     source: &'a Source,
     /// Such as "purged a queue": it fits behind "a client" and behind "a client may have".
     did: &'static str,
-    on: On<'a>,
+    resource: Resource<'a>,
     /// The request went to the cluster, and no definite answer has arrived.
     is_unknown: bool,
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Prepares the line. `name` is that of a queue, a group or an exchange, or empty.
     pub(crate) fn removal_log<'a>(
         &'a self,
@@ -30,7 +30,7 @@ impl OnBehalf {
         RemovalLog {
             source: self.caller().source(),
             did,
-            on: On::queue(namespace, name),
+            resource: Resource::queue(namespace, name),
             is_unknown: false,
         }
     }
@@ -62,9 +62,9 @@ impl RemovalLog<'_> {
     pub(crate) fn group_moved(&self, from: Offset, to: Offset, replayed: u64, skipped: u64) {
         let (client, program) = self.source.client().unzip();
         tracing::info!(
-            namespace = self.on.namespace,
-            name = self.on.name,
-            group = self.on.group,
+            namespace = self.resource.namespace,
+            name = self.resource.name,
+            group = self.resource.group,
             from = from.0,
             to = to.0,
             replayed,
@@ -79,9 +79,9 @@ impl RemovalLog<'_> {
     fn write(&self, perhaps: &str, messages: Option<u64>, job: Option<u64>) {
         let (client, program) = self.source.client().unzip();
         tracing::info!(
-            namespace = self.on.namespace,
-            name = Some(self.on.name).filter(|name| !name.is_empty()),
-            group = Some(self.on.group).filter(|group| !group.is_empty()),
+            namespace = self.resource.namespace,
+            name = Some(self.resource.name).filter(|name| !name.is_empty()),
+            group = Some(self.resource.group).filter(|group| !group.is_empty()),
             messages,
             job,
             client = client.map(tracing::field::display),
@@ -123,7 +123,7 @@ mod tests {
         let mut removal = RemovalLog {
             source: &Source::admin_socket(),
             did: "purged a queue",
-            on: On::default(),
+            resource: Resource::default(),
             is_unknown: false,
         };
         // Polled once and dropped, as when its client goes away.

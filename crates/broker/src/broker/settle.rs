@@ -12,7 +12,7 @@ use ticketrail_proto::receipt::Receipt;
 use ticketrail_proto::{public, v1};
 use tokio::time::Instant;
 
-use super::on_behalf::OnBehalf;
+use super::authorized::AuthorizedBroker;
 use crate::consuming::reasons::FailureReasons;
 use crate::consuming::settle::Settled;
 use crate::input::check;
@@ -21,7 +21,7 @@ use crate::input::namespace::namespace_or_default;
 use crate::input::settlement::kind_of_item;
 use crate::log::route::Urgency;
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Settles deliveries by their receipts, each on its own.
     ///
     /// # Errors

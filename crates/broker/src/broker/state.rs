@@ -9,8 +9,8 @@ use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
 use super::Broker;
-use super::on_behalf::OnBehalf;
-use crate::access::on::On;
+use super::authorized::AuthorizedBroker;
+use crate::access::resource::Resource;
 use crate::input::namespace::namespace_or_default;
 use crate::log::route::Urgency;
 use crate::log::sight::Sight;
@@ -18,16 +18,16 @@ use crate::log::submit::unexpected;
 
 /// The answer to a mutation: its position in the log, and its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Written<T> {
+pub struct Committed<T> {
     /// Commit position; `None` where nothing had to be written.
     pub position: Option<Position>,
     /// The result.
     pub value: T,
 }
 
-impl<T> Written<T> {
-    pub(crate) fn map<U>(self, change: impl FnOnce(T) -> U) -> Written<U> {
-        Written {
+impl<T> Committed<T> {
+    pub(crate) fn map<U>(self, change: impl FnOnce(T) -> U) -> Committed<U> {
+        Committed {
             position: self.position,
             value: change(self.value),
         }
@@ -54,17 +54,17 @@ impl Broker {
         command: Command,
         deadline: Instant,
         take: impl FnOnce(&Outcome) -> Option<T>,
-    ) -> Result<Written<T>, Problem> {
+    ) -> Result<Committed<T>, Problem> {
         let (position, outcome) = self.log().submit(&command, &[], deadline).await?;
         let value = take(&outcome).ok_or_else(|| unexpected(&outcome))?;
-        Ok(Written {
+        Ok(Committed {
             position: Some(position),
             value,
         })
     }
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// What the caller may see now.
     pub(crate) fn sight(&self) -> Sight {
         Sight::of(self.caller().row())
@@ -89,7 +89,7 @@ impl OnBehalf {
     ) -> Result<T, Problem> {
         let named = namespace_or_default(namespace);
         let mut is_own = false;
-        if right == Right::Watch && !self.caller().may(right, On::queue(named, queue)) {
+        if right == Right::Watch && !self.caller().may(right, Resource::queue(named, queue)) {
             // Its consumer may have been opened on another node a moment ago.
             self.log().read_barrier(deadline).await?;
             is_own = self.owns_queue(named, queue);
@@ -159,8 +159,8 @@ impl OnBehalf {
         namespace: &str,
         name: &str,
     ) -> Result<(), Problem> {
-        let on = On::queue(namespace, name);
-        self.caller().require(right, on).await
+        let resource = Resource::queue(namespace, name);
+        self.caller().require(right, resource).await
     }
 
     /// Checks the rights that a command needs, and submits it with its entry of the audit log. `take` finds the result in its outcome.
@@ -170,7 +170,7 @@ impl OnBehalf {
         command: &Command,
         deadline: Instant,
         take: impl FnOnce(&Outcome) -> Option<T>,
-    ) -> Result<Written<T>, Problem> {
+    ) -> Result<Committed<T>, Problem> {
         self.require_all(&self.wants_of(command)).await?;
         let act = self.act_of(command);
         self.write_checked(namespace, act, command, deadline, take)
@@ -185,11 +185,11 @@ impl OnBehalf {
         command: &Command,
         deadline: Instant,
         take: impl FnOnce(&Outcome) -> Option<T>,
-    ) -> Result<Written<T>, Problem> {
+    ) -> Result<Committed<T>, Problem> {
         let submitted = self.submit_checked(namespace, act, command, &[], deadline);
         let (position, outcome) = submitted.await?;
         let value = take(&outcome).ok_or_else(|| unexpected(&outcome))?;
-        Ok(Written {
+        Ok(Committed {
             position: Some(position),
             value,
         })

@@ -8,7 +8,7 @@ use ticketrail_core::{Command, QueueSettings, QueueView};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
-use super::on_behalf::OnBehalf;
+use super::authorized::AuthorizedBroker;
 
 /// A declaration that fits.
 pub(crate) struct Fit {
@@ -48,7 +48,7 @@ impl Fit {
     }
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Makes sure that a declaration goes on fitting. It needs only `watch`, which the caller has checked: it changes no setting.
     pub(crate) async fn note_fit(&self, fit: &Fit, deadline: Instant) -> Result<(), Problem> {
         if let Some(declaration) = &fit.to_note {

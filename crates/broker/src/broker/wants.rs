@@ -7,8 +7,8 @@ use ticketrail_core::{
 };
 use ticketrail_proto::error::Problem;
 
-use super::on_behalf::OnBehalf;
-use crate::access::on::On;
+use super::authorized::AuthorizedBroker;
+use crate::access::resource::Resource;
 use crate::log::sight::name_of;
 
 /// The rights that a caller needs in one namespace, in the order in which missing ones are reported.
@@ -116,7 +116,7 @@ impl Wants {
     }
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// What a command needs. One that has no line here is for administrators.
     pub(crate) fn wants_of(&self, command: &Command) -> Wants {
         let operate = |namespace: &str, name: &str| Wants::on(Right::Operate, namespace, name);
@@ -168,7 +168,7 @@ impl OnBehalf {
     /// Whether the caller has all of them, as far as this node knows. Nothing is noted.
     pub(crate) fn has(&self, wants: &Wants) -> bool {
         let (caller, namespace) = (self.caller(), wants.namespace.as_str());
-        let may = |right: Right, name: &str| caller.may(right, On::queue(namespace, name));
+        let may = |right: Right, name: &str| caller.may(right, Resource::queue(namespace, name));
         wants.all.iter().all(|want| match want {
             Want::On(right, name) => may(*right, name),
             Want::Either(one, other) => may(one.0, &one.1) || may(other.0, &other.1),
@@ -184,8 +184,9 @@ impl OnBehalf {
             match want {
                 Want::On(right, name) => self.require(*right, namespace, name).await?,
                 Want::Either(one, other) => {
-                    let has =
-                        |want: &(Right, String)| caller.may(want.0, On::queue(namespace, &want.1));
+                    let has = |want: &(Right, String)| {
+                        caller.may(want.0, Resource::queue(namespace, &want.1))
+                    };
                     let (right, name) = if !has(one) && has(other) { other } else { one };
                     let required = self.require(*right, namespace, name).await;
                     // This node has caught up meanwhile, and may know of the other right by now.

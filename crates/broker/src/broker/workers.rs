@@ -8,8 +8,8 @@ use ticketrail_proto::v1;
 use tokio::time::Instant;
 
 use super::Broker;
-use super::on_behalf::OnBehalf;
-use crate::access::On;
+use super::authorized::AuthorizedBroker;
+use crate::access::Resource;
 use crate::consuming::workers::{
     QueueWorkers, WorkerCounts, WorkerQuery, WorkerReport, WorkerScope,
 };
@@ -31,7 +31,7 @@ impl Broker {
     }
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Finds the queues whose workers a request asks for. Afterwards this node's state has every session that was opened before the call.
     ///
     /// # Errors
@@ -97,8 +97,8 @@ impl OnBehalf {
         mut take: impl FnMut(QueueWorkers) -> bool,
     ) -> bool {
         let take_watched = |workers: QueueWorkers| {
-            let on = On::queue(&workers.namespace, &workers.name.0);
-            !self.caller().may(Right::Watch, on) || take(workers)
+            let resource = Resource::queue(&workers.namespace, &workers.name.0);
+            !self.caller().may(Right::Watch, resource) || take(workers)
         };
         let deliverer = &self.broker().parts.deliverer;
         deliverer.merge_workers(query, reports, take_watched).await

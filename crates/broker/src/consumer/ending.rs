@@ -26,7 +26,7 @@ impl Consumer {
     /// Commits the last settlements of a client that is gone. Call [`Self::close`] first if it said goodbye.
     pub async fn disconnect(mut self) {
         self.flush();
-        let finished = timeout(limits::FAREWELL_MAX, self.commands.finish()).await;
+        let finished = timeout(limits::LAST_SETTLEMENTS_WAIT_MAX, self.commands.finish()).await;
         if finished.is_err() {
             tracing::debug!("the last settlements of a client that went away did not get through");
         }
@@ -61,9 +61,10 @@ impl Consumer {
             // A session that holds nothing ends at once; any other has its grace period.
             match self.phase == (Phase::Drained { released: true }) || holds_any() {
                 true => self.end(ConsumerEnd::Closed),
-                false => {
-                    self.end_session(ConsumerEnd::Closed, Instant::now() + limits::FAREWELL_MAX)
-                }
+                false => self.end_session(
+                    ConsumerEnd::Closed,
+                    Instant::now() + limits::LAST_SETTLEMENTS_WAIT_MAX,
+                ),
             }
         } else if self.phase == Phase::Left && !holds_any() && !self.attachment.is_acknowledging() {
             self.end(ConsumerEnd::Failed(self.host.drained()));

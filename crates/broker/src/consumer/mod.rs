@@ -23,7 +23,7 @@ use ticketrail_proto::v1;
 use self::commands::{Commands, Done};
 use self::ending::Ending;
 pub use self::open::OpenedConsumer;
-use crate::broker::OnBehalf;
+use crate::broker::AuthorizedBroker;
 use crate::consuming::attachment::{Attachment, AttachmentEvent};
 use crate::consuming::deliver::Delivery;
 use crate::consuming::delivery_ids::{Answer, Gathered, Settlements};
@@ -79,7 +79,7 @@ pub enum ConsumerEnd {
 /// [`Self::close`] counts as a broken connection.
 pub struct Consumer {
     attachment: Attachment,
-    broker: OnBehalf,
+    broker: AuthorizedBroker,
     host: Arc<dyn Host>,
     signals: Signals,
     receipts: Receipts,

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::commands::Commands;
 use super::{Consumer, Phase};
-use crate::broker::OnBehalf;
+use crate::broker::AuthorizedBroker;
 use crate::consuming::delivery_ids::{Gathered, Settlements};
 use crate::consuming::requests::{ClientInfo, ConsumeRequest};
 use crate::consuming::right::ConsumerRight;
@@ -35,7 +35,7 @@ pub struct OpenedConsumer {
     pub prefetch: u32,
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Opens a consumer.
     ///
     /// # Errors

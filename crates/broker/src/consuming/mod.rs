@@ -9,7 +9,7 @@
 pub(crate) mod attachment;
 pub(crate) mod deliver;
 pub mod delivery_ids;
-pub(crate) mod farewell;
+pub(crate) mod drain;
 pub(crate) mod public;
 pub(crate) mod reasons;
 pub(crate) mod receipts;
@@ -26,7 +26,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use ticketrail_core::{Owner, SessionId};
 
-use self::farewell::Farewell;
+use self::drain::Drain;
 use self::workers::roster::Roster;
 use crate::bodies::Bodies;
 use crate::log::Log;
@@ -39,7 +39,7 @@ pub(crate) struct Deliverer {
     admission: Arc<Admission>,
     /// Messages on their way to consumers.
     bodies: Bodies,
-    pub(crate) farewell: Farewell,
+    pub(crate) drain: Drain,
     roster: Mutex<Roster>,
     next_connection: AtomicU64,
     entropy: Entropy,
@@ -58,7 +58,7 @@ impl Deliverer {
             roster: Mutex::new(Roster::new(log.wall_now())),
             log,
             admission,
-            farewell: Farewell::default(),
+            drain: Drain::default(),
             next_connection: AtomicU64::new(1),
             entropy,
             enclose,

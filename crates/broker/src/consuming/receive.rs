@@ -69,7 +69,7 @@ struct Granted {
 }
 
 impl Deliverer {
-    /// Leases messages, and waits for them as the request says. `OnBehalf::receive` has the rules.
+    /// Leases messages, and waits for them as the request says. `AuthorizedBroker::receive` has the rules.
     pub(crate) async fn receive(
         self: &Arc<Self>,
         request: &ReceiveRequest,
@@ -122,7 +122,7 @@ impl Deliverer {
                     let by = until.min(Instant::now() + SHOW_AGAIN_AFTER);
                     let more = look.promised.saturating_add(1);
                     self.wait_for_ready(look, request, caller, more, by).await?;
-                    if Instant::now() >= until || self.farewell.has_begun() {
+                    if Instant::now() >= until || self.drain.has_begun() {
                         return Ok((Some(position), deliveries));
                     }
                 }
@@ -152,7 +152,7 @@ impl Deliverer {
             {
                 continue;
             }
-            if Instant::now() >= until || self.farewell.has_begun() {
+            if Instant::now() >= until || self.drain.has_begun() {
                 return Ok((None, Deliveries::default()));
             }
             ask = true;
@@ -375,7 +375,7 @@ impl Deliverer {
         };
         tokio::select! {
             found = tokio::time::timeout_at(until, found) => Ok(found.is_ok()),
-            () = self.farewell.begun() => Ok(false),
+            () = self.drain.begun() => Ok(false),
             problem = caller.lost(Right::Consume, request.target()) => Err(problem),
         }
     }

@@ -7,7 +7,7 @@ use ticketrail_core::{SessionId, limits as core};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 
-use crate::access::On;
+use crate::access::Resource;
 use crate::input::names::QueueRef;
 use crate::input::{check, limits};
 
@@ -147,8 +147,8 @@ impl ReceiveRequest {
     }
 
     /// What its caller must be allowed to consume.
-    pub(crate) fn target(&self) -> On<'_> {
-        On::queue(&self.namespace, &self.queue)
+    pub(crate) fn target(&self) -> Resource<'_> {
+        Resource::queue(&self.namespace, &self.queue)
     }
 }
 

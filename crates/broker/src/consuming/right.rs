@@ -6,7 +6,7 @@ use ticketrail_core::Right;
 use ticketrail_core::limits::EXCLUSIVE_PREFIX;
 use ticketrail_proto::error::Problem;
 
-use crate::access::{Caller, On};
+use crate::access::{Caller, Resource};
 use crate::input::namespace::namespace_or_default;
 
 /// How often a stream without a login is recorded again. An operator who closes the cluster must see it, however old it is.
@@ -44,8 +44,8 @@ impl ConsumerRight {
         }
     }
 
-    pub(crate) fn target(&self) -> On<'_> {
-        On::queue(&self.namespace, &self.queue)
+    pub(crate) fn target(&self) -> Resource<'_> {
+        Resource::queue(&self.namespace, &self.queue)
     }
 
     /// Whether the caller has it now. Nothing is noted.
@@ -79,14 +79,16 @@ impl ConsumerRight {
     pub(crate) fn check(&self) -> Result<(), Problem> {
         match (self.holds(), self.is_for_answers) {
             (true, _) => Ok(()),
-            (false, true) => (self.caller).check(Right::Publish, On::name(&self.namespace, "")),
+            (false, true) => {
+                (self.caller).check(Right::Publish, Resource::name(&self.namespace, ""))
+            }
             (false, false) => self.caller.check(Right::Consume, self.target()),
         }
     }
 
     /// Notes the right by which the caller gets these messages.
     fn note(&self) {
-        let anywhere = On::name(&self.namespace, "");
+        let anywhere = Resource::name(&self.namespace, "");
         match self.caller.may(Right::Consume, self.target()) {
             true => self.caller.note_use(Right::Consume, self.target()),
             false => self.caller.note_use(Right::Publish, anywhere),

@@ -12,7 +12,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout_at};
 
 use super::Deliverer;
-use super::farewell::Detaching;
+use super::drain::Detaching;
 use super::reasons::FailureReasons;
 use crate::log::route::Urgency;
 

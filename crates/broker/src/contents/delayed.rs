@@ -12,13 +12,13 @@ use ticketrail_core::{Command, MessageId, Outcome, Right, State};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
-use crate::broker::on_behalf::OnBehalf;
-use crate::broker::state::Written;
+use crate::broker::authorized::AuthorizedBroker;
+use crate::broker::state::Committed;
 use crate::input::check;
 use crate::input::names::Namespace;
 use crate::log::sight::Sight;
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Removes messages whose publish delay has not passed yet, from one queue or from all that got them. Returns the messages
     /// that were not waiting. Without a queue, this may take several commands; the position is that of the last.
     /// Only queues that the caller may publish to are looked into: ids are easy to guess.
@@ -32,7 +32,7 @@ impl OnBehalf {
         queue: Option<String>,
         messages: Vec<MessageId>,
         deadline: Instant,
-    ) -> Result<Written<Vec<MessageId>>, Problem> {
+    ) -> Result<Committed<Vec<MessageId>>, Problem> {
         if let Some(queue) = &queue {
             check::name(queue, "queue")?;
         }
@@ -43,18 +43,18 @@ impl OnBehalf {
         }
         let (asked, name) = (messages.len(), queue.as_deref().unwrap_or_default());
         let mut line = self.removal_log("cancelled delayed messages", namespace, name);
-        let written = if queue.is_none() && !caller.may_everywhere(Right::Publish, namespace) {
+        let committed = if queue.is_none() && !caller.may_everywhere(Right::Publish, namespace) {
             let cancelling = self.cancel_in_own_queues(namespace, messages, deadline);
             line.outcome(cancelling).await?
         } else {
             let cancelling = self.cancel_in(namespace, queue.clone(), messages, deadline);
             line.outcome(cancelling).await?
         };
-        let cancelled = asked.saturating_sub(written.value.len()) as u64;
+        let cancelled = asked.saturating_sub(committed.value.len()) as u64;
         if cancelled > 0 {
             line.done(Some(cancelled));
         }
-        Ok(written)
+        Ok(committed)
     }
 
     /// One command for each queue that has delayed messages and that the caller may publish to.
@@ -63,7 +63,7 @@ impl OnBehalf {
         namespace: &str,
         mut messages: Vec<MessageId>,
         deadline: Instant,
-    ) -> Result<Written<Vec<MessageId>>, Problem> {
+    ) -> Result<Committed<Vec<MessageId>>, Problem> {
         let look = |state: &State, sight: &Sight| -> Vec<String> {
             let queues = sight.queues(state, namespace, None);
             let queues = queues.filter(|view| view.delayed > 0);
@@ -82,9 +82,9 @@ impl OnBehalf {
         for queue in queues {
             let cancelled = self.cancel_in(namespace, Some(queue), messages.clone(), deadline);
             match cancelled.await {
-                Ok(written) => {
-                    position = written.position;
-                    missing = &missing & &written.value.into_iter().collect();
+                Ok(committed) => {
+                    position = committed.position;
+                    missing = &missing & &committed.value.into_iter().collect();
                 }
                 // Deleted meanwhile, with its messages.
                 Err(problem) if problem.reason() == Reason::QueueNotFound => {}
@@ -93,7 +93,7 @@ impl OnBehalf {
         }
         messages.retain(|message| missing.contains(message));
         let value = messages;
-        Ok(Written { position, value })
+        Ok(Committed { position, value })
     }
 
     async fn cancel_in(
@@ -102,7 +102,7 @@ impl OnBehalf {
         queue: Option<String>,
         messages: Vec<MessageId>,
         deadline: Instant,
-    ) -> Result<Written<Vec<MessageId>>, Problem> {
+    ) -> Result<Committed<Vec<MessageId>>, Problem> {
         let most = match queue {
             Some(_) => messages.len(),
             None => CANCELLED_ANYWHERE_MAX,
@@ -115,7 +115,7 @@ impl OnBehalf {
                 queue: queue.clone(),
                 messages,
             });
-            let written =
+            let committed =
                 self.write_checked(
                     namespace,
                     None,
@@ -126,11 +126,11 @@ impl OnBehalf {
                         _ => None,
                     },
                 );
-            let Written { position, value } = written.await?;
+            let Committed { position, value } = committed.await?;
             missing.extend(value);
             if rest.is_empty() {
                 let value = missing;
-                return Ok(Written { position, value });
+                return Ok(Committed { position, value });
             }
             messages = rest;
         }

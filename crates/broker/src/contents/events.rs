@@ -15,7 +15,7 @@ use ticketrail_proto::error::Problem;
 use tokio::task::{consume_budget, yield_now};
 use tokio::time::Instant;
 
-use crate::broker::on_behalf::OnBehalf;
+use crate::broker::authorized::AuthorizedBroker;
 use crate::hub::event_ring::{Block, Event, What};
 use crate::input::limits::LISTED_EVENTS_MAX;
 use crate::input::names::{Namespace, QueueName};
@@ -87,7 +87,7 @@ struct Places {
     offsets: Option<(Offset, Offset)>,
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// The events of all copies of a message, in the queues of a namespace that still exist and that the caller may watch.
     /// The reason of a failure may quote the message, and a hash may betray a short body, so both need `peek`.
     ///

@@ -12,7 +12,7 @@ use ticketrail_proto::{public, v1};
 use tokio::task::yield_now;
 use tokio::time::Instant;
 
-use crate::broker::on_behalf::OnBehalf;
+use crate::broker::authorized::AuthorizedBroker;
 use crate::input::check;
 use crate::input::hashes::key_hash;
 use crate::input::limits::{
@@ -84,7 +84,7 @@ pub struct ListedKeys {
     pub share: Share,
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Lists the keys that wait in a queue or a group.
     ///
     /// # Errors

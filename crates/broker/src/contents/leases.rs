@@ -9,8 +9,8 @@ use ticketrail_core::{Command, HolderCount, HolderView, LeaseTime, Outcome, Righ
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
-use crate::broker::on_behalf::OnBehalf;
-use crate::broker::state::Written;
+use crate::broker::authorized::AuthorizedBroker;
+use crate::broker::state::Committed;
 use crate::input::check;
 use crate::input::names::QueueRef;
 
@@ -26,7 +26,7 @@ pub struct LeaseHolders {
     pub holders: Vec<HolderView>,
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Returns the holders of a queue's messages. Many leases are counted in parts, between which entries are applied.
     ///
     /// # Errors
@@ -58,7 +58,7 @@ impl OnBehalf {
         queue: QueueRef<'_>,
         holder: Option<Holder>,
         deadline: Instant,
-    ) -> Result<Written<u64>, Problem> {
+    ) -> Result<Committed<u64>, Problem> {
         if let Some(Holder::Attempt(id)) = &holder {
             if id.is_empty() {
                 let must = "that of an answer of ListLeases, it is empty";
@@ -83,13 +83,13 @@ impl OnBehalf {
                 Outcome::LeasesEnded { messages, more } => Some((messages, more)),
                 _ => None,
             };
-            let written = self.write_checked(namespace, act.take(), &command, deadline, take);
-            let Written { position, value } = written.await?;
+            let committed = self.write_checked(namespace, act.take(), &command, deadline, take);
+            let Committed { position, value } = committed.await?;
             let (messages, more) = value;
             ended += messages;
             if !more || ended >= held {
                 let value = ended;
-                return Ok(Written { position, value });
+                return Ok(Committed { position, value });
             }
         }
     }

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::reader::{CALL_LOOKS, Found, PeekFilter, Reader};
 use crate::bodies::Copied;
 use crate::broker::Broker;
-use crate::broker::on_behalf::OnBehalf;
+use crate::broker::authorized::AuthorizedBroker;
 use crate::consuming::public::{corrected_from, death_records};
 use crate::contents::filter::MessageFilter;
 use crate::input::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES, FIELD_BYTES};
@@ -182,7 +182,7 @@ impl PeekedMessage {
     }
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// A page of the messages of a queue. It skips a bounded number of messages that do not match, and changes nothing.
     ///
     /// # Errors

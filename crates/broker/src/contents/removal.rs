@@ -7,13 +7,13 @@ use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use tokio::time::Instant;
 
-use crate::broker::on_behalf::OnBehalf;
-use crate::broker::state::Written;
+use crate::broker::authorized::AuthorizedBroker;
+use crate::broker::state::Committed;
 use crate::input::check;
 use crate::input::names::QueueRef;
 use crate::input::valid::Valid;
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Moves messages that are not leased to the end of `to_queue`, or deletes them if there is none. Returns the result for each.
     ///
     /// # Errors
@@ -24,7 +24,7 @@ impl OnBehalf {
         messages: &[v1::MessageReference],
         to_queue: Option<String>,
         deadline: Instant,
-    ) -> Result<Written<Vec<Removal>>, Problem> {
+    ) -> Result<Committed<Vec<Removal>>, Problem> {
         let messages = references(messages)?;
         if let Some(to_queue) = &to_queue {
             check::name(to_queue, "to_queue")?;
@@ -49,10 +49,10 @@ impl OnBehalf {
             return removing.await;
         }
         let mut line = self.removal_log("deleted messages", namespace, queue);
-        let written = line.outcome(removing).await?;
-        let deleted = written.value.iter().filter(|one| **one == Removal::Done);
+        let committed = line.outcome(removing).await?;
+        let deleted = committed.value.iter().filter(|one| **one == Removal::Done);
         line.done(Some(deleted.count() as u64));
-        Ok(written)
+        Ok(committed)
     }
 }
 

@@ -8,8 +8,8 @@ use ticketrail_proto::stored::encode_corrected;
 use tokio::time::Instant;
 
 use super::peek::PeekedMessage;
-use crate::broker::on_behalf::OnBehalf;
-use crate::broker::state::Written;
+use crate::broker::authorized::AuthorizedBroker;
+use crate::broker::state::Committed;
 use crate::hub::event_ring::correction_detail;
 use crate::input::hashes::key_hash;
 use crate::input::message::{NewMessage, read_message};
@@ -18,7 +18,7 @@ use crate::input::valid::Valid;
 use crate::log::submit::unexpected;
 use crate::publishing::publish::{Publishing, command};
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Publishes a message to the end of a queue, replacing one that is not leased. Returns the new id. The exchange and the key of
     /// `message` do not matter: consumers see those of the old one. With `keep_times` they also see its time to live and its delay.
     ///
@@ -31,7 +31,7 @@ impl OnBehalf {
         message: NewMessage,
         keep_times: bool,
         deadline: Instant,
-    ) -> Result<Written<MessageId>, Problem> {
+    ) -> Result<Committed<MessageId>, Problem> {
         let (namespace, queue) = queue.parts();
         self.require(Right::Operate, namespace, queue).await?;
         self.check_replacement(&message, keep_times)?;
@@ -57,10 +57,10 @@ impl OnBehalf {
             message: old.message,
         });
         let act = self.act("ReplaceMessage", namespace, queue, detail);
-        let written = self.publish_in_place(namespace, act, takes, message, deadline);
-        let Written { position, value } = written.await?;
+        let committed = self.publish_in_place(namespace, act, takes, message, deadline);
+        let Committed { position, value } = committed.await?;
         let (value, _queues) = value;
-        Ok(Written { position, value })
+        Ok(Committed { position, value })
     }
 
     /// Refuses a replacement before anything is read for it.
@@ -84,7 +84,7 @@ impl OnBehalf {
         takes: Taken,
         message: NewMessage,
         deadline: Instant,
-    ) -> Result<Written<(MessageId, u32)>, Problem> {
+    ) -> Result<Committed<(MessageId, u32)>, Problem> {
         let publishing = Publishing {
             known_by: None,
             atomic: true,
@@ -98,7 +98,7 @@ impl OnBehalf {
             return Err(unexpected(&outcome));
         };
         match (accepted.first(), refused.first()) {
-            (Some(stored), _) => Ok(Written {
+            (Some(stored), _) => Ok(Committed {
                 position: Some(position),
                 value: (stored.first_message_id, stored.queues),
             }),

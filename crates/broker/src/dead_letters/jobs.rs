@@ -12,8 +12,8 @@ use tokio::time::Instant;
 
 use super::progress::progress;
 use super::public_form;
-use crate::broker::on_behalf::OnBehalf;
-use crate::broker::state::{Written, done};
+use crate::broker::authorized::AuthorizedBroker;
+use crate::broker::state::{Committed, done};
 use crate::broker::wants::{right_for_job, target_name};
 use crate::contents::filter::MessageFilter;
 use crate::input::limits::ANSWER_BYTES_MAX;
@@ -54,7 +54,7 @@ impl Valid<JobRequest> {
     }
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Starts a job on the matching dead letters of a queue.
     ///
     /// # Errors
@@ -66,7 +66,7 @@ impl OnBehalf {
         Valid(JobRequest { task, rate }): Valid<JobRequest>,
         filter: &MessageFilter,
         deadline: Instant,
-    ) -> Result<Written<JobId>, Problem> {
+    ) -> Result<Committed<JobId>, Problem> {
         let (namespace, queue) = (queue.namespace(), &*queue.joined());
         let deletes = task == JobTask::Delete;
         let starting = self.submit_job(namespace, queue, task, filter, rate, deadline);
@@ -87,7 +87,7 @@ impl OnBehalf {
         filter: &MessageFilter,
         rate: Option<Rate>,
         deadline: Instant,
-    ) -> Result<Written<JobId>, Problem> {
+    ) -> Result<Committed<JobId>, Problem> {
         let command = Command::StartJob(StartJob {
             namespace: namespace.to_owned(),
             queue: queue.to_owned(),
@@ -123,7 +123,7 @@ impl OnBehalf {
         Namespace(namespace): Namespace<'_>,
         job: JobId,
         deadline: Instant,
-    ) -> Result<Written<JobId>, Problem> {
+    ) -> Result<Committed<JobId>, Problem> {
         let redrive = self.read_job(namespace, job, deadline).await?;
         let (task, all) = (JobTask::Undo { job }, MessageFilter::default());
         self.submit_job(namespace, &redrive.queue_name, task, &all, None, deadline)
@@ -140,7 +140,7 @@ impl OnBehalf {
         job: JobId,
         change: JobChange,
         deadline: Instant,
-    ) -> Result<Written<()>, Problem> {
+    ) -> Result<Committed<()>, Problem> {
         let row = self.read_job(namespace, job, deadline).await?;
         let queue = row.queue_name;
         self.require(right_for_job(&row.task), namespace, &queue)

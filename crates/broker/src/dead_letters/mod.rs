@@ -17,5 +17,5 @@ mod tried;
 
 pub(crate) use self::desk::work;
 pub use self::jobs::JobRequest;
-pub use self::replace::Replacing;
+pub use self::replace::Replacement;
 pub use self::summary::{DeadLetterGroup, DeadLetterSummary, FailureGroup};

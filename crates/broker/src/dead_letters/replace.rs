@@ -6,8 +6,8 @@ use ticketrail_core::{MessageId, Offset, Peeked, QueueId, Rejection, Right, spli
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
-use crate::broker::on_behalf::OnBehalf;
-use crate::broker::state::Written;
+use crate::broker::authorized::AuthorizedBroker;
+use crate::broker::state::Committed;
 use crate::broker::wants::Wants;
 use crate::contents::filter::MessageFilter;
 use crate::contents::reader::{CALL_LOOKS, Found, PeekFilter, Reader};
@@ -21,7 +21,7 @@ const LISTED_MAX: usize = 10;
 
 /// Which dead letter is replaced, and how. It has an id, an offset, or both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Replacing {
+pub struct Replacement {
     /// The letter's id, which the other copies of its message have, too.
     message_id: Option<MessageId>,
     /// Its offset.
@@ -30,7 +30,7 @@ pub struct Replacing {
     keep_times: bool,
 }
 
-impl Replacing {
+impl Replacement {
     /// Names the letter. With `keep_times` the new message shows the letter's time to live and delay.
     ///
     /// # Errors
@@ -52,7 +52,7 @@ impl Replacing {
     }
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Replaces a dead letter with a new message, in one command. Returns the new id, and how many queues took it. With neither
     /// exchange nor key it goes to the queue that gave the letter up last. One that reaches no queue is refused, as nothing would be left.
     /// The caller needs `operate` and `peek`, and `publish` on a destination that he names. On the queue that gave the letter up, `operate`
@@ -64,10 +64,10 @@ impl OnBehalf {
     pub async fn replace_dead_letter(
         &self,
         queue: QueueRef<'_>,
-        replacing: Replacing,
+        replacement: Replacement,
         mut message: NewMessage,
         deadline: Instant,
-    ) -> Result<Written<(MessageId, u32)>, Problem> {
+    ) -> Result<Committed<(MessageId, u32)>, Problem> {
         let (namespace, queue) = (queue.namespace(), &*queue.joined());
         let wants = Wants::on(Right::Operate, namespace, queue).and(Right::Peek, queue);
         let wants = match (message.exchange.as_str(), message.routing_key.as_str()) {
@@ -76,11 +76,11 @@ impl OnBehalf {
             ("", to) | (to, _) => wants.and(Right::Publish, to),
         };
         self.require_all(&wants).await?;
-        self.check_replacement(&message, replacing.keep_times)?;
+        self.check_replacement(&message, replacement.keep_times)?;
         let id = self.read_queue(Right::Watch, namespace, queue, deadline, |_, view| view.id);
         let id = id.await?;
         let not_found = || self.problem_for(&Rejection::DeadLetterNotFound);
-        let mut found = self.find_letters(id, replacing, deadline).await?;
+        let mut found = self.find_letters(id, replacement, deadline).await?;
         if found.len() > 1 {
             return Err(ambiguous(&found));
         }
@@ -112,7 +112,7 @@ impl OnBehalf {
             }
             message.routing_key = source.to_owned();
         }
-        let (message, detail) = in_place_of(letter, queue, message, replacing.keep_times)?;
+        let (message, detail) = in_place_of(letter, queue, message, replacement.keep_times)?;
         let act = self.act("ReplaceDeadLetter", namespace, queue, detail);
         self.publish_in_place(namespace, act, Taken::Letter(takes), message, deadline)
             .await
@@ -122,10 +122,10 @@ impl OnBehalf {
     async fn find_letters(
         &self,
         queue: QueueId,
-        replacing: Replacing,
+        replacement: Replacement,
         deadline: Instant,
     ) -> Result<Vec<Peeked>, Problem> {
-        let filter = MessageFilter::of(replacing.message_id, replacing.offset);
+        let filter = MessageFilter::of(replacement.message_id, replacement.offset);
         let filter = PeekFilter {
             states: &[],
             messages: &filter,

@@ -9,7 +9,7 @@ use ticketrail_proto::error::Problem;
 use ticketrail_proto::failure::pattern;
 use tokio::time::Instant;
 
-use crate::broker::on_behalf::OnBehalf;
+use crate::broker::authorized::AuthorizedBroker;
 use crate::contents::filter::MessageFilter;
 use crate::contents::reader::{CALL_LOOKS, Found, PeekFilter, Reader};
 use crate::input::names::{QueueName, QueueRef};
@@ -64,7 +64,7 @@ pub struct DeadLetterSummary {
 /// Groups by their queue and reason, and by the kind and pattern of their failures.
 type Groups = BTreeMap<(String, DeathReason, Option<(FailureKind, String)>), DeadLetterGroup>;
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Counts the dead letters that fit, from a place on, among a bounded number of messages. Where the queue was created anew since, nothing
     /// is left. With `by_failure` the groups also tell failures apart.
     ///

@@ -102,7 +102,7 @@ pub(crate) const FLOW_AGAIN: Duration = Duration::from_secs(1);
 /// is answered.
 pub(crate) const SETTLEMENTS_WAITING_MAX: usize = 32;
 /// How long to wait for the last settlements of a client that has disconnected.
-pub(crate) const FAREWELL_MAX: Duration = Duration::from_secs(2);
+pub(crate) const LAST_SETTLEMENTS_WAIT_MAX: Duration = Duration::from_secs(2);
 /// How long a consume stream of a node that stops tries to give back what it has not sent.
 pub(crate) const LEAVE_WAIT_MAX: Duration = Duration::from_secs(3);
 /// How long a consumer or publisher waits for the log, when it opens and for each settlement or change of credit.

@@ -207,19 +207,19 @@ impl Admission {
         self.pressure.subscribe()
     }
 
-    /// Takes one place of a bound that limits a count.
+    /// Takes one slot of a bound that limits a count.
     ///
     /// # Errors
     /// `OVERLOADED`: none is free.
-    pub fn place(&self, bound: Bound) -> Result<Share, Problem> {
-        let places = match bound {
+    pub fn slot(&self, bound: Bound) -> Result<Share, Problem> {
+        let slots = match bound {
             Bound::PublishStreams => &self.publish_streams,
             Bound::Consumers => &self.consumers,
             _ => &self.long_polls,
         };
-        places
+        slots
             .try_take(1)
-            .ok_or_else(|| self.refuse(bound, places.retry_after()))
+            .ok_or_else(|| self.refuse(bound, slots.retry_after()))
     }
 
     /// A share for the messages of an answer, to be taken before they are read, and held until the client has them.
@@ -533,22 +533,22 @@ mod tests {
             consumers_max: 1,
             ..AdmissionConfig::default()
         });
-        let place = admission.place(Bound::Consumers).unwrap();
+        let slot = admission.slot(Bound::Consumers).unwrap();
         let level = |used| Level {
             used,
             max: 1,
             short: false,
         };
         assert_eq!(admission.level(Bound::Consumers), Some(level(1)));
-        let refused = admission.place(Bound::Consumers).unwrap_err();
+        let refused = admission.slot(Bound::Consumers).unwrap_err();
         assert!(
             refused.message().contains("limits.consumers_max"),
             "{refused}"
         );
-        assert!(admission.place(Bound::LongPolls).is_ok());
-        drop(place);
-        assert!(admission.place(Bound::Consumers).is_ok());
-        drop(admission.place(Bound::Consumers));
+        assert!(admission.slot(Bound::LongPolls).is_ok());
+        drop(slot);
+        assert!(admission.slot(Bound::Consumers).is_ok());
+        drop(admission.slot(Bound::Consumers));
         assert_eq!(admission.level(Bound::Consumers), Some(level(0)));
         assert_eq!(admission.refusals().of(Bound::Consumers), 1);
     }

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use super::publish::{self, KnownBy, Producer, Published, Publishing};
 use super::targets;
-use crate::broker::on_behalf::OnBehalf;
+use crate::broker::authorized::AuthorizedBroker;
 use crate::input::message::NewMessage;
 use crate::input::namespace::namespace_or_default;
 use crate::log::Log;
@@ -35,7 +35,7 @@ const ATTEMPT_IDEMPOTENT_MAX: Duration = Duration::from_secs(5);
 /// it ends it; what was sent may still be stored.
 pub struct Pipeline {
     log: Arc<Log>,
-    pub(super) broker: OnBehalf,
+    pub(super) broker: AuthorizedBroker,
     pub(super) namespace: String,
     producer: Option<Producer>,
     /// Number of the window's first frame.
@@ -79,7 +79,7 @@ impl Pipeline {
     /// # Errors
     /// The caller may publish nothing in the namespace.
     pub async fn open(
-        broker: &OnBehalf,
+        broker: &AuthorizedBroker,
         namespace: &str,
         producer: Option<Producer>,
     ) -> Result<Self, Problem> {

@@ -8,14 +8,14 @@ use ticketrail_proto::v1;
 use tokio::time::Instant;
 
 use super::publish::Producer;
-use crate::access::On;
-use crate::broker::on_behalf::OnBehalf;
-use crate::broker::state::{Written, done};
+use crate::access::Resource;
+use crate::broker::authorized::AuthorizedBroker;
+use crate::broker::state::{Committed, done};
 use crate::input::check;
 use crate::input::names::Namespace;
 use crate::input::namespace::namespace_or_default;
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Opens a new producer, or a named one, which fences its previous holder. Also returns its last sequence.
     ///
     /// # Errors
@@ -25,7 +25,7 @@ impl OnBehalf {
         &self,
         request: v1::OpenProducerRequest,
         deadline: Instant,
-    ) -> Result<Written<(Producer, u64)>, Problem> {
+    ) -> Result<Committed<(Producer, u64)>, Problem> {
         check::namespace(&request.namespace)?;
         let name = Some(request.name).filter(|name| !name.is_empty());
         if let Some(name) = &name {
@@ -93,7 +93,7 @@ impl OnBehalf {
         namespace: &str,
         name: String,
         deadline: Instant,
-    ) -> Result<Written<()>, Problem> {
+    ) -> Result<Committed<()>, Problem> {
         check::namespace(namespace)?;
         check::name(&name, "name")?;
         let (caller, namespace) = (self.caller(), namespace_or_default(namespace));
@@ -101,7 +101,11 @@ impl OnBehalf {
         if operates || !self.owns_producer(namespace, &name, deadline).await? {
             caller.require_everywhere(Right::Operate, namespace).await?;
         }
-        let act = caller.act("DeleteProducer", On::name(namespace, &name), String::new());
+        let act = caller.act(
+            "DeleteProducer",
+            Resource::name(namespace, &name),
+            String::new(),
+        );
         let namespace = namespace.to_owned();
         let command = Command::DeleteProducer(DeleteProducer { namespace, name });
         self.write_audited(act, command, deadline, done).await

@@ -17,7 +17,7 @@ use xxhash_rust::xxh3::Xxh3;
 use super::targets;
 use crate::access::Caller;
 use crate::broker::Broker;
-use crate::broker::on_behalf::OnBehalf;
+use crate::broker::authorized::AuthorizedBroker;
 use crate::input::batch::MessageLimits;
 use crate::input::hashes::hash_of_user;
 use crate::input::message::NewMessage;
@@ -125,7 +125,7 @@ pub struct Published {
     pub refused: Vec<RefusedItem>,
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Stores a batch whole or not at all. With a sequence or request id it may be repeated on any node. A batch that overtook another
     /// waits for that.
     ///

@@ -7,7 +7,7 @@ use ticketrail_core::limits::EXCLUSIVE_PREFIX;
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
-use crate::access::{Caller, On};
+use crate::access::{Caller, Resource};
 use crate::input::batch::BatchPart;
 use crate::input::message::NewMessage;
 use crate::input::namespace::namespace_or_default;
@@ -47,7 +47,7 @@ impl<'a> Target<'a> {
     fn check(self, caller: &Caller, namespace: &str) -> Result<(), Problem> {
         match self.is_free(caller, namespace) {
             true => Ok(()),
-            false => caller.check(Right::Publish, On::name(namespace, self.name)),
+            false => caller.check(Right::Publish, Resource::name(namespace, self.name)),
         }
     }
 
@@ -56,7 +56,7 @@ impl<'a> Target<'a> {
             return Ok(());
         }
         match caller
-            .require(Right::Publish, On::name(namespace, self.name))
+            .require(Right::Publish, Resource::name(namespace, self.name))
             .await
         {
             // This node has caught up meanwhile.
@@ -172,7 +172,7 @@ impl StreamRights {
     fn learn(&mut self, target: Target<'_>) -> bool {
         let (caller, namespace) = (&self.caller, self.namespace.as_str());
         let may = target.is_free(caller, namespace)
-            || caller.may(Right::Publish, On::name(namespace, target.name));
+            || caller.may(Right::Publish, Resource::name(namespace, target.name));
         // The check notes a use without a login.
         let is_allowed = may && target.check(caller, namespace).is_ok();
         if is_allowed {

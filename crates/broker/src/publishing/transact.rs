@@ -13,7 +13,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 use super::publish::{Published, Publishing, publish_of, publish_request};
 use super::targets;
-use crate::broker::on_behalf::OnBehalf;
+use crate::broker::authorized::AuthorizedBroker;
 use crate::broker::settle::lease_of;
 use crate::consuming::reasons::FailureReasons;
 use crate::input::batch::MessageLimits;
@@ -43,7 +43,7 @@ impl<'a> Transaction<'a> {
     /// # Errors
     /// The first field, receipt or message that is invalid. A user who can settle nothing in the namespace is told that instead.
     pub async fn new(
-        broker: &OnBehalf,
+        broker: &AuthorizedBroker,
         namespace: &'a str,
         request_id: &'a str,
         settlements: &[v1::SettleItem],
@@ -76,7 +76,7 @@ impl<'a> Transaction<'a> {
 
 /// Checks the settlements of a transaction, and returns the lease of each.
 fn leases(
-    broker: &OnBehalf,
+    broker: &AuthorizedBroker,
     namespace: &str,
     items: &[v1::SettleItem],
     reasons: &mut FailureReasons,
@@ -125,7 +125,7 @@ impl Transacted {
     }
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Settles leases and stores messages, whole or not at all. With a request id it may be repeated on any node.
     ///
     /// # Errors

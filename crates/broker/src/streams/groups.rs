@@ -7,9 +7,9 @@ use ticketrail_core::{
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
-use super::place::{Place, Stream};
-use crate::broker::on_behalf::OnBehalf;
-use crate::broker::state::Written;
+use super::position::{StartPosition, Stream};
+use crate::broker::authorized::AuthorizedBroker;
+use crate::broker::state::Committed;
 use crate::broker::tuning::Fit;
 use crate::input::names::{GroupRef, Name};
 use crate::input::valid::Valid;
@@ -18,7 +18,7 @@ use crate::log::submit::unexpected;
 
 /// What a seek did, or would do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Sought {
+pub struct SeekResult {
     /// Where the group goes on.
     pub offset: Offset,
     /// The time of the message there; none at the end of the stream.
@@ -31,19 +31,19 @@ pub struct Sought {
     pub skipped: u64,
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Creates a group, or finds one with settings that fit. Returns whether it was created. `start` is ignored for an existing one, so a
-    /// program may go on declaring it when that place is cut. That needs only `watch`.
+    /// program may go on declaring it when that position is cut. That needs only `watch`.
     ///
     /// # Errors
     /// No such namespace or stream; a bad name or setting; `start` is out of range; there with other settings; too many.
     pub async fn create_group(
         &self,
         group: GroupRef<'_>,
-        start: Place,
+        start: StartPosition,
         Valid(settings): Valid<QueueSettings>,
         deadline: Instant,
-    ) -> Result<Written<bool>, Problem> {
+    ) -> Result<Committed<bool>, Problem> {
         let (namespace, stream, group) = group.parts();
         self.declare_group(namespace, stream, group, start, settings, deadline)
             .await
@@ -54,10 +54,10 @@ impl OnBehalf {
         namespace: &str,
         stream: &str,
         group: &str,
-        start: Place,
+        start: StartPosition,
         settings: QueueSettings,
         deadline: Instant,
-    ) -> Result<Written<bool>, Problem> {
+    ) -> Result<Committed<bool>, Problem> {
         let create =
             || self.look_and_create(namespace, stream, group, start, settings.clone(), deadline);
         match create().await {
@@ -72,10 +72,10 @@ impl OnBehalf {
         namespace: &str,
         stream: &str,
         group: &str,
-        start: Place,
+        start: StartPosition,
         mut settings: QueueSettings,
         deadline: Instant,
-    ) -> Result<Written<bool>, Problem> {
+    ) -> Result<Committed<bool>, Problem> {
         let name = join_group(stream, group);
         let right = match self.sight().sees(namespace, &name) {
             true => Right::Watch,
@@ -100,7 +100,7 @@ impl OnBehalf {
             if settings.idle_expiry_ms.is_none() {
                 return Ok(None);
             }
-            // If the group goes meanwhile, it must not be made anew at a place that nobody asked for.
+            // If the group goes meanwhile, it must not be made anew at a position that nobody asked for.
             Ok(Some(
                 start.unwrap_or(StreamPosition::Offset(Offset(u64::MAX))),
             ))
@@ -108,7 +108,7 @@ impl OnBehalf {
         if let Some(fit) = &fit {
             self.note_fit(fit, deadline).await?;
         }
-        let unchanged = Written {
+        let unchanged = Committed {
             position: None,
             value: false,
         };
@@ -144,10 +144,10 @@ impl OnBehalf {
     pub async fn seek_group(
         &self,
         group: GroupRef<'_>,
-        to: Place,
+        to: StartPosition,
         validate_only: bool,
         deadline: Instant,
-    ) -> Result<Written<Sought>, Problem> {
+    ) -> Result<Committed<SeekResult>, Problem> {
         let (namespace, stream, group) = group.parts();
         let name = join_group(stream, group);
         let mut line = self.removal_log("moved a group", namespace, &name);
@@ -192,14 +192,14 @@ impl OnBehalf {
             .replica()
             .with_state(|state| state.peek(id, None, offset, 1).pop());
         let first = first.filter(|first| first.offset == offset);
-        let value = Sought {
+        let value = SeekResult {
             offset,
             time: first.map(|first| first.published_at),
             previous,
             replayed,
             skipped,
         };
-        Ok(Written { position, value })
+        Ok(Committed { position, value })
     }
 
     /// The number of a stream's groups; 0 if there is no such queue, and for what this node knows as a work queue, which costs no wait.

@@ -10,10 +10,10 @@ use ticketrail_proto::v1;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep_until};
 
-use super::place::Place;
-use crate::access::on::On;
+use super::position::StartPosition;
+use crate::access::resource::Resource;
 use crate::bodies::{Copied, Cost, NotRead};
-use crate::broker::on_behalf::OnBehalf;
+use crate::broker::authorized::AuthorizedBroker;
 use crate::consuming::deliver::answer_bytes;
 use crate::contents::peek::PeekedMessage;
 use crate::contents::reader::{LOOK_MESSAGES, READ_BYTES_MAX, TURN_BYTES};
@@ -36,7 +36,7 @@ pub struct ReadStream<'a> {
     incarnation: Option<QueueId>,
     /// The id that the stream must have.
     stream_id: Option<u64>,
-    start: Place,
+    start: StartPosition,
     max_messages: usize,
     wait: Duration,
 }
@@ -52,7 +52,7 @@ impl<'a> ReadStream<'a> {
         Ok(Self {
             namespace: &request.namespace,
             stream: &request.stream,
-            start: Place::new(request.start, "start")?,
+            start: StartPosition::new(request.start, "start")?,
             max_messages: check::within(most, 1..=READ_MESSAGES_MAX, "max_messages")? as usize,
             wait: check::duration(request.wait.as_ref(), RECEIVE_WAIT_MAX, "wait")?,
             incarnation: (request.incarnation != 0).then_some(QueueId(request.incarnation)),
@@ -86,7 +86,7 @@ pub struct StreamPage {
     pub share: Option<Share>,
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Reads messages of a stream. It sees all that was confirmed before the call. At the end of the stream it waits up to `wait`, but
     /// not once this node stops.
     ///
@@ -98,11 +98,11 @@ impl OnBehalf {
         request: ReadStream<'_>,
         deadline: Instant,
     ) -> Result<StreamPage, Problem> {
-        let on = On::name(request.namespace, request.stream);
-        self.caller().require(Right::Peek, on).await?;
+        let resource = Resource::name(request.namespace, request.stream);
+        self.caller().require(Right::Peek, resource).await?;
         tokio::select! {
             biased;
-            refusal = self.caller().lost(Right::Peek, on) => Err(refusal),
+            refusal = self.caller().lost(Right::Peek, resource) => Err(refusal),
             page = self.read_page(request, deadline) => page,
         }
     }
@@ -116,8 +116,8 @@ impl OnBehalf {
         self.log().read_barrier(deadline).await?;
         let page = self.empty_page(&request)?;
         request.incarnation = Some(page.stream);
-        if request.start == Place::At(StreamPosition::Latest) {
-            request.start = Place::At(StreamPosition::Offset(page.next_offset));
+        if request.start == StartPosition::At(StreamPosition::Latest) {
+            request.start = StartPosition::At(StreamPosition::Offset(page.next_offset));
         }
         loop {
             let mut page = self.wait_for_messages(&request, until).await?;
@@ -185,7 +185,7 @@ impl OnBehalf {
             tokio::select! {
                 biased;
                 () = sleep_until(until) => return Ok(page),
-                () = self.broker().farewell_begun() => return Ok(page),
+                () = self.broker().drain_begun() => return Ok(page),
                 () = rung => {}
             }
         }

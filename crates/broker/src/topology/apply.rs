@@ -17,7 +17,7 @@ use super::plan::plan;
 use super::planned_change::PlannedChange;
 use super::public_form::topology_change;
 use super::trial;
-use crate::broker::on_behalf::OnBehalf;
+use crate::broker::authorized::AuthorizedBroker;
 use crate::input::limits::{ANSWER_BYTES_MAX, TOPOLOGY_GROUPS_MAX, TOPOLOGY_PARTS_MAX};
 use crate::input::names::{Namespace, QueueName};
 use crate::input::valid::Valid;
@@ -40,7 +40,7 @@ pub struct ApplyOptions {
     pub validate_only: bool,
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Makes a namespace as declared, and returns the changes in order. Everything is checked before anything is done,
     /// including the rights for each change. What the caller may not watch is neither reported nor deleted.
     ///

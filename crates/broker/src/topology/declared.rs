@@ -12,11 +12,11 @@ use tokio::time::Instant;
 
 use super::changes::Subject;
 use super::exchanges::fits_budget;
-use crate::broker::on_behalf::OnBehalf;
+use crate::broker::authorized::AuthorizedBroker;
 use crate::input::limits::{BINDINGS_BUDGET, TOPOLOGY_GROUPS_MAX, TOPOLOGY_PARTS_MAX};
 use crate::input::names::Namespace;
 use crate::log::sight::Sight;
-use crate::streams::place::Place;
+use crate::streams::position::StartPosition;
 
 /// Queues, exchanges and bindings of a namespace. The headers of a binding come in the order of their names.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -39,7 +39,7 @@ pub struct DeclaredGroup {
     /// Its own name.
     pub name: String,
     /// Where it begins if it is created. One that exists is not moved.
-    pub start: Place,
+    pub start: StartPosition,
     /// Its settings.
     pub settings: QueueSettings,
 }
@@ -147,7 +147,7 @@ fn groups(state: &State, sight: &Sight, namespace: &str) -> BTreeMap<String, Vec
             .or_default()
             .push(DeclaredGroup {
                 name: name.unwrap_or_default().to_owned(),
-                start: Place::At(StreamPosition::Earliest),
+                start: StartPosition::At(StreamPosition::Earliest),
                 settings: view.settings.clone(),
             });
     }
@@ -206,7 +206,7 @@ pub(super) fn settings_of(exchange: ExchangeView<'_>) -> ExchangeSettings {
     }
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// All queues, exchanges and bindings of a namespace that the caller may watch, with their labels, but for queues
     /// that consumers have for themselves.
     ///

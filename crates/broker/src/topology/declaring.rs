@@ -8,8 +8,8 @@ use ticketrail_core::{Command, Labelled, Labels, Outcome, Rejection, Right, Stat
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
-use crate::broker::on_behalf::OnBehalf;
-use crate::broker::state::Written;
+use crate::broker::authorized::AuthorizedBroker;
+use crate::broker::state::Committed;
 use crate::broker::tuning::Fit;
 use crate::broker::wants::plain_command;
 use crate::input::namespace::namespace_or_default;
@@ -30,7 +30,7 @@ struct There {
     has_labels: bool,
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Creates a namespace, queue, exchange or binding unless it exists, and sets these labels in the same command. Returns whether it
     /// was created. For a namespace that is unknown, so the result is always false.
     ///
@@ -41,13 +41,13 @@ impl OnBehalf {
         creation: Creation,
         labels: Labels,
         deadline: Instant,
-    ) -> Result<Written<bool>, Problem> {
-        let Written { position, value } = self.declared(creation, labels, deadline).await?;
+    ) -> Result<Committed<bool>, Problem> {
+        let Committed { position, value } = self.declared(creation, labels, deadline).await?;
         let value = matches!(
             value,
             Outcome::Queue { created: true, .. } | Outcome::Declared { created: true }
         );
-        Ok(Written { position, value })
+        Ok(Committed { position, value })
     }
 
     /// Like `declare`, but returns the whole outcome.
@@ -56,7 +56,7 @@ impl OnBehalf {
         creation: Creation,
         labels: Labels,
         deadline: Instant,
-    ) -> Result<Written<Outcome>, Problem> {
+    ) -> Result<Committed<Outcome>, Problem> {
         let declare =
             || self.look_and_declare(Declaration::of(creation.clone(), labels.clone()), deadline);
         match declare().await {
@@ -70,7 +70,7 @@ impl OnBehalf {
         &self,
         mut wanted: Declaration,
         deadline: Instant,
-    ) -> Result<Written<Outcome>, Problem> {
+    ) -> Result<Committed<Outcome>, Problem> {
         let there = self.look_for(&mut wanted, deadline).await?;
         let (namespace, command) = (wanted.namespace.as_str(), wanted.command());
         let wants = self.wants_of(&command);
@@ -86,7 +86,7 @@ impl OnBehalf {
                 self.require_watch(namespace, &wanted.subject).await?;
                 if !(wanted.is_written_again() && self.has(&wants)) {
                     let (position, value) = (None, there.outcome);
-                    return Ok(Written { position, value });
+                    return Ok(Committed { position, value });
                 }
                 None
             }

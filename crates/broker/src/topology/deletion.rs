@@ -5,18 +5,18 @@ use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
 use super::queues::DeletedQueue;
-use crate::broker::on_behalf::OnBehalf;
-use crate::broker::state::Written;
+use crate::broker::authorized::AuthorizedBroker;
+use crate::broker::state::Committed;
 use crate::log::submit::RETRY_AFTER;
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Checks the rights that a deletion needs, and runs it to completion.
     pub(super) async fn perform_whole(
         &self,
         namespace: &str,
         command: &Command,
         deadline: Instant,
-    ) -> Result<Written<DeletedQueue>, Problem> {
+    ) -> Result<Committed<DeletedQueue>, Problem> {
         self.require_all(&self.wants_of(command)).await?;
         self.write_whole(namespace, self.act_of(command), command, deadline)
             .await
@@ -30,7 +30,7 @@ impl OnBehalf {
         mut act: Option<Act>,
         command: &Command,
         deadline: Instant,
-    ) -> Result<Written<DeletedQueue>, Problem> {
+    ) -> Result<Committed<DeletedQueue>, Problem> {
         let mut gone = DeletedQueue {
             messages: 0,
             bindings: 0,
@@ -61,7 +61,7 @@ impl OnBehalf {
             gone.messages += messages;
             gone.bindings += bindings;
             if !matches!(outcome, Outcome::PartlyDeleted { .. }) {
-                return Ok(Written {
+                return Ok(Committed {
                     position: Some(position),
                     value: gone,
                 });

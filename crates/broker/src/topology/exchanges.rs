@@ -12,8 +12,8 @@ use ticketrail_proto::error::{Problem, Reason};
 use tokio::task::yield_now;
 use tokio::time::Instant;
 
-use crate::broker::on_behalf::OnBehalf;
-use crate::broker::state::{Written, done};
+use crate::broker::authorized::AuthorizedBroker;
+use crate::broker::state::{Committed, done};
 use crate::input::limits::ANSWER_BYTES_MAX;
 use crate::input::names::{Name, Namespace};
 use crate::input::routing;
@@ -28,7 +28,7 @@ const PASSED_BUDGET: usize = 2_000;
 /// A binding as a list has it.
 type Listed = (BindingCursor, Binding, Labels);
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Creates an exchange, and returns whether it is new. Writes nothing if it exists with the same settings.
     ///
     /// # Errors
@@ -39,7 +39,7 @@ impl OnBehalf {
         Valid(settings): Valid<ExchangeSettings>,
         Valid(labels): Valid<Labels>,
         deadline: Instant,
-    ) -> Result<Written<bool>, Problem> {
+    ) -> Result<Committed<bool>, Problem> {
         let (namespace, exchange) = exchange.parts();
         let creation = Creation::Exchange(CreateExchange {
             namespace: namespace.to_owned(),
@@ -58,7 +58,7 @@ impl OnBehalf {
         exchange: Name<'_>,
         alternate_exchange: Option<String>,
         deadline: Instant,
-    ) -> Result<Written<()>, Problem> {
+    ) -> Result<Committed<()>, Problem> {
         let alternate_exchange =
             routing::alternate_exchange(alternate_exchange.unwrap_or_default())?;
         let (namespace, exchange) = exchange.parts();
@@ -79,7 +79,7 @@ impl OnBehalf {
         exchange: Name<'_>,
         with_bindings: bool,
         deadline: Instant,
-    ) -> Result<Written<u64>, Problem> {
+    ) -> Result<Committed<u64>, Problem> {
         let (namespace, exchange) = exchange.parts();
         let command = Command::DeleteExchange(DeleteExchange {
             namespace: namespace.to_owned(),
@@ -88,9 +88,9 @@ impl OnBehalf {
         });
         let mut line = self.removal_log("deleted an exchange", namespace, exchange);
         let deleting = self.perform_whole(namespace, &command, deadline);
-        let written = line.outcome(deleting).await?;
+        let committed = line.outcome(deleting).await?;
         line.done(None);
-        Ok(written.map(|deleted| deleted.bindings))
+        Ok(committed.map(|deleted| deleted.bindings))
     }
 
     /// Adds a binding, and returns whether it is new, and all its labels. Writes nothing if it exists.
@@ -103,16 +103,16 @@ impl OnBehalf {
         Valid(binding): Valid<Binding>,
         Valid(labels): Valid<Labels>,
         deadline: Instant,
-    ) -> Result<Written<(bool, Labels)>, Problem> {
+    ) -> Result<Committed<(bool, Labels)>, Problem> {
         let subject = Labelled::Binding(binding.clone());
         let creation = Creation::Binding(CreateBinding {
             namespace: namespace.to_owned(),
             binding,
         });
-        let written = self.declare(creation, labels, deadline).await?;
+        let committed = self.declare(creation, labels, deadline).await?;
         let look = |state: &State| state.labels_by_name(namespace, &subject);
         let labels = self.replica().with_state(look).unwrap_or_default();
-        Ok(written.map(|created| (created, labels)))
+        Ok(committed.map(|created| (created, labels)))
     }
 
     /// Removes the binding that is equal to this one.
@@ -124,7 +124,7 @@ impl OnBehalf {
         Namespace(namespace): Namespace<'_>,
         Valid(binding): Valid<Binding>,
         deadline: Instant,
-    ) -> Result<Written<()>, Problem> {
+    ) -> Result<Committed<()>, Problem> {
         let is_hidden = !self.sight().sees_binding(namespace, &binding);
         let command = Command::DeleteBinding(DeleteBinding {
             namespace: namespace.to_owned(),

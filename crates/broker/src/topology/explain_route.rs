@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use super::exchanges::fits_budget;
 use super::nearest_binding::nearest_binding;
-use crate::broker::on_behalf::OnBehalf;
+use crate::broker::authorized::AuthorizedBroker;
 use crate::input::limits::ROUTING_KEY_BYTES_MAX;
 use crate::input::names::Namespace;
 use crate::input::{check, routing};
@@ -34,7 +34,7 @@ pub struct ExplainedRoute {
     pub nearest: Option<Binding>,
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Returns the route that a message with this key and these headers would take. It names only what the caller may watch. Its counts
     /// include the rest, so that nobody takes a message for unroutable that is not.
     ///

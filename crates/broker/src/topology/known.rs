@@ -14,7 +14,7 @@ use super::declared::{DeclaredTopology, settings_of};
 use super::exchanges::{bindings_between, fits_budget};
 use crate::input::limits::BINDINGS_BUDGET;
 use crate::log::sight::Sight;
-use crate::streams::place::Stream;
+use crate::streams::position::Stream;
 
 /// The existing parts of a namespace, against which a declaration is planned.
 #[derive(Debug, Default)]

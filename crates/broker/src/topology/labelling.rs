@@ -5,13 +5,13 @@ use ticketrail_core::{Command, Labelled, Labels};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
-use crate::broker::on_behalf::OnBehalf;
-use crate::broker::state::{Written, done};
+use crate::broker::authorized::AuthorizedBroker;
+use crate::broker::state::{Committed, done};
 use crate::input::labels::check_removed_labels;
 use crate::input::names::Namespace;
 use crate::input::valid::Valid;
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Sets and removes labels, and returns all resulting labels. With nothing to set or remove it writes nothing.
     ///
     /// # Errors
@@ -23,7 +23,7 @@ impl OnBehalf {
         Valid(set): Valid<Labels>,
         remove: Vec<String>,
         deadline: Instant,
-    ) -> Result<Written<Labels>, Problem> {
+    ) -> Result<Committed<Labels>, Problem> {
         check_removed_labels(&remove, &set)?;
         let only_reads = set.is_empty() && remove.is_empty();
         let command = Command::UpdateLabels(UpdateLabels {
@@ -39,13 +39,13 @@ impl OnBehalf {
             self.log().read_barrier(deadline).await?;
             None
         } else {
-            let written = self.perform(namespace, &command, deadline, done);
-            written.await?.position
+            let committed = self.perform(namespace, &command, deadline, done);
+            committed.await?.position
         };
         let found = self
             .replica()
             .with_state(|state| state.labels_by_name(namespace, &subject));
         let value = found.map_err(|rejection| self.problem_in(namespace, &rejection))?;
-        Ok(Written { position, value })
+        Ok(Committed { position, value })
     }
 }

@@ -6,12 +6,12 @@ use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use tokio::time::Instant;
 
-use crate::broker::on_behalf::OnBehalf;
-use crate::broker::state::{Written, done};
+use crate::broker::authorized::AuthorizedBroker;
+use crate::broker::state::{Committed, done};
 use crate::input::names::Namespace;
 use crate::input::valid::Valid;
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Creates a namespace unless it exists. Returns it, and whether it is new.
     ///
     /// # Errors
@@ -21,7 +21,7 @@ impl OnBehalf {
         Namespace(namespace): Namespace<'_>,
         Valid(labels): Valid<Labels>,
         deadline: Instant,
-    ) -> Result<Written<(v1::Namespace, bool)>, Problem> {
+    ) -> Result<Committed<(v1::Namespace, bool)>, Problem> {
         // The outcome of the command does not say this.
         let existed = self
             .broker()
@@ -30,8 +30,8 @@ impl OnBehalf {
         let creation = Creation::Namespace(CreateNamespace {
             namespace: namespace.to_owned(),
         });
-        let written = self.declare(creation, labels, deadline).await?;
-        Ok(written.map(|_| (self.known_namespace(namespace), !existed)))
+        let committed = self.declare(creation, labels, deadline).await?;
+        Ok(committed.map(|_| (self.known_namespace(namespace), !existed)))
     }
 
     /// Sets the limits of a namespace. One that is not given stays, and 0 removes one.
@@ -42,13 +42,13 @@ impl OnBehalf {
         &self,
         mut quota: SetQuota,
         deadline: Instant,
-    ) -> Result<Written<v1::Namespace>, Problem> {
+    ) -> Result<Committed<v1::Namespace>, Problem> {
         let namespace = Namespace::new(&quota.namespace)?.0.to_owned();
         quota.namespace.clone_from(&namespace);
-        let written = self
+        let committed = self
             .perform(&namespace, &Command::SetQuota(quota), deadline, done)
             .await?;
-        Ok(written.map(|()| self.known_namespace(&namespace)))
+        Ok(committed.map(|()| self.known_namespace(&namespace)))
     }
 
     /// Removes an empty namespace.
@@ -59,14 +59,14 @@ impl OnBehalf {
         &self,
         Namespace(namespace): Namespace<'_>,
         deadline: Instant,
-    ) -> Result<Written<()>, Problem> {
+    ) -> Result<Committed<()>, Problem> {
         let command = Command::DeleteNamespace(DeleteNamespace {
             namespace: namespace.to_owned(),
         });
         let mut line = self.removal_log("deleted a namespace", namespace, "");
         let deleting = self.perform_whole(namespace, &command, deadline);
-        let written = line.outcome(deleting).await?;
+        let committed = line.outcome(deleting).await?;
         line.done(None);
-        Ok(written.map(drop))
+        Ok(committed.map(drop))
     }
 }

@@ -12,7 +12,7 @@ use crate::input::names::QueueName;
 use crate::input::queue_settings;
 use crate::input::routing::binding;
 use crate::input::valid::Valid;
-use crate::streams::place::Place;
+use crate::streams::position::StartPosition;
 use crate::topology::declared::{DeclaredGroup, DeclaredTopology};
 
 impl Valid<DeclaredTopology> {
@@ -105,7 +105,7 @@ fn group(wire: &v1::DeclaredGroup) -> Result<DeclaredGroup, Problem> {
     new_name(&wire.name, "name")?;
     Ok(DeclaredGroup {
         name: wire.name.clone(),
-        start: Place::new(wire.start, "start")?,
+        start: StartPosition::new(wire.start, "start")?,
         settings: queue_settings::of_group(wire.settings.as_ref())?,
     })
 }

@@ -12,8 +12,8 @@ use ticketrail_proto::v1::SettingChange;
 use tokio::time::Instant;
 
 use super::words;
-use crate::broker::on_behalf::OnBehalf;
-use crate::broker::state::Written;
+use crate::broker::authorized::AuthorizedBroker;
+use crate::broker::state::Committed;
 use crate::broker::wants::Wants;
 use crate::input::names::{Name, QueueRef};
 use crate::input::valid::Valid;
@@ -39,7 +39,7 @@ pub struct DeletedQueue {
     pub bindings: u64,
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Creates a queue, unless it exists with matching settings.
     ///
     /// # Errors
@@ -50,7 +50,7 @@ impl OnBehalf {
         Valid(settings): Valid<QueueSettings>,
         Valid(labels): Valid<Labels>,
         deadline: Instant,
-    ) -> Result<Written<QueueInfo>, Problem> {
+    ) -> Result<Committed<QueueInfo>, Problem> {
         let (namespace, queue) = queue.parts();
         let creation = Creation::Queue(CreateQueue {
             namespace: namespace.to_owned(),
@@ -58,9 +58,9 @@ impl OnBehalf {
             settings,
         });
         let declared = self.declared(creation, labels, deadline);
-        let Written { position, value } = declared.await?;
+        let Committed { position, value } = declared.await?;
         let value = queue_info(&value).ok_or_else(|| unexpected(&value))?;
-        Ok(Written { position, value })
+        Ok(Committed { position, value })
     }
 
     /// Returns the settings in which a just-declared queue or group differs from its declaration, in this node's state.
@@ -87,7 +87,7 @@ impl OnBehalf {
         Valid(changes): Valid<QueueChanges>,
         revision: Option<u64>,
         deadline: Instant,
-    ) -> Result<Written<QueueInfo>, Problem> {
+    ) -> Result<Committed<QueueInfo>, Problem> {
         let (namespace, queue) = (queue.namespace(), &*queue.joined());
         let command = update(namespace, queue, changes, revision);
         self.perform(namespace, &command, deadline, queue_info)
@@ -105,7 +105,7 @@ impl OnBehalf {
         change: impl Fn(&QueueSettings) -> Result<Valid<QueueChanges>, Problem>,
         revision: Option<u64>,
         deadline: Instant,
-    ) -> Result<Written<QueueInfo>, Problem> {
+    ) -> Result<Committed<QueueInfo>, Problem> {
         let (namespace, queue) = (queue.namespace(), &*queue.joined());
         self.require_all(&Wants::to_manage(namespace, queue))
             .await?;
@@ -144,7 +144,7 @@ impl OnBehalf {
         queue: QueueRef<'_>,
         if_empty: bool,
         deadline: Instant,
-    ) -> Result<Written<DeletedQueue>, Problem> {
+    ) -> Result<Committed<DeletedQueue>, Problem> {
         let did = match queue.group() {
             Some(_) => "deleted a group",
             None => "deleted a queue",
@@ -157,9 +157,9 @@ impl OnBehalf {
         });
         let mut line = self.removal_log(did, namespace, queue);
         let deleting = self.perform_whole(namespace, &command, deadline);
-        let written = line.outcome(deleting).await?;
-        line.done(Some(written.value.messages));
-        Ok(written)
+        let committed = line.outcome(deleting).await?;
+        line.done(Some(committed.value.messages));
+        Ok(committed)
     }
 
     /// Purges a queue that has more messages than one command removes, except those in flight. Returns how many were removed.
@@ -197,16 +197,16 @@ impl OnBehalf {
         queue: Name<'_>,
         include_delayed: bool,
         deadline: Instant,
-    ) -> Result<Written<u64>, Problem> {
+    ) -> Result<Committed<u64>, Problem> {
         let (namespace, queue) = queue.parts();
         let unparked = |rest| purge(namespace, queue, include_delayed, false, rest);
         let first = unparked(None);
         self.require_all(&self.wants_of(&first)).await?;
         let mut line = self.removal_log("purged a queue", namespace, queue);
         let purging = self.purge(namespace, self.act_of(&first), unparked, deadline);
-        let written = line.outcome(purging).await?;
-        line.done(Some(written.value));
-        Ok(written)
+        let committed = line.outcome(purging).await?;
+        line.done(Some(committed.value));
+        Ok(committed)
     }
 
     /// Repeats a purge with what the last one left over, until that is nothing. The act goes with the first command.
@@ -216,7 +216,7 @@ impl OnBehalf {
         mut act: Option<Act>,
         command: impl Fn(Option<PurgeRest>) -> Command,
         deadline: Instant,
-    ) -> Result<Written<u64>, Problem> {
+    ) -> Result<Committed<u64>, Problem> {
         let (mut purged, mut rest) = (0, None);
         loop {
             let part = command(rest);
@@ -224,13 +224,13 @@ impl OnBehalf {
                 Outcome::Purged { messages, rest } => Some((messages, rest)),
                 _ => None,
             };
-            let written = self.write_checked(namespace, act.take(), &part, deadline, take);
-            let Written { position, value } = written.await?;
+            let committed = self.write_checked(namespace, act.take(), &part, deadline, take);
+            let Committed { position, value } = committed.await?;
             purged += value.0;
             rest = value.1;
             if rest.is_none() {
                 let value = purged;
-                return Ok(Written { position, value });
+                return Ok(Committed { position, value });
             }
         }
     }

@@ -9,12 +9,12 @@ use tokio::time::Instant;
 
 use super::describe;
 use super::pages::{Page, page};
-use crate::broker::on_behalf::OnBehalf;
+use crate::broker::authorized::AuthorizedBroker;
 use crate::input::names::{GroupRef, Name, Namespace, QueueRef};
 use crate::input::valid::PageSize;
 use crate::log::sight::Sight;
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// A namespace.
     ///
     /// # Errors

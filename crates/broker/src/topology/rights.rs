@@ -7,10 +7,10 @@ use super::declared::DeclaredTopology;
 use super::groups::each_group;
 use super::plan::{binding_at, exchange_at, queue_at};
 use super::planned_change::PlannedChange;
-use crate::broker::on_behalf::OnBehalf;
+use crate::broker::authorized::AuthorizedBroker;
 use crate::broker::wants::Wants;
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Refuses to declare a part that the caller may not watch, as if it had to be created: the caller must not learn whether it exists.
     pub(super) async fn require_sight_of(
         &self,

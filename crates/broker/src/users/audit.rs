@@ -4,8 +4,8 @@ use ticketrail_core::{AuditRow, Right, State, WallTime, pattern_matches};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
-use crate::access::On;
-use crate::broker::OnBehalf;
+use crate::access::Resource;
+use crate::broker::AuthorizedBroker;
 use crate::input::valid::PageSize;
 
 /// The maximum number of rows scanned for one page. No entry is applied meanwhile.
@@ -43,7 +43,7 @@ pub struct AuditPage {
     pub kept_since: Option<WallTime>,
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// A page of the audit log.
     ///
     /// # Errors
@@ -54,7 +54,9 @@ impl OnBehalf {
         size: PageSize,
         deadline: Instant,
     ) -> Result<AuditPage, Problem> {
-        self.caller().require(Right::Audit, On::CLUSTER).await?;
+        self.caller()
+            .require(Right::Audit, Resource::CLUSTER)
+            .await?;
         self.broker()
             .read(deadline, |state| page(state, query, size.get()))
             .await

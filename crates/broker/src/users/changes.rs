@@ -10,8 +10,8 @@ use tokio::time::Instant;
 
 use super::check_user_name;
 use super::secrets::SecretRequest;
-use crate::broker::OnBehalf;
-use crate::broker::state::{Written, done};
+use crate::broker::AuthorizedBroker;
+use crate::broker::state::{Committed, done};
 use crate::input::check;
 use crate::input::valid::Valid;
 
@@ -42,7 +42,7 @@ pub struct ChangedUser {
     pub token: Option<String>,
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Creates a user.
     ///
     /// # Errors
@@ -51,7 +51,7 @@ impl OnBehalf {
         &self,
         Valid(new): Valid<NewUser>,
         deadline: Instant,
-    ) -> Result<Written<ChangedUser>, Problem> {
+    ) -> Result<Committed<ChangedUser>, Problem> {
         self.caller().require_admin().await?;
         check_user_name(&new.name, "name")?;
         check::at_most(new.description.len(), DESCRIPTION_BYTES_MAX, "description")?;
@@ -73,9 +73,9 @@ impl OnBehalf {
             key: self.broker().random(),
         });
         let change = self.change_user("CreateUser", &new.name, words, command, deadline);
-        let mut written = change.await?;
-        (written.value.secret, written.value.token) = (id, token.flatten());
-        Ok(written)
+        let mut committed = change.await?;
+        (committed.value.secret, committed.value.token) = (id, token.flatten());
+        Ok(committed)
     }
 
     /// Changes a user.
@@ -86,7 +86,7 @@ impl OnBehalf {
         &self,
         Valid(update): Valid<UpdateUser>,
         deadline: Instant,
-    ) -> Result<Written<ChangedUser>, Problem> {
+    ) -> Result<Committed<ChangedUser>, Problem> {
         self.caller().require_admin().await?;
         check_user_name(&update.name, "name")?;
         let description = update.description.as_deref().unwrap_or_default();
@@ -108,7 +108,11 @@ impl OnBehalf {
     ///
     /// # Errors
     /// No such user; `LAST_ADMIN`; `WOULD_LOCK_OUT`; no leader in time.
-    pub async fn delete_user(&self, name: &str, deadline: Instant) -> Result<Written<()>, Problem> {
+    pub async fn delete_user(
+        &self,
+        name: &str,
+        deadline: Instant,
+    ) -> Result<Committed<()>, Problem> {
         self.caller().require_admin().await?;
         check_user_name(name, "name")?;
         self.refuse_to_lock_out(name)?;
@@ -126,7 +130,7 @@ impl OnBehalf {
         words: Vec<String>,
         command: Command,
         deadline: Instant,
-    ) -> Result<Written<ChangedUser>, Problem> {
+    ) -> Result<Committed<ChangedUser>, Problem> {
         let act = self.caller().act_in_cluster(action, name, words.join("; "));
         let changed = |outcome: &Outcome| match outcome {
             Outcome::UserChanged { user, changed } => Some(ChangedUser {

@@ -4,7 +4,7 @@ use ticketrail_core::{Permission, UserRow, pattern_matches};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
-use crate::broker::OnBehalf;
+use crate::broker::AuthorizedBroker;
 use crate::input::valid::Valid;
 
 /// Whether a user may do something.
@@ -18,7 +18,7 @@ pub struct ExplainedAccess {
     pub disabled: bool,
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Explains whether a user has a right. `wanted` has names, not patterns.
     ///
     /// # Errors

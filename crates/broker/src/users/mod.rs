@@ -15,16 +15,16 @@ use ticketrail_core::{Rejection, Right, UserRow};
 use ticketrail_proto::error::Problem;
 use tokio::time::{Instant, timeout};
 
-use crate::access::On;
+use crate::access::Resource;
 use crate::access::activity::LoginActivity;
-use crate::broker::OnBehalf;
+use crate::broker::AuthorizedBroker;
 use crate::input::limits::USER_NAME_BYTES_MAX;
 use crate::input::valid::PageSize;
 
 /// How long `who_am_i` waits for this node to catch up. It answers without a leader, too.
 const CATCH_UP_MAX: Duration = Duration::from_millis(500);
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// The caller's user. It needs no right.
     ///
     /// # Errors
@@ -75,7 +75,9 @@ impl OnBehalf {
     /// # Errors
     /// The caller lacks the right `audit`.
     pub async fn login_activity(&self, user: &str) -> Result<LoginActivity, Problem> {
-        self.caller().require(Right::Audit, On::CLUSTER).await?;
+        self.caller()
+            .require(Right::Audit, Resource::CLUSTER)
+            .await?;
         Ok(self
             .broker()
             .access()

@@ -11,7 +11,7 @@ use crate::input::check;
 use crate::input::namespace::namespace_or_default;
 use crate::input::valid::Valid;
 use crate::users::changes::NewUser;
-use crate::users::secrets::{SecretRequest, WantedSecret};
+use crate::users::secrets::{RequestedSecret, SecretRequest};
 
 impl Valid<NewUser> {
     /// A user to create.
@@ -103,9 +103,9 @@ impl Valid<SecretRequest> {
         let valid_for = given.valid_for.as_ref();
         let valid_for_ms = check::millis(valid_for, 1..=SECRET_MS_MAX, "secret.valid_for")?;
         let kind = match given.kind {
-            Some(Kind::Token(true)) => WantedSecret::Token,
-            Some(Kind::Password(password)) => WantedSecret::Password(password),
-            Some(Kind::CertificateName(name)) => WantedSecret::Certificate(name),
+            Some(Kind::Token(true)) => RequestedSecret::Token,
+            Some(Kind::Password(password)) => RequestedSecret::Password(password),
+            Some(Kind::CertificateName(name)) => RequestedSecret::Certificate(name),
             Some(Kind::Token(false)) | None => {
                 let must = "given, with `token` set to true, a `password` or a `certificate_name`";
                 return Err(Problem::invalid_field("secret", must));

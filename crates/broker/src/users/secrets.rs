@@ -15,8 +15,8 @@ use super::check_user_name;
 use crate::access::caller::Proof;
 use crate::access::password::salt_of;
 use crate::access::token::TokenHash;
-use crate::broker::OnBehalf;
-use crate::broker::state::Written;
+use crate::broker::AuthorizedBroker;
+use crate::broker::state::Committed;
 use crate::input::check;
 use crate::input::limits::{OWN_TOKEN_MS_MAX, PASSWORD_BYTES_MAX, PASSWORD_BYTES_MIN};
 use crate::input::valid::Valid;
@@ -26,13 +26,13 @@ use crate::users::requests::SecretDelay;
 #[derive(Debug)]
 pub struct SecretRequest {
     /// Its kind.
-    pub kind: WantedSecret,
+    pub kind: RequestedSecret,
     /// How long it works; none means without end.
     pub valid_for_ms: Option<u64>,
 }
 
 /// A kind of secret, with what the client has chosen. `Debug` shows only the kind.
-pub enum WantedSecret {
+pub enum RequestedSecret {
     /// The node makes a token.
     Token,
     /// This password.
@@ -47,7 +47,7 @@ pub(super) struct Made {
     pub(super) token: Option<String>,
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Adds a secret to a user. A user who logged in with a password may add a password, or a short-lived token, to its own account.
     /// Neither lasts longer than that password.
     ///
@@ -59,12 +59,14 @@ impl OnBehalf {
         request: &Valid<SecretRequest>,
         end_others_after: Option<SecretDelay>,
         deadline: Instant,
-    ) -> Result<Written<ChangedUser>, Problem> {
+    ) -> Result<Committed<ChangedUser>, Problem> {
         let caller = self.caller();
         let is_modest = match request.kind {
-            WantedSecret::Token => (request.valid_for_ms).is_some_and(|ms| ms <= OWN_TOKEN_MS_MAX),
-            WantedSecret::Password(_) => true,
-            WantedSecret::Certificate(_) => false,
+            RequestedSecret::Token => {
+                (request.valid_for_ms).is_some_and(|ms| ms <= OWN_TOKEN_MS_MAX)
+            }
+            RequestedSecret::Password(_) => true,
+            RequestedSecret::Certificate(_) => false,
         };
         let is_own = is_modest && self.has_password_of(user);
         if !is_own {
@@ -93,13 +95,13 @@ impl OnBehalf {
             end_others_after_ms,
         });
         let change = self.change_user("AddSecret", user, words, command, deadline);
-        let mut written = change.await.map_err(|problem| match problem.reason() {
+        let mut committed = change.await.map_err(|problem| match problem.reason() {
             // The caller's password was replaced meanwhile.
             Reason::SecretNotFound => Problem::login_over(user),
             _ => problem,
         })?;
-        (written.value.secret, written.value.token) = (Some(id), made.token);
-        Ok(written)
+        (committed.value.secret, committed.value.token) = (Some(id), made.token);
+        Ok(committed)
     }
 
     /// Sets the end of a secret. Everybody may end, at once, the token with which it logged in. A password may bring forward the
@@ -113,7 +115,7 @@ impl OnBehalf {
         secret: SecretId,
         SecretDelay(after_ms): SecretDelay,
         deadline: Instant,
-    ) -> Result<Written<ChangedUser>, Problem> {
+    ) -> Result<Committed<ChangedUser>, Problem> {
         let caller = self.caller();
         let is_own = caller.proof() == Proof::Secret(secret, SecretKind::TOKEN);
         let logs_out = is_own && after_ms == 0 && caller.name() == user;
@@ -157,20 +159,20 @@ impl OnBehalf {
     ) -> Result<Made, Problem> {
         let valid_for_ms = request.valid_for_ms;
         let (kind, verifier) = match &request.kind {
-            WantedSecret::Certificate(name) => {
+            RequestedSecret::Certificate(name) => {
                 let field = "secret.certificate_name";
                 check::at_most(name.len(), CERTIFICATE_NAME_BYTES_MAX, field)?;
                 (SecretKind::CERTIFICATE, name.clone().into_bytes())
             }
             wanted if !self.caller().is_private() => return Err(needs_tls(wanted)),
-            WantedSecret::Token => {
+            RequestedSecret::Token => {
                 let (token, hash) = TokenHash::new_token(|| self.broker().random());
                 return Ok(Made {
                     secret: hash.secret(valid_for_ms),
                     token: Some(token),
                 });
             }
-            WantedSecret::Password(password) => {
+            RequestedSecret::Password(password) => {
                 check_password(password)?;
                 let shared = of.and_then(|user| user.secrets.iter().find_map(salt_of));
                 let salt = shared.unwrap_or_else(|| self.broker().random().to_le_bytes());
@@ -235,9 +237,9 @@ fn check_password(password: &str) -> Result<(), Problem> {
     Err(Problem::invalid_field("secret.password", must))
 }
 
-fn needs_tls(wanted: &WantedSecret) -> Problem {
+fn needs_tls(wanted: &RequestedSecret) -> Problem {
     let what = match wanted {
-        WantedSecret::Password(_) => {
+        RequestedSecret::Password(_) => {
             "the password is not set; others may have read it, so choose another"
         }
         _ => "no token is sent over it",
@@ -248,7 +250,7 @@ fn needs_tls(wanted: &WantedSecret) -> Problem {
     Problem::new(Reason::TlsRequired, message)
 }
 
-impl fmt::Debug for WantedSecret {
+impl fmt::Debug for RequestedSecret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Token => "Token",

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::FutureExt;
-use ticketrail_broker::{MembersRequest, Standing, Valid};
+use ticketrail_broker::{MembersRequest, NodeIdStatus, Valid};
 use ticketrail_core::{DiskId, NodeId, QueueSettings, STATE_VERSION};
 use ticketrail_raft::{MemberChange, PeerAddress};
 use tokio::time::Instant;
@@ -60,7 +60,7 @@ async fn an_id_that_was_never_admitted_is_retired_however_its_removal_is_cut_off
         }
     }
     remove().await.unwrap();
-    let standing = node.broker.node.standing(never, DiskId(9));
-    assert_eq!(standing, Standing::Retired);
+    let node_id_status = node.broker.node.node_id_status(never, DiskId(9));
+    assert_eq!(node_id_status, NodeIdStatus::Retired);
     node.broker.node.shutdown().await;
 }

@@ -2,12 +2,12 @@
 
 use std::ops::Deref;
 
-use ticketrail_broker::{Broker, OnBehalf, Valid};
+use ticketrail_broker::{AuthorizedBroker, Broker, Valid};
 
 /// Makes the calls of `user`.
 #[derive(Clone)]
 pub(crate) struct Handle {
-    pub(crate) user: OnBehalf,
+    pub(crate) user: AuthorizedBroker,
     pub(crate) node: Broker,
 }
 
@@ -15,7 +15,7 @@ impl Handle {
     /// The node itself as the user, with every right.
     pub(crate) fn of_node(node: &Broker) -> Self {
         Self {
-            user: node.on_behalf_of(&node.own_caller()),
+            user: node.authorized_for(&node.own_caller()),
             node: node.clone(),
         }
     }
@@ -27,9 +27,9 @@ impl Handle {
 }
 
 impl Deref for Handle {
-    type Target = OnBehalf;
+    type Target = AuthorizedBroker;
 
-    fn deref(&self) -> &OnBehalf {
+    fn deref(&self) -> &AuthorizedBroker {
         &self.user
     }
 }

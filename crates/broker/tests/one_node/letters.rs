@@ -5,7 +5,7 @@ use std::time::Duration;
 use ticketrail_broker::internals::Delivery;
 use ticketrail_broker::{
     ClientInfo, JobRequest, MessageFilter, NewMessage, PageSize, PeekFilter, ReceiveRequest,
-    Replacing, Trace, Valid, internals,
+    Replacement, Trace, Valid, internals,
 };
 use ticketrail_core::command::{Holder, JobChange, SettleKind, SettleRange};
 use ticketrail_core::view::QueueView;
@@ -373,7 +373,7 @@ async fn a_letter_that_is_mended_takes_its_own_place_once() {
         let broker = &node.broker;
         broker.replace_dead_letter(
             names::queue("", "dead"),
-            Replacing::new(Some(letter), None, false).unwrap(),
+            Replacement::new(Some(letter), None, false).unwrap(),
             mended,
             soon(),
         )

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use futures::future::{join_all, try_join_all};
 use ticketrail_broker::limits::ANSWER_BYTES_MAX;
 use ticketrail_broker::{
-    JobRequest, MessageFilter, PageSize, PeekFilter, Replacing, Valid, internals,
+    JobRequest, MessageFilter, PageSize, PeekFilter, Replacement, Valid, internals,
 };
 use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_core::{
@@ -205,7 +205,7 @@ async fn letters_behind_more_than_a_call_looks_at_are_counted_found_and_sent() {
     let (letter, mended) = (MessageId(last), halved("", "", 7));
     let replaced = node.broker.replace_dead_letter(
         names::queue("", "dead"),
-        Replacing::new(Some(letter), None, false).unwrap(),
+        Replacement::new(Some(letter), None, false).unwrap(),
         mended,
         soon(),
     );

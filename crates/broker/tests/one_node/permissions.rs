@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ticketrail_broker::{Credentials, NewUser, SecretRequest, Source, Valid, WantedSecret};
+use ticketrail_broker::{Credentials, NewUser, RequestedSecret, SecretRequest, Source, Valid};
 use ticketrail_core::{DeadLetter, Permission, QueueSettings, Right};
 
 use crate::handle::Handle;
@@ -14,7 +14,7 @@ pub(crate) async fn log_in_new_user(node: &Node, name: &str, rights: &[Right]) -
         description: String::new(),
         permissions: rights.iter().copied().map(Permission::everywhere).collect(),
         secret: Some(SecretRequest {
-            kind: WantedSecret::Token,
+            kind: RequestedSecret::Token,
             valid_for_ms: None,
         }),
         max_connections: 0,
@@ -29,7 +29,7 @@ pub(crate) async fn log_in_new_user(node: &Node, name: &str, rights: &[Right]) -
     let broker = &node.broker.node;
     let caller = broker.log_in(Credentials::Token(&token), &source, soon());
     Handle {
-        user: broker.on_behalf_of(&caller.await.unwrap()),
+        user: broker.authorized_for(&caller.await.unwrap()),
         node: broker.clone(),
     }
 }

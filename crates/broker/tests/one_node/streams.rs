@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ticketrail_broker::internals::{AttachmentEvent, attach};
-use ticketrail_broker::{Place, Problem, ReadStream, StreamPage, Valid, internals};
+use ticketrail_broker::{Problem, ReadStream, StartPosition, StreamPage, Valid, internals};
 use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_core::{Offset, QueueKind, QueueSettings, StreamPosition};
 use ticketrail_proto::error::Reason;
@@ -15,7 +15,7 @@ use crate::{
     span,
 };
 
-pub(crate) const EARLIEST: Place = Place::At(StreamPosition::Earliest);
+pub(crate) const EARLIEST: StartPosition = StartPosition::At(StreamPosition::Earliest);
 
 impl Node {
     /// `q` is a stream that keeps 20 messages, with the groups `a` and `b`.
@@ -172,7 +172,7 @@ async fn a_reader_writes_nothing_and_ends_its_wait_when_the_node_stops() {
     assert_eq!((page.messages.len(), page.next_offset), (3, Offset(3)));
     let stop = async {
         node.long_polls(1).await;
-        broker.node.begin_farewell();
+        broker.node.begin_drain();
     };
     let page = woken(read_from(&node, Kind::Latest(true)), stop)
         .await
@@ -191,7 +191,7 @@ async fn a_consumer_gets_nothing_that_a_seek_has_taken_from_it() {
     };
     // The first ten are granted, and wait on this node.
     let mut consumer = attach(&node.broker, request, soon()).await.unwrap();
-    let to = Place::At(StreamPosition::Offset(Offset(12)));
+    let to = StartPosition::At(StreamPosition::Offset(Offset(12)));
     let sought = node
         .broker
         .seek_group(names::group("", "q", "a"), to, false, soon());

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ticketrail_broker::{On, OnBehalf};
+use ticketrail_broker::{AuthorizedBroker, Resource};
 use ticketrail_core::Right;
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1;
@@ -21,10 +21,13 @@ impl Gateway {
     /// Begins a copy that holds all that was confirmed before, for a caller with the right `backup`. A leader must be there by `deadline`.
     pub async fn backup(
         self: &Arc<Self>,
-        broker: OnBehalf,
+        broker: AuthorizedBroker,
         deadline: Instant,
     ) -> Result<mpsc::Receiver<Result<v1::BackupResponse, Problem>>, Problem> {
-        broker.caller().require(Right::Backup, On::CLUSTER).await?;
+        broker
+            .caller()
+            .require(Right::Backup, Resource::CLUSTER)
+            .await?;
         self.check_serving()?;
         self.check_quorum()?;
         let slot = Arc::clone(&self.backups).try_acquire_owned();
@@ -47,7 +50,7 @@ type End = Option<Problem>;
 
 struct Sending {
     gateway: Arc<Gateway>,
-    broker: OnBehalf,
+    broker: AuthorizedBroker,
     frames: mpsc::Sender<Result<v1::BackupResponse, Problem>>,
     _slot: OwnedSemaphorePermit,
 }
@@ -57,7 +60,7 @@ impl Sending {
         let ended = tokio::select! {
             ended = self.send_all(deadline) => ended,
             () = self.gateway.stopping.drains() => Err(self.gateway.shutting_down().into()),
-            refusal = self.broker.caller().lost(Right::Backup, On::CLUSTER) => Err(refusal.into()),
+            refusal = self.broker.caller().lost(Right::Backup, Resource::CLUSTER) => Err(refusal.into()),
             () = self.frames.closed() => Err(None),
         };
         match ended {

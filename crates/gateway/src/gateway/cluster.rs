@@ -1,7 +1,7 @@
 //! The calls about the cluster, each with the check of its permission.
 
 use ticketrail_broker::{
-    Caller, MembersAnswer, OnBehalf, QueueWorkers, Valid, WorkerQuery, WorkerReport,
+    AuthorizedBroker, Caller, MembersAnswer, QueueWorkers, Valid, WorkerQuery, WorkerReport,
 };
 use ticketrail_core::{NodeId, TlsPolicy, WallTime};
 use ticketrail_proto::error::Problem;
@@ -25,7 +25,11 @@ pub struct WorkerReports {
 
 impl WorkerReports {
     /// Passes each queue that the caller may watch to `take`, until that returns `false`. Returns whether the list is complete.
-    pub async fn merge(self, broker: &OnBehalf, take: impl FnMut(QueueWorkers) -> bool) -> bool {
+    pub async fn merge(
+        self,
+        broker: &AuthorizedBroker,
+        take: impl FnMut(QueueWorkers) -> bool,
+    ) -> bool {
         broker.merge_workers(&self.query, self.reports, take).await
     }
 }
@@ -40,7 +44,7 @@ impl Gateway {
     /// Changes the members for an administrator, or for a node that adds or promotes itself.
     pub async fn change_members(
         &self,
-        broker: &OnBehalf,
+        broker: &AuthorizedBroker,
         ValidMemberChange(change): &ValidMemberChange,
         deadline: Instant,
     ) -> Result<MembersAnswer, Problem> {
@@ -54,7 +58,7 @@ impl Gateway {
     /// Commits a TLS policy for an administrator. Returns whether the cluster had another one, or none.
     pub async fn set_tls_policy(
         &self,
-        broker: &OnBehalf,
+        broker: &AuthorizedBroker,
         connection: &Connection,
         policy: TlsPolicy,
         deadline: Instant,

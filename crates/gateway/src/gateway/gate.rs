@@ -2,7 +2,7 @@
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use ticketrail_broker::{Bound, CallKind, Caller, Credentials, On, OnBehalf, Share};
+use ticketrail_broker::{AuthorizedBroker, Bound, CallKind, Caller, Credentials, Resource, Share};
 use ticketrail_core::Right;
 use ticketrail_proto::error::Problem;
 use tokio::time::{Instant, timeout};
@@ -49,7 +49,7 @@ pub enum Route {
 /// A call that has passed the gate.
 pub struct Admitted {
     /// The broker, for the user of the call.
-    pub broker: OnBehalf,
+    pub broker: AuthorizedBroker,
     /// The slot that the call asked for. Keep it while the call is open.
     pub slot: Option<Share>,
 }
@@ -94,7 +94,7 @@ impl Gateway {
         self.broker.admission().check_call(call.kind)?;
         Ok(Admitted {
             slot: self.admit_work(call.route, call.slot)?,
-            broker: self.broker.on_behalf_of(&caller),
+            broker: self.broker.authorized_for(&caller),
         })
     }
 
@@ -111,7 +111,7 @@ impl Gateway {
         }
         let Some(bound) = slot else { return Ok(None) };
         self.check_serving()?;
-        self.broker.admission().place(bound).map(Some)
+        self.broker.admission().slot(bound).map(Some)
     }
 
     fn record_and_check_tls(
@@ -175,7 +175,9 @@ impl Gateway {
         match need {
             Need::NoRight => {}
             Need::AdminOrNode if caller.node().is_some() => {}
-            Need::Rights if caller.node().is_some() => caller.check(Right::Watch, On::default())?,
+            Need::Rights if caller.node().is_some() => {
+                caller.check(Right::Watch, Resource::default())?
+            }
             Need::Status | Need::Rights => match timeout(
                 deadline.duration_since(Instant::now()) / 2,
                 caller.require_login(),
@@ -188,7 +190,9 @@ impl Gateway {
                 Err(_) => return Err(Problem::no_leader(limits::RETRY_AFTER)),
             },
             Need::AdminOrNode => caller.require_admin().await?,
-            Need::Here(right) | Need::Cluster(right) => caller.require(right, On::CLUSTER).await?,
+            Need::Here(right) | Need::Cluster(right) => {
+                caller.require(right, Resource::CLUSTER).await?
+            }
         }
         Ok(caller)
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ticketrail_broker::{Health, Unwell, has_quorum};
+use ticketrail_broker::{Health, Unhealthy, has_quorum};
 use ticketrail_raft::Replica;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -37,7 +37,7 @@ impl Gateway {
                 () = self.stopping.refuses() => break,
             }
             let health = self.broker.health();
-            let ready = health.unwell.is_none();
+            let ready = health.unhealthy.is_none();
             if health.serving {
                 last_quorum = Instant::now();
             }
@@ -57,7 +57,7 @@ impl Gateway {
         match self.stopping.is_refusing() {
             true => Health {
                 serving: false,
-                unwell: Some(Unwell::Stops),
+                unhealthy: Some(Unhealthy::Stops),
             },
             false => self.broker.health(),
         }

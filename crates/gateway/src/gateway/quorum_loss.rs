@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use ticketrail_broker::Unwell;
+use ticketrail_broker::Unhealthy;
 use ticketrail_core::NodeId;
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::sync::watch;
@@ -69,14 +69,14 @@ impl Gateway {
         if !self.quorum_loss.is_still(|| self.broker.health().serving) {
             return Ok(());
         }
-        let message = match self.broker.health().unwell {
-            None | Some(Unwell::NoLeader | Unwell::NoMajority) => {
+        let message = match self.broker.health().unhealthy {
+            None | Some(Unhealthy::NoLeader | Unhealthy::NoMajority) => {
                 let Some((node, why)) = self.broker.replica().status().peer_disk_doubt else {
                     return Err(self.towards(Problem::no_leader(limits::RETRY_AFTER)));
                 };
                 does_not_vote(node, &why)
             }
-            Some(Unwell::Unverified(why)) => does_not_vote(self.node_id, &why),
+            Some(Unhealthy::Unverified(why)) => does_not_vote(self.node_id, &why),
             Some(why) => format!("nothing was done, try another node; this one is not well: {why}"),
         };
         let problem = Problem::new(Reason::NoLeader, message);

@@ -13,7 +13,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use ticketrail_broker::{Bound, CallKind, OnBehalf, Share};
+use ticketrail_broker::{AuthorizedBroker, Bound, CallKind, Share};
 use ticketrail_core::NodeId;
 use ticketrail_gateway::access::{AS_NODE, Presented};
 use ticketrail_gateway::clients::Client;
@@ -53,14 +53,14 @@ const NO_FORWARD: &str = "ticketrail-no-forward";
 #[derive(Clone)]
 struct Admitted {
     deadline: Instant,
-    broker: OnBehalf,
+    broker: AuthorizedBroker,
 }
 
 /// A request that needs the cluster, its deadline, and the broker for its user.
 pub(crate) fn admitted<T>(
     gateway: &Gateway,
     request: tonic::Request<T>,
-) -> Result<(T, Instant, OnBehalf), Problem> {
+) -> Result<(T, Instant, AuthorizedBroker), Problem> {
     let route = match request.metadata().get(NO_FORWARD) {
         Some(value) if value.as_bytes() == b"1" => Route::Leader,
         _ => Route::Quorum,
@@ -72,7 +72,7 @@ pub(crate) fn admitted<T>(
 /// Like [`admitted`], for a request that this node answers without a quorum.
 pub(crate) fn admitted_locally<T>(
     mut request: tonic::Request<T>,
-) -> Result<(T, Instant, OnBehalf), Problem> {
+) -> Result<(T, Instant, AuthorizedBroker), Problem> {
     let Admitted { deadline, broker } = request.extensions_mut().remove().ok_or_else(no_caller)?;
     Ok((request.into_inner(), deadline, broker))
 }

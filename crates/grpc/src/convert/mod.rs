@@ -17,7 +17,7 @@ pub(crate) use publish::{
 };
 pub(crate) use settle::settled;
 
-use ticketrail_broker::OnBehalf;
+use ticketrail_broker::AuthorizedBroker;
 use ticketrail_core::Position;
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::{public, v1};
@@ -28,7 +28,7 @@ pub(crate) type Checked<T> = Result<T, Problem>;
 /// The position of a change, or this node's position if nothing had to be written.
 pub(crate) fn position_or_applied(
     written: Option<Position>,
-    broker: &OnBehalf,
+    broker: &AuthorizedBroker,
 ) -> v1::CommitPosition {
     public::commit_position(written.unwrap_or_else(|| broker.applied_position()))
 }

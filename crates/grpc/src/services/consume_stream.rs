@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ticketrail_broker::{
-    ClientInfo, Consumer, ConsumerEnd, ConsumerEvent, OnBehalf, Step, delivery_ids_of,
+    AuthorizedBroker, ClientInfo, Consumer, ConsumerEnd, ConsumerEvent, Step, delivery_ids_of,
 };
 use ticketrail_core::limits as core;
 use ticketrail_gateway::Gateway;
@@ -27,7 +27,7 @@ type Out = Outbox<v1::ConsumeResponse>;
 /// Serves one stream until it ends.
 pub(super) async fn serve(
     gateway: Arc<Gateway>,
-    broker: OnBehalf,
+    broker: AuthorizedBroker,
     client: ClientInfo,
     mut frames: Streaming<v1::ConsumeRequest>,
     shares: MessageShares,

@@ -2,7 +2,7 @@
 
 use prost::Message as _;
 use ticketrail_broker::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES, FIELD_BYTES};
-use ticketrail_broker::{OnBehalf, QueueRef, QueueWorkers, Worker, WorkerScope};
+use ticketrail_broker::{AuthorizedBroker, QueueRef, QueueWorkers, Worker, WorkerScope};
 use ticketrail_gateway::Gateway;
 use ticketrail_proto::{public, v1};
 use tokio::time::Instant;
@@ -14,7 +14,7 @@ use crate::convert::Checked;
 /// Who works on the queues that a request names, as far as the caller may watch them.
 pub(super) async fn list(
     gateway: &Gateway,
-    broker: &OnBehalf,
+    broker: &AuthorizedBroker,
     request: &v1::ListConsumersRequest,
     deadline: Instant,
 ) -> Checked<Response<v1::ListConsumersResponse>> {

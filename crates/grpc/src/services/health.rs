@@ -46,7 +46,7 @@ impl HealthService for EndingHealth {
             return self.inner.check(request).await;
         }
         // Use the current health, as `/readyz` and `GetCluster` do: the reporter's value is slightly stale.
-        let status = match self.gateway.health().unwell {
+        let status = match self.gateway.health().unhealthy {
             None => Answered::Serving,
             Some(_) => Answered::NotServing,
         };

@@ -63,10 +63,10 @@ pub(super) async fn end(
     let (request, deadline, broker) = admitted(gateway, request)?;
     let queue = QueueRef::new(&request.namespace, &request.queue, &request.group)?;
     let holder = chosen(request.holder)?;
-    let written = broker.end_leases(queue, holder, deadline).await?;
+    let committed = broker.end_leases(queue, holder, deadline).await?;
     Ok(v1::EndLeasesResponse {
-        ended: written.value,
-        position: written.position.map(public::commit_position),
+        ended: committed.value,
+        position: committed.position.map(public::commit_position),
     })
 }
 

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use ticketrail_broker::limits::{STREAM_CREDIT_BYTES, STREAM_CREDIT_MESSAGES};
-use ticketrail_broker::{OnBehalf, Published, Publisher, PublisherEvent, Step, Trace};
+use ticketrail_broker::{AuthorizedBroker, Published, Publisher, PublisherEvent, Step, Trace};
 use ticketrail_core::Rejection;
 use ticketrail_gateway::Gateway;
 use ticketrail_gateway::clients::Client;
@@ -25,7 +25,7 @@ use crate::limits;
 /// Serves one stream until it ends.
 pub(super) async fn serve(
     gateway: Arc<Gateway>,
-    broker: OnBehalf,
+    broker: AuthorizedBroker,
     client: Option<Arc<Client>>,
     trace: Trace,
     mut frames: Streaming<v1::PublishStreamRequest>,

@@ -50,13 +50,13 @@ impl PublisherService for Publisher {
         request: Request<v1::OpenProducerRequest>,
     ) -> Result<Response<v1::OpenProducerResponse>, Status> {
         let (request, deadline, broker) = admitted(&self.0, request)?;
-        let written = broker.open_producer(request, deadline).await?;
-        let (producer, last_sequence) = written.value;
+        let committed = broker.open_producer(request, deadline).await?;
+        let (producer, last_sequence) = committed.value;
         Ok(Response::new(v1::OpenProducerResponse {
             producer_id: public::id(producer.id.0),
             epoch: producer.epoch,
             last_sequence,
-            position: written.position.map(public::commit_position),
+            position: committed.position.map(public::commit_position),
             is_new: last_sequence == 0,
         }))
     }
@@ -101,13 +101,13 @@ impl PublisherService for Publisher {
         let namespace = Namespace::new(&request.namespace)?;
         let queue = Some(request.queue).filter(|queue| !queue.is_empty());
         let ids = request.message_ids.into_iter().map(MessageId).collect();
-        let written = broker
+        let committed = broker
             .cancel_delayed(namespace, queue, ids, deadline)
             .await?;
-        let missing = written.value.into_iter();
+        let missing = committed.value.into_iter();
         Ok(Response::new(v1::CancelDelayedResponse {
             missing_message_ids: missing.map(|message| message.0).collect(),
-            position: written.position.map(public::commit_position),
+            position: committed.position.map(public::commit_position),
         }))
     }
 }

@@ -21,13 +21,13 @@ impl QueueAdminService for QueueAdmin {
         let (request, deadline, broker) = admitted(&self.0, request)?;
         let queue = Name::new(&request.namespace, &request.queue, "queue")?;
         let groups = broker.group_count(queue, deadline).await?;
-        let written = broker
+        let committed = broker
             .purge_queue(queue, request.include_delayed, deadline)
             .await?;
         Ok(Response::new(v1::PurgeQueueResponse {
-            purged: written.value,
+            purged: committed.value,
             groups,
-            position: written.position.map(public::commit_position),
+            position: committed.position.map(public::commit_position),
         }))
     }
 
@@ -49,8 +49,8 @@ impl QueueAdminService for QueueAdmin {
     ) -> Result<Response<v1::PauseQueueResponse>, Status> {
         let (request, deadline, broker) = admitted(&self.0, request)?;
         let queue = QueueRef::new(&request.namespace, &request.queue, &request.group)?;
-        let written = broker.update_queue(queue, Valid::paused(true), None, deadline);
-        let position = written.await?.position.map(public::commit_position);
+        let committed = broker.update_queue(queue, Valid::paused(true), None, deadline);
+        let position = committed.await?.position.map(public::commit_position);
         Ok(Response::new(v1::PauseQueueResponse { position }))
     }
 
@@ -60,8 +60,8 @@ impl QueueAdminService for QueueAdmin {
     ) -> Result<Response<v1::ResumeQueueResponse>, Status> {
         let (request, deadline, broker) = admitted(&self.0, request)?;
         let queue = QueueRef::new(&request.namespace, &request.queue, &request.group)?;
-        let written = broker.update_queue(queue, Valid::paused(false), None, deadline);
-        let position = written.await?.position.map(public::commit_position);
+        let committed = broker.update_queue(queue, Valid::paused(false), None, deadline);
+        let position = committed.await?.position.map(public::commit_position);
         Ok(Response::new(v1::ResumeQueueResponse { position }))
     }
 

@@ -180,7 +180,7 @@ fn healthz(sources: &MetricSources) -> Response<Body> {
 
 /// Readiness: reports whether this node serves clients.
 fn readyz(sources: &MetricSources) -> Response<Body> {
-    match sources.gateway.health().unwell {
+    match sources.gateway.health().unhealthy {
         None => plain(StatusCode::OK, "ready\n"),
         Some(why) => plain(
             StatusCode::SERVICE_UNAVAILABLE,

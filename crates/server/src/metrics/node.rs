@@ -49,8 +49,11 @@ pub(super) fn write(sources: &MetricSources, machine: &Machine, text: &mut Text)
 
 fn health_of(health: &Health, text: &mut Text) {
     text.one(&n::SERVING, u8::from(health.serving));
-    text.one(&n::READY, u8::from(health.unwell.is_none()));
-    text.each(&n::UNWELL, health.unwell.iter().map(|why| (why.word(), 1)));
+    text.one(&n::READY, u8::from(health.unhealthy.is_none()));
+    text.each(
+        &n::UNWELL,
+        health.unhealthy.iter().map(|why| (why.word(), 1)),
+    );
 }
 
 fn raft(status: &Status, text: &mut Text) {

@@ -3,7 +3,7 @@
 //! Raft makes these changes, so no command carries the act. The entry comes first and says what was asked for: the node that takes
 //! the call may be the one that leaves.
 
-use ticketrail_broker::{Broker, MembersAnswer, MembersRequest, OnBehalf};
+use ticketrail_broker::{AuthorizedBroker, Broker, MembersAnswer, MembersRequest};
 use ticketrail_core::{Act, State};
 use ticketrail_gateway::cluster::MemberChange;
 use ticketrail_proto::error::Problem;
@@ -18,7 +18,7 @@ const REPEATS_LOOKED_FOR: usize = 16;
 /// Makes a change for a caller whose right the gateway has checked.
 pub(crate) async fn change_for(
     node: &Node,
-    broker: &OnBehalf,
+    broker: &AuthorizedBroker,
     wanted: &MemberChange,
     deadline: Instant,
 ) -> Result<MembersAnswer, Problem> {
@@ -36,7 +36,7 @@ pub(crate) async fn change_for(
     Ok(answer)
 }
 
-fn act(broker: &OnBehalf, wanted: &MemberChange) -> Act {
+fn act(broker: &AuthorizedBroker, wanted: &MemberChange) -> Act {
     let (action, node, address) = match wanted {
         MemberChange::Add { node, address }
         | MemberChange::Other(MembersRequest::Add { node, address, .. }) => {

@@ -10,7 +10,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use futures::future::BoxFuture;
-use ticketrail_broker::{Broker, Health, MembersAnswer, OnBehalf, WorkerQuery, WorkerReport};
+use ticketrail_broker::{
+    AuthorizedBroker, Broker, Health, MembersAnswer, WorkerQuery, WorkerReport,
+};
 use ticketrail_core::{NodeId, TlsPolicy};
 use ticketrail_gateway::clients::Clients;
 use ticketrail_gateway::cluster::{ClusterControl, MemberChange};
@@ -60,7 +62,7 @@ impl ClusterControl for Node {
 
     fn change_members<'a>(
         &'a self,
-        broker: &'a OnBehalf,
+        broker: &'a AuthorizedBroker,
         change: &'a MemberChange,
         deadline: Instant,
     ) -> BoxFuture<'a, Result<MembersAnswer, Problem>> {

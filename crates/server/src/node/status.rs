@@ -3,7 +3,7 @@
 use std::sync::PoisonError;
 use std::time::{Duration, UNIX_EPOCH};
 
-use ticketrail_broker::{ClusterView, Health, Unwell, has_quorum};
+use ticketrail_broker::{ClusterView, Health, Unhealthy, has_quorum};
 use ticketrail_core::NodeId;
 use ticketrail_proto::v1;
 use ticketrail_raft::{Member, Status};
@@ -44,7 +44,7 @@ impl Node {
             disk: self.disk(&view.status),
             publishes_refused: self.publishes_refused(),
             next_node_id: view.next_node.0,
-            why_not_well: words(health.unwell),
+            why_not_well: words(health.unhealthy),
             tls: self.tls_report(),
             openness: Some(self.openness()),
             restart_check: self.restart_check.report(),
@@ -139,8 +139,8 @@ impl Node {
     }
 }
 
-fn words(unwell: Option<Unwell>) -> String {
-    unwell.map(|why| why.to_string()).unwrap_or_default()
+fn words(unhealthy: Option<Unhealthy>) -> String {
+    unhealthy.map(|why| why.to_string()).unwrap_or_default()
 }
 
 /// Entries that a member is not known to hold; the leader alone knows.

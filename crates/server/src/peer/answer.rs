@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ticketrail_broker::{MembersRequest, Standing as Known};
+use ticketrail_broker::{MembersRequest, NodeIdStatus};
 use ticketrail_core::{DiskId, NodeId};
 use ticketrail_gateway::cluster::MemberChange;
 use ticketrail_proto::error::Problem;
@@ -32,11 +32,11 @@ impl PeerEndpoint {
             self.learn(&request.members);
             self.peers.join_barrier().open();
         }
-        let standing = match self.broker.standing(sender, disk) {
-            Known::Unknown => Standing::Unknown,
-            Known::Admitted => Standing::Admitted,
-            Known::OtherDisk => Standing::OtherDisk,
-            Known::Retired => Standing::Retired,
+        let standing = match self.broker.node_id_status(sender, disk) {
+            NodeIdStatus::Unknown => Standing::Unknown,
+            NodeIdStatus::Admitted => Standing::Admitted,
+            NodeIdStatus::OtherDisk => Standing::OtherDisk,
+            NodeIdStatus::Retired => Standing::Retired,
         };
         let why_no_way_back = match request.try_way_back {
             true => self.peers.why_no_way_to(sender).await,

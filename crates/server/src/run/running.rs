@@ -304,7 +304,7 @@ impl Running {
         tracing::info!("stopping");
         let deadline = Instant::now() + self.stop_timeout;
         self.clients.refuse();
-        self.node.broker.begin_farewell();
+        self.node.broker.begin_drain();
         let until = Instant::now() + limits::HAND_OVER_MAX;
         match self.node.broker.hand_over(until).await {
             Ok(Some(leader)) => tracing::info!(%leader, "leadership handed over"),
@@ -312,8 +312,8 @@ impl Running {
             Err(problem) => tracing::info!(%problem, "leadership was not handed over"),
         }
         self.clients.drain(deadline).await;
-        let farewell = Instant::now() + limits::FAREWELL_END_MAX;
-        if !self.node.broker.end_farewell(farewell).await {
+        let drain = Instant::now() + limits::DRAIN_END_MAX;
+        if !self.node.broker.end_drain(drain).await {
             tracing::info!("the others find out by themselves which connections ended here");
         }
         self.node.broker.shutdown().await;

@@ -1,7 +1,7 @@
 //! What an owner does with dead letters: sends them back, slowly enough for leaders to change meanwhile, takes that back, deletes
 //! them, and lets them go through an exchange.
 
-use ticketrail_broker::{JobRequest, MessageFilter, Valid, Written};
+use ticketrail_broker::{Committed, JobRequest, MessageFilter, Valid};
 use ticketrail_core::command::JobChange;
 use ticketrail_core::limits::DEFAULT_NAMESPACE;
 use ticketrail_core::{
@@ -91,7 +91,7 @@ impl Client {
         self.wrote(&told);
     }
 
-    fn began<T>(&self, told: &Told<Written<T>>) {
+    fn began<T>(&self, told: &Told<Committed<T>>) {
         self.wrote(told);
         let has_begun = matches!(told, Told::Done(_));
         self.history

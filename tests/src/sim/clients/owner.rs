@@ -1,7 +1,7 @@
 //! Whom the queues and most exchanges belong to: declares, changes, purges and removes them, works on dead letters, ends leases, and
 //! reads.
 
-use ticketrail_broker::{Valid, Written};
+use ticketrail_broker::{Committed, Valid};
 use ticketrail_core::{OnReject, QueueChanges};
 
 use super::{COPIES, Client, DEAD, PATIENCE, Told, WORK, plain_settings};
@@ -140,7 +140,7 @@ impl Client {
     }
 
     /// Notes that an answer confirmed an entry.
-    pub(super) fn wrote<T>(&self, told: &Told<Written<T>>) {
+    pub(super) fn wrote<T>(&self, told: &Told<Committed<T>>) {
         if let Told::Done(written) = told
             && let Some(position) = written.position
         {

@@ -3,7 +3,7 @@
 
 use std::iter;
 
-use ticketrail_broker::{Problem, Valid, Written};
+use ticketrail_broker::{Committed, Problem, Valid};
 use ticketrail_core::limits::DEFAULT_NAMESPACE;
 use ticketrail_core::view::BindingFilter;
 use ticketrail_core::{
@@ -266,7 +266,7 @@ impl Client {
     }
 
     /// Notes what was written, or checks why it was not; whether it is known to be done.
-    pub(super) fn changed<T>(&self, told: &Told<Written<T>>, refusals: &[Reason]) -> bool {
+    pub(super) fn changed<T>(&self, told: &Told<Committed<T>>, refusals: &[Reason]) -> bool {
         self.wrote(told);
         match told {
             Told::Done(_) => self.history.count(|counts| counts.routing_changed += 1),

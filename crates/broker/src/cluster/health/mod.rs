@@ -1,13 +1,13 @@
 //! Whether a node is healthy: it holds what was confirmed and keeps receiving entries, so that another node may stop now.
 //!
-//! [`Cluster::health`] is the one place that decides it, and [`Unwell`] the one that words it. Hearing a leader is not enough: a node
+//! [`Cluster::health`] is the one place that decides it, and [`Unhealthy`] the one that words it. Hearing a leader is not enough: a node
 //! also compares its progress with what was due a while ago (`progress`), and probes its connection to the leader (`reach`).
 
 mod progress;
 mod reach;
 #[cfg(test)]
 mod tests;
-mod unwell;
+mod unhealthy;
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, MutexGuard, PoisonError};
@@ -19,7 +19,7 @@ use ticketrail_raft::Status;
 use self::progress::Progress;
 use self::reach::Reach;
 pub(crate) use self::reach::try_the_leader;
-pub use self::unwell::Unwell;
+pub use self::unhealthy::Unhealthy;
 use super::Cluster;
 use crate::log::peers::silence;
 
@@ -40,7 +40,7 @@ pub struct Health {
     /// Calls are answered here, if perhaps late.
     pub serving: bool,
     /// Why the node is unhealthy; `None` if it is healthy.
-    pub unwell: Option<Unwell>,
+    pub unhealthy: Option<Unhealthy>,
 }
 
 /// Whether this node is a leader that a majority answered lately, or is in contact with one.
@@ -69,28 +69,28 @@ impl Observed {
         let is_cut_off = self.reach.failure(status).is_some() || self.progress.is_stuck(status);
         Health {
             serving: has_quorum(status) && !is_cut_off,
-            unwell: self.unwell(status),
+            unhealthy: self.unhealthy(status),
         }
     }
 
     /// Why the node is unhealthy. Causes are checked before their consequences.
-    fn unwell(&self, status: &Status) -> Option<Unwell> {
+    fn unhealthy(&self, status: &Status) -> Option<Unhealthy> {
         let Self { progress, reach } = self;
         let entries = progress::missing(status);
         let unreached = reach.failure(status);
         Some(match () {
-            () if progress.disk_hangs(status) => Unwell::DiskHangs,
+            () if progress.disk_hangs(status) => Unhealthy::DiskHangs,
             () if status.disk_doubt.is_some() => {
-                return status.disk_doubt.clone().map(Unwell::Unverified);
+                return status.disk_doubt.clone().map(Unhealthy::Unverified);
             }
-            () if status.leader.is_none() => Unwell::NoLeader,
-            () if !has_quorum(status) => Unwell::NoMajority,
+            () if status.leader.is_none() => Unhealthy::NoLeader,
+            () if !has_quorum(status) => Unhealthy::NoMajority,
             () if unreached.is_some() => return unreached,
-            () if status.fetching.is_some() => Unwell::Fetches,
-            () if progress.is_stuck(status) => Unwell::Stuck { entries },
-            () if progress.lags(status) => Unwell::Lags { entries },
-            () if progress.catches_up(status) || entries > UNAPPLIED_MAX => Unwell::CatchesUp,
-            () if progress.commits_nothing(status) => Unwell::CommitsNothing,
+            () if status.fetching.is_some() => Unhealthy::Fetches,
+            () if progress.is_stuck(status) => Unhealthy::Stuck { entries },
+            () if progress.lags(status) => Unhealthy::Lags { entries },
+            () if progress.catches_up(status) || entries > UNAPPLIED_MAX => Unhealthy::CatchesUp,
+            () if progress.commits_nothing(status) => Unhealthy::CommitsNothing,
             () => return reach.doubt(status),
         })
     }
@@ -109,15 +109,15 @@ impl Cluster {
     }
 
     /// As the leader: what it finds wrong with another member.
-    pub(crate) fn finding(&self, status: &Status, member: NodeId) -> Option<Unwell> {
+    pub(crate) fn finding(&self, status: &Status, member: NodeId) -> Option<Unhealthy> {
         if !leads(status) || member == status.node_id {
             return None;
         }
         if silence(status.members.get(&member)?, self.log.led_for()) >= PATIENCE {
-            return Some(Unwell::Silent);
+            return Some(Unhealthy::Silent);
         }
         let entries = self.overdue_entries(status, member);
-        (entries > 0).then_some(Unwell::Unacknowledged { entries })
+        (entries > 0).then_some(Unhealthy::Unacknowledged { entries })
     }
 
     fn observed(&self) -> MutexGuard<'_, Observed> {
@@ -138,24 +138,24 @@ impl Cluster {
 
 /// Samples this node's progress periodically. Logs each lasting fault once, and its end.
 pub(crate) async fn watch(cluster: Arc<Cluster>) {
-    let (mut told, mut unwell_looks) = (BTreeSet::new(), 0);
+    let (mut told, mut unhealthy_checks) = (BTreeSet::new(), 0);
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
         let status = cluster.log.replica.status();
         cluster.observed().progress.note(&status);
-        let Some(unwell) = cluster.observed().health(&status).unwell else {
+        let Some(unhealthy) = cluster.observed().health(&status).unhealthy else {
             if !std::mem::take(&mut told).is_empty() {
                 tracing::info!("this node is well again");
             }
-            unwell_looks = 0;
+            unhealthy_checks = 0;
             continue;
         };
-        unwell_looks = match unwell.is_alarming() {
-            true => unwell_looks + 1,
+        unhealthy_checks = match unhealthy.is_alarming() {
+            true => unhealthy_checks + 1,
             false => 0,
         };
-        if unwell_looks > PATIENCE_LOOKS && told.insert(unwell.word()) {
-            tracing::warn!(why = unwell.to_string(), "this node is not well");
+        if unhealthy_checks > PATIENCE_LOOKS && told.insert(unhealthy.word()) {
+            tracing::warn!(why = unhealthy.to_string(), "this node is not well");
         }
     }
 }

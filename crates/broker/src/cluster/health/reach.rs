@@ -8,7 +8,7 @@ use ticketrail_core::NodeId;
 use ticketrail_raft::Status;
 use tokio::time::{Instant, timeout};
 
-use super::{LOOK_EVERY, PATIENCE, Unwell, has_quorum, leads};
+use super::{LOOK_EVERY, PATIENCE, Unhealthy, has_quorum, leads};
 use crate::cluster::Cluster;
 use crate::log::route::Link;
 
@@ -39,12 +39,12 @@ struct Failing {
 
 impl Reach {
     /// The fault to report if the leader cannot be reached.
-    pub(super) fn failure(&self, status: &Status) -> Option<Unwell> {
+    pub(super) fn failure(&self, status: &Status) -> Option<Unhealthy> {
         let failing = self.failing.as_ref().filter(|_| !self.is_open)?;
         let leader = status.leader.filter(|leader| *leader == failing.leader)?;
         let known = status.members.get(&leader);
         let address = known.map_or("its address", |member| &member.address.peer);
-        Some(Unwell::LeaderUnreachable {
+        Some(Unhealthy::LeaderUnreachable {
             leader,
             address: address.to_owned(),
             why: failing.why.clone(),
@@ -52,12 +52,14 @@ impl Reach {
     }
 
     /// Any other fault that the probes show in a node that finds nothing wrong with itself.
-    pub(super) fn doubt(&self, status: &Status) -> Option<Unwell> {
+    pub(super) fn doubt(&self, status: &Status) -> Option<Unhealthy> {
         let entries = self.overdue_entries;
         match () {
             () if leads(status) => None,
-            () if !self.is_open => Some(Unwell::LeaderUntried),
-            () => (self.overdue_tries >= TRIES_MIN).then_some(Unwell::Unacknowledged { entries }),
+            () if !self.is_open => Some(Unhealthy::LeaderUntried),
+            () => {
+                (self.overdue_tries >= TRIES_MIN).then_some(Unhealthy::Unacknowledged { entries })
+            }
         }
     }
 

@@ -45,8 +45,11 @@ impl Observed {
     }
 
     fn says(&mut self, status: &Status) -> (bool, &'static str) {
-        let Health { serving, unwell } = self.health(status);
-        (serving, unwell.map_or("well", |unwell| unwell.word()))
+        let Health { serving, unhealthy } = self.health(status);
+        (
+            serving,
+            unhealthy.map_or("well", |unhealthy| unhealthy.word()),
+        )
     }
 
     /// The successive health states during a hundred checks.

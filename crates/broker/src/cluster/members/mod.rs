@@ -21,7 +21,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::Cluster;
 use crate::log::peers::silence;
-pub use node_ids::Standing;
+pub use node_ids::NodeIdStatus;
 pub(crate) use node_ids::admit_self;
 
 /// A learner that lags by more entries than this is not made a voter, a voter not the leader.

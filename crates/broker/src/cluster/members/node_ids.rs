@@ -10,7 +10,7 @@ use crate::cluster::Cluster;
 
 /// What this node's state says of an id and a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum NodeIdStatus {
     /// Never taken, as far as this node knows.
     Unknown,
     /// Taken, for this disk.
@@ -34,12 +34,12 @@ impl Cluster {
     }
 
     /// What this node's state says of an id and a disk.
-    pub(crate) fn standing(&self, node: NodeId, disk: DiskId) -> Standing {
+    pub(crate) fn node_id_status(&self, node: NodeId, disk: DiskId) -> NodeIdStatus {
         match self.log.replica.with_state(|state| state.node(node)) {
-            None => Standing::Unknown,
-            Some(NodeRow { retired: true, .. }) => Standing::Retired,
-            Some(known) if known.disk == disk => Standing::Admitted,
-            Some(_) => Standing::OtherDisk,
+            None => NodeIdStatus::Unknown,
+            Some(NodeRow { retired: true, .. }) => NodeIdStatus::Retired,
+            Some(known) if known.disk == disk => NodeIdStatus::Admitted,
+            Some(_) => NodeIdStatus::OtherDisk,
         }
     }
 }
@@ -49,7 +49,7 @@ impl Cluster {
 /// node has failed because it may not be what it says.
 pub(crate) async fn admit_self(cluster: &Cluster, deadline: Instant) -> Result<(), Problem> {
     let (node, disk) = (cluster.log.node(), cluster.disk);
-    if cluster.standing(node, disk) == Standing::Admitted {
+    if cluster.node_id_status(node, disk) == NodeIdStatus::Admitted {
         return Ok(());
     }
     let admit = Command::AdmitNode(AdmitNode { node, disk });

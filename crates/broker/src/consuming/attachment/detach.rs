@@ -11,7 +11,7 @@ use ticketrail_proto::error::Reason;
 use tokio::time::Instant;
 
 use crate::consuming::Deliverer;
-use crate::consuming::farewell::Detaching;
+use crate::consuming::drain::Detaching;
 
 /// How long to try to record the end of a connection in the log. After that, `sessions` takes over.
 pub(super) const DETACH_MAX: Duration = Duration::from_secs(10);

@@ -48,7 +48,7 @@ impl AttachmentHandle {
     /// Settles ranges of leases.
     ///
     /// # Errors
-    /// As `OnBehalf::settle`.
+    /// As `AuthorizedBroker::settle`.
     pub async fn settle(
         &self,
         ranges: Vec<SettleRange>,

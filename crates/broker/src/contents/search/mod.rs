@@ -1,9 +1,9 @@
 //! Finds the messages that have a text, in one queue or in all. There is no index: a search reads the log.
 //!
-//! `agenda` says which queue is next. The state tells that queue's messages by runs, and a sieve (`bodies/sieve.rs`) says which of them
+//! `cursor` says which queue is next. The state tells that queue's messages by runs, and a sieve (`bodies/sieve.rs`) says which of them
 //! match. `throttle` keeps all this out of the way of other work.
 
-mod agenda;
+mod cursor;
 mod throttle;
 
 use std::sync::Arc;
@@ -14,13 +14,13 @@ use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1;
 use tokio::time::Instant;
 
-pub use self::agenda::SearchAgenda;
-use self::agenda::{Rest, Unlisted};
+pub use self::cursor::SearchCursor;
+use self::cursor::{Rest, Unlisted};
 use self::throttle::Throttle;
 use super::peek::PeekedMessage;
 use crate::bodies::{NotRead, Sieve};
 use crate::broker::Broker;
-use crate::broker::on_behalf::OnBehalf;
+use crate::broker::authorized::AuthorizedBroker;
 use crate::input::check;
 use crate::input::message::read_message;
 use crate::input::namespace::namespace_or_default;
@@ -89,13 +89,13 @@ pub struct MessageMatch {
 
 /// How far one call of a search has come.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Searched {
+pub struct SearchProgress {
     /// Messages that it looked at.
     pub messages: u64,
     /// Messages that it skipped, because this node cannot read them.
     pub unreadable: u64,
     /// What is left for the next call; none: that was all.
-    pub rest: Option<SearchAgenda>,
+    pub rest: Option<SearchCursor>,
 }
 
 /// Whether a page has taken a match.
@@ -118,7 +118,7 @@ struct Search<'a, F> {
     sieve: Sieve<'a>,
     throttle: Throttle<'a>,
     take: F,
-    searched: Searched,
+    searched: SearchProgress,
     ends_at: Instant,
     deadline: Instant,
 }
@@ -130,7 +130,7 @@ enum End {
     Failed(Problem),
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Searches for about a second, from the beginning or from the `rest` of the call before, and gives each match to `take`.
     /// Only queues at which the caller may peek are searched and counted.
     ///
@@ -140,10 +140,10 @@ impl OnBehalf {
         &self,
         Valid(scope): Valid<SearchScope<'_>>,
         text: SearchText,
-        rest: Option<SearchAgenda>,
+        rest: Option<SearchCursor>,
         deadline: Instant,
         take: impl FnMut(MessageMatch) -> Result<Offered, Problem>,
-    ) -> Result<Searched, Problem> {
+    ) -> Result<SearchProgress, Problem> {
         let one_queue = self.find_scope(scope, deadline).await?;
         let (text, sieves) = (Arc::new(text), self.broker().browsed().sieves());
         let sieve = sieves.take(self.replica(), Arc::clone(&text), half_way(deadline));
@@ -155,19 +155,19 @@ impl OnBehalf {
             text,
             throttle: Throttle::new(&self.log().hub, sieves),
             take,
-            searched: Searched::default(),
+            searched: SearchProgress::default(),
             ends_at: half_way(deadline).min(Instant::now() + CALL_TIME),
             deadline,
         };
-        let mut agenda = match rest.or(one_queue) {
-            Some(agenda) => agenda,
+        let mut cursor = match rest.or(one_queue) {
+            Some(cursor) => cursor,
             None => search.count().await,
         };
         self.replica()
-            .with_state(|state| agenda.measure(state, |view| scope.contains(&search.sight, view)));
-        let ended = search.run(&mut agenda).await;
+            .with_state(|state| cursor.measure(state, |view| scope.contains(&search.sight, view)));
+        let ended = search.run(&mut cursor).await;
         let mut searched = search.searched;
-        searched.rest = (!agenda.is_done()).then_some(agenda);
+        searched.rest = (!cursor.is_done()).then_some(cursor);
         if searched.rest.is_some() {
             search.sieve.keep();
         }
@@ -179,15 +179,15 @@ impl OnBehalf {
         }
     }
 
-    /// Waits for all that was confirmed before this call. Returns the agenda if the scope is one queue.
+    /// Waits for all that was confirmed before this call. Returns the cursor if the scope is one queue.
     async fn find_scope(
         &self,
         scope: SearchScope<'_>,
         deadline: Instant,
-    ) -> Result<Option<SearchAgenda>, Problem> {
+    ) -> Result<Option<SearchCursor>, Problem> {
         if let SearchScope::Queue(namespace, queue) = scope {
-            let agenda = |_: &State, view: QueueView<'_>| Some(SearchAgenda::of_queue(&view));
-            let found = self.read_queue(Right::Peek, namespace, queue, deadline, agenda);
+            let cursor = |_: &State, view: QueueView<'_>| Some(SearchCursor::of_queue(&view));
+            let found = self.read_queue(Right::Peek, namespace, queue, deadline, cursor);
             return found.await;
         }
         let caller = self.caller();
@@ -227,23 +227,23 @@ impl<'a> SearchScope<'a> {
 
 impl<F: FnMut(MessageMatch) -> Result<Offered, Problem>> Search<'_, F> {
     /// Counts what there is to search. Only the first call does that.
-    async fn count(&mut self) -> SearchAgenda {
+    async fn count(&mut self) -> SearchCursor {
         let (replica, mut all) = (self.broker.replica(), Unlisted::default());
         while replica.with_state(|state| all.count(state, |view| self.is_asked(view))) {
             self.throttle.step().await;
         }
-        SearchAgenda::of_all(all)
+        SearchCursor::of_all(all)
     }
 
-    async fn run(&mut self, agenda: &mut SearchAgenda) -> Result<(), End> {
+    async fn run(&mut self, cursor: &mut SearchCursor) -> Result<(), End> {
         let replica = self.broker.replica();
-        while !agenda.is_done() {
-            if let Some(rest) = &mut agenda.current {
+        while !cursor.is_done() {
+            if let Some(rest) = &mut cursor.current {
                 let looked = self.look(rest).await;
-                agenda.current.take_if(|rest| rest.from >= rest.end);
+                cursor.current.take_if(|rest| rest.from >= rest.end);
                 looked?;
             } else {
-                replica.with_state(|state| agenda.advance(state, |view| self.is_asked(view)));
+                replica.with_state(|state| cursor.advance(state, |view| self.is_asked(view)));
             }
             if self.is_over() {
                 break;

@@ -27,7 +27,7 @@ use self::sequence::NextSequence;
 use super::pipeline::Pipeline;
 use super::publish::{Producer, Published};
 use super::targets::StreamRights;
-use crate::broker::OnBehalf;
+use crate::broker::AuthorizedBroker;
 use crate::input::batch::{BatchPart, MessageLimits};
 use crate::input::check;
 use crate::input::limits::{STREAM_CREDIT_BYTES, STREAM_CREDIT_MESSAGES};
@@ -87,7 +87,7 @@ struct Unconfirmed {
     refusal: Option<Problem>,
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Opens a publisher. `waiting` says since when the protocol has been waiting for the budget share of its next batch; a long wait
     /// pauses the client.
     ///

@@ -4,7 +4,7 @@ use ticketrail_core::{Rejection, State};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
-use crate::broker::OnBehalf;
+use crate::broker::AuthorizedBroker;
 use crate::input::limits;
 use crate::input::namespace::namespace_or_default;
 use crate::publishing::publish::Producer;
@@ -20,7 +20,7 @@ pub(super) struct NextSequence {
 impl NextSequence {
     /// Reads where a producer stands, and checks that it is known, not fenced, and the caller's own.
     pub(super) async fn read(
-        broker: &OnBehalf,
+        broker: &AuthorizedBroker,
         namespace: &str,
         producer: Option<Producer>,
     ) -> Result<Self, Problem> {

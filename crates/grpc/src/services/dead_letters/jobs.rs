@@ -3,7 +3,7 @@
 use prost::Message as _;
 use ticketrail_broker::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES, FIELD_BYTES, PAGE_DEFAULT};
 use ticketrail_broker::{
-    JobRequest, MessageFilter, Namespace, OnBehalf, PageSize, QueueRef, Valid,
+    AuthorizedBroker, JobRequest, MessageFilter, Namespace, PageSize, QueueRef, Valid,
 };
 use ticketrail_core::JobId;
 use ticketrail_core::command::JobChange;
@@ -38,7 +38,7 @@ pub(super) async fn delete(
 }
 
 async fn start(
-    broker: &OnBehalf,
+    broker: &AuthorizedBroker,
     queue: QueueRef<'_>,
     job: Valid<JobRequest>,
     filter: Option<v1::MessageFilter>,
@@ -60,7 +60,7 @@ pub(super) async fn undo(
 }
 
 pub(super) async fn change(
-    broker: &OnBehalf,
+    broker: &AuthorizedBroker,
     namespace: &str,
     job_id: u64,
     change: JobChange,

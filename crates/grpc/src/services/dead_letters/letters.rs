@@ -1,6 +1,6 @@
 //! Counts dead letters, and replaces one with another message.
 
-use ticketrail_broker::{DeadLetterGroup, MessageFilter, NewMessage, QueueRef, Replacing};
+use ticketrail_broker::{DeadLetterGroup, MessageFilter, NewMessage, QueueRef, Replacement};
 use ticketrail_core::{MessageId, Offset, QueueId};
 use ticketrail_gateway::Gateway;
 use ticketrail_proto::error::Problem;
@@ -98,7 +98,7 @@ pub(super) async fn replace(
     } = request;
     let queue = QueueRef::new(&namespace, &queue, &group)?;
     let message_id = (message_id != 0).then_some(MessageId(message_id));
-    let replacing = Replacing::new(message_id, offset.map(Offset), keep_times)?;
+    let replacement = Replacement::new(message_id, offset.map(Offset), keep_times)?;
     let message = message.ok_or_else(|| Problem::invalid_field("message", "given"))?;
     // A replacement that reached no queue would be lost, along with the dead letter.
     let is_mandatory = true;
@@ -111,14 +111,14 @@ pub(super) async fn replace(
         &trace,
         body_bytes_max,
     )?;
-    let written = broker
-        .replace_dead_letter(queue, replacing, message, deadline)
+    let committed = broker
+        .replace_dead_letter(queue, replacement, message, deadline)
         .await?;
-    let (message, queues) = written.value;
+    let (message, queues) = committed.value;
     Ok(v1::ReplaceDeadLetterResponse {
         message_id: message.0,
         queues,
-        position: written.position.map(public::commit_position),
+        position: committed.position.map(public::commit_position),
     })
 }
 

@@ -16,12 +16,12 @@ pub(super) async fn delete(
 ) -> Checked<v1::DeleteMessagesResponse> {
     let (request, deadline, broker) = admitted(gateway, request)?;
     let queue = QueueRef::new(&request.namespace, &request.queue, &request.group)?;
-    let written = broker
+    let committed = broker
         .remove_messages(queue, &request.messages, None, deadline)
         .await?;
     Ok(v1::DeleteMessagesResponse {
-        outcomes: written.value.into_iter().map(outcome).collect(),
-        position: written.position.map(public::commit_position),
+        outcomes: committed.value.into_iter().map(outcome).collect(),
+        position: committed.position.map(public::commit_position),
     })
 }
 
@@ -31,12 +31,12 @@ pub(super) async fn move_to(
 ) -> Checked<v1::MoveMessagesResponse> {
     let (request, deadline, broker) = admitted(gateway, request)?;
     let queue = QueueRef::new(&request.namespace, &request.queue, &request.group)?;
-    let written = broker
+    let committed = broker
         .remove_messages(queue, &request.messages, Some(request.to_queue), deadline)
         .await?;
     Ok(v1::MoveMessagesResponse {
-        outcomes: written.value.into_iter().map(outcome).collect(),
-        position: written.position.map(public::commit_position),
+        outcomes: committed.value.into_iter().map(outcome).collect(),
+        position: committed.position.map(public::commit_position),
     })
 }
 
@@ -66,12 +66,12 @@ pub(super) async fn replace(
         &trace,
         body_bytes_max,
     )?;
-    let written = broker
+    let committed = broker
         .replace_message(name, old, message, keep_times, deadline)
         .await?;
     Ok(v1::ReplaceMessageResponse {
-        message_id: written.value.0,
-        position: written.position.map(public::commit_position),
+        message_id: committed.value.0,
+        position: committed.position.map(public::commit_position),
     })
 }
 

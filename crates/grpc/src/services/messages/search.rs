@@ -5,7 +5,7 @@ use std::time::Duration;
 use prost::Message as _;
 use ticketrail_broker::limits::{ANSWER_BYTES_MAX, FIELD_BYTES, SEARCH_PAGE_DEFAULT};
 use ticketrail_broker::{
-    MessageMatch, Offered, PageSize, SearchAgenda, SearchText, Valid, namespace_or_default,
+    MessageMatch, Offered, PageSize, SearchCursor, SearchText, Valid, namespace_or_default,
 };
 use ticketrail_gateway::Gateway;
 use ticketrail_proto::receipt::queue_tag;
@@ -32,7 +32,7 @@ pub(super) async fn search(
     let asked = format!("{}/{}", request.all_namespaces, request.text);
     let queue = queue_tag(namespace_or_default(&request.namespace), &request.queue);
     let tag = convert::page_tag(queue, &asked);
-    let rest = agenda(&request.page_token, &tag)?;
+    let rest = cursor(&request.page_token, &tag)?;
     let (mut matches, mut bytes) = (Vec::new(), SPARE_BYTES);
     let take = |found| {
         let found = match_to_proto(found)?;
@@ -53,11 +53,11 @@ pub(super) async fn search(
     let mut share = broker.admission().answer(until).await?;
     share.shrink_to(bytes);
     let rest = searched.rest.as_ref();
-    let remaining_queues = rest.map_or(0, SearchAgenda::queues);
+    let remaining_queues = rest.map_or(0, SearchCursor::queues);
     let answer = v1::SearchMessagesResponse {
         matches,
         searched_messages: searched.messages,
-        remaining_messages: rest.map_or(0, SearchAgenda::messages),
+        remaining_messages: rest.map_or(0, SearchCursor::messages),
         remaining_queues: u32::try_from(remaining_queues).unwrap_or(u32::MAX),
         unreadable_messages: searched.unreadable,
         next_page_token: rest.map(|rest| format!("{tag}:{rest}")).unwrap_or_default(),
@@ -65,7 +65,7 @@ pub(super) async fn search(
     Ok(AnswerShare::with(answer, Some(share)))
 }
 
-fn agenda(page_token: &str, tag: &str) -> Checked<Option<SearchAgenda>> {
+fn cursor(page_token: &str, tag: &str) -> Checked<Option<SearchCursor>> {
     if page_token.is_empty() {
         return Ok(None);
     }

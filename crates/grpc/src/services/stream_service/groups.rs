@@ -2,7 +2,9 @@
 
 use prost::Message as _;
 use ticketrail_broker::limits::{ANSWER_BYTES_MAX, FIELD_BYTES, PAGE_DEFAULT};
-use ticketrail_broker::{GroupRef, Name, Namespace, PageSize, Place, Valid, queue_settings};
+use ticketrail_broker::{
+    GroupRef, Name, Namespace, PageSize, StartPosition, Valid, queue_settings,
+};
 use ticketrail_core::QueueSettings;
 use ticketrail_gateway::Gateway;
 use ticketrail_proto::{public, v1};
@@ -20,16 +22,16 @@ pub(super) async fn create(
 ) -> Checked<v1::CreateGroupResponse> {
     let (request, deadline, broker) = admitted(gateway, request)?;
     let group = GroupRef::to_create(&request.namespace, &request.stream, &request.name)?;
-    let start = Place::new(request.start, "start")?;
+    let start = StartPosition::new(request.start, "start")?;
     let settings = Valid::group_settings(request.settings.as_ref())?;
-    let written = broker
+    let committed = broker
         .create_group(group, start, settings.clone(), deadline)
         .await?;
     Ok(v1::CreateGroupResponse {
         tuned: broker.tuned(group.into(), &settings),
         group: Some(broker.known_group(group)?),
-        already_existed: !written.value,
-        position: Some(convert::position_or_applied(written.position, &broker)),
+        already_existed: !committed.value,
+        position: Some(convert::position_or_applied(committed.position, &broker)),
     })
 }
 
@@ -69,12 +71,12 @@ pub(super) async fn update(
     let update = queue_settings::update(request.settings.as_ref(), &mask.paths)?;
     let revision = convert::revision(&request.etag)?;
     let by = |now: &QueueSettings| Valid::changes(&update, group.into(), now);
-    let written = broker
+    let committed = broker
         .change_queue(group.into(), by, revision, deadline)
         .await?;
     Ok(v1::UpdateGroupResponse {
         group: Some(broker.known_group(group)?),
-        position: Some(convert::position_or_applied(written.position, &broker)),
+        position: Some(convert::position_or_applied(committed.position, &broker)),
     })
 }
 
@@ -84,18 +86,18 @@ pub(super) async fn seek(
 ) -> Checked<v1::SeekGroupResponse> {
     let (request, deadline, broker) = admitted(gateway, request)?;
     let group = GroupRef::new(&request.namespace, &request.stream, &request.name)?;
-    let to = Place::new(request.to, "to")?;
-    let written = broker
+    let to = StartPosition::new(request.to, "to")?;
+    let committed = broker
         .seek_group(group, to, request.validate_only, deadline)
         .await?;
-    let sought = written.value;
+    let seek = committed.value;
     Ok(v1::SeekGroupResponse {
-        offset: sought.offset.0,
-        time: sought.time.map(public::timestamp),
-        replayed: sought.replayed,
-        skipped: sought.skipped,
-        previous_offset: sought.previous.0,
-        position: written.position.map(public::commit_position),
+        offset: seek.offset.0,
+        time: seek.time.map(public::timestamp),
+        replayed: seek.replayed,
+        skipped: seek.skipped,
+        previous_offset: seek.previous.0,
+        position: committed.position.map(public::commit_position),
     })
 }
 
@@ -105,9 +107,9 @@ pub(super) async fn delete(
 ) -> Checked<v1::DeleteGroupResponse> {
     let (request, deadline, broker) = admitted(gateway, request)?;
     let group = GroupRef::new(&request.namespace, &request.stream, &request.name)?;
-    let written = broker.delete_queue(group.into(), false, deadline).await?;
+    let committed = broker.delete_queue(group.into(), false, deadline).await?;
     Ok(v1::DeleteGroupResponse {
-        position: written.position.map(public::commit_position),
+        position: committed.position.map(public::commit_position),
     })
 }
 

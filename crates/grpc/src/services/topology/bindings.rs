@@ -29,13 +29,13 @@ pub(super) async fn create(
         .map(|given| std::mem::take(&mut given.labels));
     let binding = Valid::binding(given)?;
     let labels = Valid::labels(&labels.unwrap_or_default(), "binding.labels")?;
-    let written = broker
+    let committed = broker
         .create_binding(namespace, binding, labels, deadline)
         .await?;
-    let (created, labels) = written.value;
+    let (created, labels) = committed.value;
     Ok(v1::CreateBindingResponse {
         already_existed: !created,
-        position: Some(convert::position_or_applied(written.position, &broker)),
+        position: Some(convert::position_or_applied(committed.position, &broker)),
         labels: public::labels(&labels, ""),
     })
 }
@@ -47,8 +47,8 @@ pub(super) async fn delete(
     let (request, deadline, broker) = admitted(&topology.0, request)?;
     let namespace = Namespace::new(&request.namespace)?;
     let binding = Valid::binding(request.binding)?;
-    let written = broker.delete_binding(namespace, binding, deadline).await?;
-    let position = written.position.map(public::commit_position);
+    let committed = broker.delete_binding(namespace, binding, deadline).await?;
+    let position = committed.position.map(public::commit_position);
     Ok(v1::DeleteBindingResponse { position })
 }
 

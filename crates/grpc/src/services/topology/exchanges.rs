@@ -17,14 +17,14 @@ pub(super) async fn create(
     let name = Name::to_create(&request.namespace, &request.name)?;
     let settings = Valid::exchange_settings(request.settings.as_ref())?;
     let labels = Valid::labels(&request.labels, "labels")?;
-    let written = broker
+    let committed = broker
         .create_exchange(name, settings, labels, deadline)
         .await?;
     let exchange = broker.known_exchange(name)?;
     Ok(v1::CreateExchangeResponse {
         exchange: Some(exchange),
-        already_existed: !written.value,
-        position: Some(convert::position_or_applied(written.position, &broker)),
+        already_existed: !committed.value,
+        position: Some(convert::position_or_applied(committed.position, &broker)),
     })
 }
 
@@ -63,11 +63,11 @@ pub(super) async fn update(
     let (request, deadline, broker) = admitted(&topology.0, request)?;
     let name = Name::new(&request.namespace, &request.name, "name")?;
     let alternate = convert::changed_alternate(request.settings, request.update_mask.as_ref())?;
-    let written = broker.update_exchange(name, alternate, deadline).await?;
+    let committed = broker.update_exchange(name, alternate, deadline).await?;
     let exchange = broker.known_exchange(name)?;
     Ok(v1::UpdateExchangeResponse {
         exchange: Some(exchange),
-        position: Some(convert::position_or_applied(written.position, &broker)),
+        position: Some(convert::position_or_applied(committed.position, &broker)),
     })
 }
 
@@ -77,11 +77,11 @@ pub(super) async fn delete(
 ) -> Checked<v1::DeleteExchangeResponse> {
     let (request, deadline, broker) = admitted(&topology.0, request)?;
     let name = Name::new(&request.namespace, &request.name, "name")?;
-    let written = broker
+    let committed = broker
         .delete_exchange(name, request.with_bindings, deadline)
         .await?;
     Ok(v1::DeleteExchangeResponse {
-        deleted_bindings: written.value,
-        position: written.position.map(public::commit_position),
+        deleted_bindings: committed.value,
+        position: committed.position.map(public::commit_position),
     })
 }

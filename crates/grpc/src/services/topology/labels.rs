@@ -16,11 +16,11 @@ pub(super) async fn update(
     let namespace = Namespace::new(&request.namespace)?;
     let subject = Valid::label_subject(request.subject)?;
     let set = Valid::labels(&request.set, "set")?;
-    let written = broker
+    let committed = broker
         .update_labels(namespace, subject, set, request.remove, deadline)
         .await?;
     Ok(v1::UpdateLabelsResponse {
-        labels: public::labels(&written.value, ""),
-        position: written.position.map(public::commit_position),
+        labels: public::labels(&committed.value, ""),
+        position: committed.position.map(public::commit_position),
     })
 }

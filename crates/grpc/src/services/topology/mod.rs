@@ -69,15 +69,15 @@ impl TopologyService for Topology {
         let name = Name::to_create(&request.namespace, &request.name)?;
         let settings = Valid::queue_settings(request.settings.as_ref())?;
         let labels = Valid::labels(&request.labels, "labels")?;
-        let written = broker
+        let committed = broker
             .create_queue(name, settings.clone(), labels, deadline)
             .await?;
         let queue = broker.known_queue(name)?;
         Ok(Response::new(v1::CreateQueueResponse {
             tuned: broker.tuned(name.into(), &settings),
             queue: Some(queue),
-            already_existed: !written.value.created,
-            position: Some(convert::position_or_applied(written.position, &broker)),
+            already_existed: !committed.value.created,
+            position: Some(convert::position_or_applied(committed.position, &broker)),
         }))
     }
 
@@ -119,13 +119,13 @@ impl TopologyService for Topology {
         let update = queue_settings::update(request.settings.as_ref(), &mask.paths)?;
         let revision = convert::revision(&request.etag)?;
         let by = |now: &QueueSettings| Valid::changes(&update, name.into(), now);
-        let written = broker
+        let committed = broker
             .change_queue(name.into(), by, revision, deadline)
             .await?;
         let queue = broker.known_queue(name)?;
         Ok(Response::new(v1::UpdateQueueResponse {
             queue: Some(queue),
-            position: Some(convert::position_or_applied(written.position, &broker)),
+            position: Some(convert::position_or_applied(committed.position, &broker)),
         }))
     }
 
@@ -138,13 +138,13 @@ impl TopologyService for Topology {
         check::not_yet(!request.etag.is_empty(), "etag")?;
         check::not_yet(request.validate_only, "validate_only")?;
         let groups = broker.group_count(name, deadline).await?;
-        let written = broker
+        let committed = broker
             .delete_queue(name.into(), request.only_if_empty, deadline)
             .await?;
         Ok(Response::new(v1::DeleteQueueResponse {
-            deleted_messages: written.value.messages,
-            position: written.position.map(public::commit_position),
-            deleted_bindings: written.value.bindings,
+            deleted_messages: committed.value.messages,
+            position: committed.position.map(public::commit_position),
+            deleted_bindings: committed.value.bindings,
             deleted_groups: groups,
         }))
     }

@@ -17,12 +17,12 @@ pub(super) async fn create(
     let (request, deadline, broker) = admitted(&topology.0, request)?;
     let name = Namespace::to_create(&request.name)?;
     let labels = Valid::labels(&request.labels, "labels")?;
-    let written = broker.create_namespace(name, labels, deadline).await?;
-    let (found, created) = written.value;
+    let committed = broker.create_namespace(name, labels, deadline).await?;
+    let (found, created) = committed.value;
     Ok(v1::CreateNamespaceResponse {
         namespace: Some(found),
         already_existed: !created,
-        position: Some(convert::position_or_applied(written.position, &broker)),
+        position: Some(convert::position_or_applied(committed.position, &broker)),
     })
 }
 
@@ -61,8 +61,8 @@ pub(super) async fn delete(
 ) -> Checked<v1::DeleteNamespaceResponse> {
     let (request, deadline, broker) = admitted(&topology.0, request)?;
     let name = Namespace::required(&request.name, "name")?;
-    let written = broker.delete_namespace(name, deadline).await?;
-    let position = written.position.map(public::commit_position);
+    let committed = broker.delete_namespace(name, deadline).await?;
+    let position = committed.position.map(public::commit_position);
     Ok(v1::DeleteNamespaceResponse { position })
 }
 
@@ -77,9 +77,9 @@ pub(super) async fn set_quota(
         max_bytes: request.max_bytes,
         max_routes: request.max_routes,
     };
-    let written = broker.set_quota(quota, deadline).await?;
+    let committed = broker.set_quota(quota, deadline).await?;
     Ok(v1::SetQuotaResponse {
-        namespace: Some(written.value),
-        position: written.position.map(public::commit_position),
+        namespace: Some(committed.value),
+        position: committed.position.map(public::commit_position),
     })
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use prost::Message as _;
 use ticketrail_broker::limits::PAGE_DEFAULT;
-use ticketrail_broker::{PageSize, SecretDelay, Valid, Written, secret_id};
+use ticketrail_broker::{Committed, PageSize, SecretDelay, Valid, secret_id};
 use ticketrail_gateway::Gateway;
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1::user_service_server::UserService;
@@ -43,11 +43,11 @@ impl UserService for Users {
     ) -> Answer<v1::CreateUserResponse> {
         let (request, deadline, broker) = admitted(&self.0, request)?;
         let new = Valid::new_user(request)?;
-        let written = broker.create_user(new, deadline).await?;
+        let committed = broker.create_user(new, deadline).await?;
         Ok(Response::new(v1::CreateUserResponse {
-            user: Some(public::user(&written.value.user)),
-            position: position(&written),
-            token: written.value.token.unwrap_or_default(),
+            user: Some(public::user(&committed.value.user)),
+            position: position(&committed),
+            token: committed.value.token.unwrap_or_default(),
         }))
     }
 
@@ -89,11 +89,11 @@ impl UserService for Users {
     ) -> Answer<v1::UpdateUserResponse> {
         let (request, deadline, broker) = admitted(&self.0, request)?;
         let update = Valid::user_update(request)?;
-        let written = broker.update_user(update, deadline).await?;
+        let committed = broker.update_user(update, deadline).await?;
         Ok(Response::new(v1::UpdateUserResponse {
-            user: Some(public::user(&written.value.user)),
-            changed: written.value.changed,
-            position: position(&written),
+            user: Some(public::user(&committed.value.user)),
+            changed: committed.value.changed,
+            position: position(&committed),
         }))
     }
 
@@ -114,16 +114,16 @@ impl UserService for Users {
         let secret = Valid::secret(request.secret.unwrap_or_default())?;
         let end_others = SecretDelay::new(request.end_others_after.as_ref(), "end_others_after")?;
         let added = broker.add_secret(&request.user, &secret, end_others, deadline);
-        let written = added.await?;
+        let committed = added.await?;
         Ok(Response::new(v1::AddSecretResponse {
-            user: Some(public::user(&written.value.user)),
-            position: position(&written),
-            secret_id: written
+            user: Some(public::user(&committed.value.user)),
+            position: position(&committed),
+            secret_id: committed
                 .value
                 .secret
                 .map(public::secret_id)
                 .unwrap_or_default(),
-            token: written.value.token.unwrap_or_default(),
+            token: committed.value.token.unwrap_or_default(),
         }))
     }
 
@@ -137,10 +137,10 @@ impl UserService for Users {
         let secret = secret.ok_or_else(|| Problem::invalid_field("secret_id", must))?;
         let after = SecretDelay::new(request.after.as_ref(), "after")?.unwrap_or_default();
         let ended = broker.end_secret(&request.user, secret, after, deadline);
-        let written = ended.await?;
+        let committed = ended.await?;
         Ok(Response::new(v1::EndSecretResponse {
-            user: Some(public::user(&written.value.user)),
-            position: position(&written),
+            user: Some(public::user(&committed.value.user)),
+            position: position(&committed),
         }))
     }
 
@@ -180,6 +180,6 @@ impl UserService for Users {
     }
 }
 
-fn position<T>(written: &Written<T>) -> Option<v1::CommitPosition> {
-    written.position.map(public::commit_position)
+fn position<T>(committed: &Committed<T>) -> Option<v1::CommitPosition> {
+    committed.position.map(public::commit_position)
 }

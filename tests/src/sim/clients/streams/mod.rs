@@ -11,7 +11,7 @@ use std::future::Future;
 
 use futures::FutureExt;
 use futures::future::join_all;
-use ticketrail_broker::{Place, Problem, Valid};
+use ticketrail_broker::{Problem, StartPosition, Valid};
 use ticketrail_core::{DeadLetter, OnReject, QueueKind, QueueSettings, StreamPosition, WallTime};
 use ticketrail_proto::error::Reason;
 use tokio::time::Instant;
@@ -89,8 +89,10 @@ impl Client {
                 )
                 .await?;
             for group in GROUPS {
-                let (start, settings) =
-                    (Place::At(StreamPosition::Earliest), group_settings(group));
+                let (start, settings) = (
+                    StartPosition::At(StreamPosition::Earliest),
+                    group_settings(group),
+                );
                 broker
                     .create_group(
                         names::group(NAMESPACE, STREAM, group),
@@ -143,12 +145,12 @@ impl Client {
     }
 
     /// An end of the stream, or a time of the last seconds, which may be cut.
-    fn some_place(&mut self) -> Place {
+    fn some_position(&mut self) -> StartPosition {
         let now = Wall::EPOCH_MS + self.history.now_ms();
         match self.dice.below(4) {
-            0 => Place::At(StreamPosition::Earliest),
-            1 => Place::At(StreamPosition::Latest),
-            _ => Place::Time(WallTime(now - self.dice.below(2_000))),
+            0 => StartPosition::At(StreamPosition::Earliest),
+            1 => StartPosition::At(StreamPosition::Latest),
+            _ => StartPosition::Time(WallTime(now - self.dice.below(2_000))),
         }
     }
 }

@@ -27,7 +27,7 @@ pub(super) async fn run(mut client: Client) {
 
 impl Client {
     async fn seek(&mut self) {
-        let to = self.some_place();
+        let to = self.some_position();
         let sought = self.ask(
             |broker, by| async move {
                 broker
@@ -101,7 +101,7 @@ impl Client {
     }
 
     async fn create_idle_group(&mut self) {
-        let (start, settings) = (self.some_place(), group_settings(IDLE));
+        let (start, settings) = (self.some_position(), group_settings(IDLE));
         self.ask(
             |broker, by| async move {
                 broker

@@ -1,6 +1,6 @@
 //! Follows the stream without a group, on any node, and now and then begins elsewhere.
 
-use ticketrail_broker::{Place, ReadStream, StreamPage};
+use ticketrail_broker::{ReadStream, StartPosition, StreamPage};
 use ticketrail_core::{Offset, StreamPosition};
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::public::timestamp;
@@ -16,14 +16,14 @@ pub(super) async fn run(mut client: Client) {
         client.pause(50, 500).await;
         let from = next.filter(|_| client.dice.percent(80));
         let start = match from {
-            Some(offset) => Place::At(StreamPosition::Offset(offset)),
-            None => client.some_place(),
+            Some(offset) => StartPosition::At(StreamPosition::Offset(offset)),
+            None => client.some_position(),
         };
         let kind = Some(match start {
-            Place::At(StreamPosition::Earliest) => Kind::Earliest(true),
-            Place::At(StreamPosition::Latest) => Kind::Latest(true),
-            Place::At(StreamPosition::Offset(offset)) => Kind::Offset(offset.0),
-            Place::Time(time) => Kind::Time(timestamp(time)),
+            StartPosition::At(StreamPosition::Earliest) => Kind::Earliest(true),
+            StartPosition::At(StreamPosition::Latest) => Kind::Latest(true),
+            StartPosition::At(StreamPosition::Offset(offset)) => Kind::Offset(offset.0),
+            StartPosition::Time(time) => Kind::Time(timestamp(time)),
         });
         let request = v1::ReadStreamRequest {
             namespace: NAMESPACE.to_owned(),

@@ -16,7 +16,7 @@ const LOOK_QUEUES: usize = 128;
 
 /// The queues and offsets that remain to be searched. As text, it is a part of a page token.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct SearchAgenda {
+pub struct SearchCursor {
     /// The queue that is being searched.
     pub(super) current: Option<Rest>,
     /// Queues with their messages. A token has only the ids: see [`Self::measure`].
@@ -71,8 +71,8 @@ impl Unlisted {
     }
 }
 
-impl SearchAgenda {
-    /// An agenda for one whole queue.
+impl SearchCursor {
+    /// A cursor for one whole queue.
     pub(super) fn of_queue(view: &QueueView<'_>) -> Self {
         Self {
             listed: BTreeSet::from([(messages(view), view.id)]),
@@ -80,7 +80,7 @@ impl SearchAgenda {
         }
     }
 
-    /// An agenda for all queues that were counted.
+    /// A cursor for all queues that were counted.
     pub(super) fn of_all(counted: Unlisted) -> Self {
         let after = QueueId(0);
         Self {
@@ -169,7 +169,7 @@ fn messages(view: &QueueView<'_>) -> u64 {
 }
 
 /// Three lists of numbers, such as `7.100.900.800:12.3.5000:9.11`.
-impl fmt::Display for SearchAgenda {
+impl fmt::Display for SearchCursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fn dotted(numbers: impl Iterator<Item = u64>) -> String {
             let numbers: Vec<_> = numbers.map(|number| number.to_string()).collect();
@@ -184,7 +184,7 @@ impl fmt::Display for SearchAgenda {
     }
 }
 
-impl FromStr for SearchAgenda {
+impl FromStr for SearchCursor {
     type Err = ();
 
     fn from_str(text: &str) -> Result<Self, ()> {
@@ -230,21 +230,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_agenda_comes_back_from_its_text_and_nothing_else_is_one() {
+    fn a_cursor_comes_back_from_its_text_and_nothing_else_is_one() {
         for text in [
             "7.100.900.800:12.3.5000:9.11",
             "::4",
             "1.2.3.4::",
             ":0.0.0:",
         ] {
-            let agenda: SearchAgenda = text.parse().unwrap();
-            assert_eq!(agenda.to_string(), text);
+            let cursor: SearchCursor = text.parse().unwrap();
+            assert_eq!(cursor.to_string(), text);
         }
-        let agenda: SearchAgenda = "7.100.900.800:12.3.5000:9.11".parse().unwrap();
-        assert_eq!((agenda.queues(), agenda.messages()), (6, 5_800));
+        let cursor: SearchCursor = "7.100.900.800:12.3.5000:9.11".parse().unwrap();
+        assert_eq!((cursor.queues(), cursor.messages()), (6, 5_800));
         let too_many = format!("::{}", "1.".repeat(LISTED_MAX + 1));
         for text in ["", ":", "1::", ":1:", "::x", "::1..2", "::1:", &too_many] {
-            assert_eq!(text.parse::<SearchAgenda>(), Err(()), "{text}");
+            assert_eq!(text.parse::<SearchCursor>(), Err(()), "{text}");
         }
     }
 }

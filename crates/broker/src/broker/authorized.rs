@@ -1,4 +1,4 @@
-//! [`OnBehalf`]: the broker, as one user may use it.
+//! [`AuthorizedBroker`]: the broker, as one user may use it.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use ticketrail_raft::Replica;
 use tokio::time::Instant;
 
 use super::Broker;
-use super::state::{Written, done};
+use super::state::{Committed, done};
 use crate::access::caller::Caller;
 use crate::log::Log;
 use crate::log::route::Urgency;
@@ -18,7 +18,7 @@ use crate::overload::Admission;
 /// The calls that a client causes. Each checks the caller's rights. It is all that a protocol gets, and it leads neither to the [`Broker`]
 /// nor to the state. Cheap to clone.
 #[derive(Clone)]
-pub struct OnBehalf {
+pub struct AuthorizedBroker {
     broker: Broker,
     caller: Caller,
 }
@@ -26,15 +26,15 @@ pub struct OnBehalf {
 impl Broker {
     /// This broker for the calls of one user.
     #[must_use]
-    pub fn on_behalf_of(&self, caller: &Caller) -> OnBehalf {
-        OnBehalf {
+    pub fn authorized_for(&self, caller: &Caller) -> AuthorizedBroker {
+        AuthorizedBroker {
             broker: self.clone(),
             caller: caller.clone(),
         }
     }
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// The user who makes the calls.
     #[must_use]
     pub fn caller(&self) -> &Caller {
@@ -76,7 +76,7 @@ impl OnBehalf {
         command: Command,
         deadline: Instant,
         take: impl FnOnce(&Outcome) -> Option<T>,
-    ) -> Result<Written<T>, Problem> {
+    ) -> Result<Committed<T>, Problem> {
         let log = self.log();
         let applied = log.applied_audited(Some(&act), &command, &[], Urgency::Now, deadline);
         let (position, outcome) = applied.await?;
@@ -84,7 +84,7 @@ impl OnBehalf {
             return Err(self.problem_for(rejection));
         }
         let value = take(&outcome).ok_or_else(|| unexpected(&outcome))?;
-        Ok(Written {
+        Ok(Committed {
             position: Some(position),
             value,
         })

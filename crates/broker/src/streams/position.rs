@@ -5,7 +5,7 @@ use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::stream_position::Kind;
 
-use crate::broker::on_behalf::OnBehalf;
+use crate::broker::authorized::AuthorizedBroker;
 use crate::input::check;
 use crate::input::namespace::namespace_or_default;
 
@@ -14,7 +14,7 @@ const AHEAD_MS_MAX: u64 = 60_000;
 
 /// A position in a stream, as a client specifies it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum StartPosition {
     /// A position that a command can carry as it is.
     At(StreamPosition),
     /// The first message that came at this time or later, or the end.
@@ -45,31 +45,39 @@ impl<'a> Stream<'a> {
         })
     }
 
-    /// The offset that a place has now. `now` is the time of day.
-    pub(crate) fn offset(self, place: Place, now: WallTime) -> Result<Offset, Problem> {
+    /// The offset that a position has now. `now` is the time of day.
+    pub(crate) fn offset(self, position: StartPosition, now: WallTime) -> Result<Offset, Problem> {
         let (first, end) = (self.kept.first_offset, self.kept.end_offset);
-        let what = match place {
-            Place::At(StreamPosition::Earliest) => return Ok(first),
-            Place::At(StreamPosition::Latest) => return Ok(end),
-            Place::At(StreamPosition::Offset(at)) if at < first => format!("offset {at} was cut"),
-            Place::At(StreamPosition::Offset(at)) if at > end => {
+        let what = match position {
+            StartPosition::At(StreamPosition::Earliest) => return Ok(first),
+            StartPosition::At(StreamPosition::Latest) => return Ok(end),
+            StartPosition::At(StreamPosition::Offset(at)) if at < first => {
+                format!("offset {at} was cut")
+            }
+            StartPosition::At(StreamPosition::Offset(at)) if at > end => {
                 format!("offset {at} is beyond the end")
             }
-            Place::At(StreamPosition::Offset(at)) => return Ok(at),
-            Place::Time(time) if is_ahead(time, now) => AHEAD.to_owned(),
-            Place::Time(time) => match self.state.offset_at_time(self.namespace, self.name, time) {
-                Ok(at) => return Ok(at),
-                Err(_) => "messages from this time on were cut".to_owned(),
-            },
+            StartPosition::At(StreamPosition::Offset(at)) => return Ok(at),
+            StartPosition::Time(time) if is_ahead(time, now) => AHEAD.to_owned(),
+            StartPosition::Time(time) => {
+                match self.state.offset_at_time(self.namespace, self.name, time) {
+                    Ok(at) => return Ok(at),
+                    Err(_) => "messages from this time on were cut".to_owned(),
+                }
+            }
         };
         Err(Problem::position_out_of_range(&what, first.0, end.0))
     }
 
-    /// Resolves a place for a command. The ends of the stream may move until it is applied, so they stay symbolic.
-    pub(crate) fn position(self, place: Place, now: WallTime) -> Result<StreamPosition, Problem> {
-        match place {
-            Place::At(end @ (StreamPosition::Earliest | StreamPosition::Latest)) => Ok(end),
-            _ => self.offset(place, now).map(StreamPosition::Offset),
+    /// Resolves a position for a command. The ends of the stream may move until it is applied, so they stay symbolic.
+    pub(crate) fn position(
+        self,
+        position: StartPosition,
+        now: WallTime,
+    ) -> Result<StreamPosition, Problem> {
+        match position {
+            StartPosition::At(end @ (StreamPosition::Earliest | StreamPosition::Latest)) => Ok(end),
+            _ => self.offset(position, now).map(StreamPosition::Offset),
         }
     }
 }
@@ -80,8 +88,8 @@ fn is_ahead(time: WallTime, now: WallTime) -> bool {
     time > now.plus_ms(AHEAD_MS_MAX)
 }
 
-impl Place {
-    /// A place in a stream, which must be given in `field`.
+impl StartPosition {
+    /// A position in a stream, which must be given in `field`.
     ///
     /// # Errors
     /// It is missing or invalid.
@@ -120,7 +128,7 @@ impl Place {
     }
 }
 
-impl OnBehalf {
+impl AuthorizedBroker {
     /// Looks at a stream as this node has it.
     pub(crate) fn with_stream<T>(
         &self,

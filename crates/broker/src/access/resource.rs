@@ -6,7 +6,7 @@ use crate::input::namespace::namespace_or_default;
 
 /// A queue, an exchange or a consumer group. The default is nothing in particular, as for the right `admin`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct On<'a> {
+pub struct Resource<'a> {
     /// Empty means the default one.
     pub namespace: &'a str,
     /// The queue, stream or exchange.
@@ -15,7 +15,7 @@ pub struct On<'a> {
     pub group: &'a str,
 }
 
-impl<'a> On<'a> {
+impl<'a> Resource<'a> {
     /// The resource for a cluster-wide right.
     pub const CLUSTER: Self = Self {
         namespace: "*",

@@ -4,7 +4,7 @@ use ticketrail_core::NodeId;
 
 /// Why a node is unhealthy.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Unwell {
+pub enum Unhealthy {
     /// It was asked to stop.
     #[error("this node stops")]
     Stops,
@@ -68,7 +68,7 @@ pub enum Unwell {
     Silent,
 }
 
-impl Unwell {
+impl Unhealthy {
     /// A stable word, for metrics.
     #[must_use]
     pub fn word(&self) -> &'static str {

@@ -10,14 +10,14 @@ use super::Deliverer;
 
 /// What a stop waits for.
 #[derive(Debug)]
-pub(crate) struct Farewell {
+pub(crate) struct Drain {
     /// Nobody waits for messages any more.
     begun: watch::Sender<bool>,
     /// Ends of connections, and leases that no client has seen, on their way to the log.
     detaching: watch::Sender<usize>,
 }
 
-impl Default for Farewell {
+impl Default for Drain {
     fn default() -> Self {
         Self {
             begun: watch::Sender::new(false),
@@ -26,7 +26,7 @@ impl Default for Farewell {
     }
 }
 
-impl Farewell {
+impl Drain {
     /// The node stops soon: long polls are answered at once, empty where nothing is ready.
     pub(crate) fn begin(&self) {
         self.begun.send_replace(true);
@@ -58,10 +58,7 @@ pub(crate) struct Detaching(Arc<Deliverer>);
 
 impl Detaching {
     pub(crate) fn begin(deliverer: &Arc<Deliverer>) -> Self {
-        deliverer
-            .farewell
-            .detaching
-            .send_modify(|count| *count += 1);
+        deliverer.drain.detaching.send_modify(|count| *count += 1);
         Self(Arc::clone(deliverer))
     }
 
@@ -72,6 +69,6 @@ impl Detaching {
 
 impl Drop for Detaching {
     fn drop(&mut self) {
-        self.0.farewell.detaching.send_modify(|count| *count -= 1);
+        self.0.drain.detaching.send_modify(|count| *count -= 1);
     }
 }
