@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::lock;
 use super::source::Source;
-use super::tallies::{Occurrences, Recent, Tallies, Thing};
+use super::tallies::{Counted, Occurrences, Recent, Tallies};
 use crate::input::limits::ACTIVITY_ITEMS_MAX;
 
 /// The same refusal is logged at most once in this many milliseconds.
@@ -164,20 +164,20 @@ impl Activity {
     pub(super) fn used(&self, recent: &Recent, source: &Source, wanted: RequiredRight<'_>) {
         let now_ms = self.now_ms();
         if !recent.count(wanted, now_ms) {
-            let thing = Thing::Right(wanted);
+            let thing = Counted::Right(wanted);
             recent.keep(self.anonymous.count(ANONYMOUS, source, thing, now_ms));
         }
     }
 
     pub(super) fn refused(&self, user: &str, source: &Source, wanted: RequiredRight<'_>) {
-        self.count_refusal(user, source, Thing::Right(wanted));
+        self.count_refusal(user, source, Counted::Right(wanted));
     }
 
     pub(super) fn login_failed(&self, user: &str, source: &Source, cause: &'static str) {
-        self.count_refusal(user, source, Thing::FailedLogin(cause));
+        self.count_refusal(user, source, Counted::FailedLogin(cause));
     }
 
-    fn count_refusal(&self, user: &str, source: &Source, thing: Thing<'_>) {
+    fn count_refusal(&self, user: &str, source: &Source, thing: Counted<'_>) {
         let now_ms = self.now_ms();
         let tally = self.refusals.count(user, source, thing, now_ms);
         if !self.may_tell(&tally, now_ms) {

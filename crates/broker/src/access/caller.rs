@@ -8,7 +8,7 @@ use ticketrail_core::{Act, NodeId, Right, SecretId, SecretKind, UserId, UserRow}
 use ticketrail_proto::error::{Problem, RequiredRight};
 
 use super::Access;
-use super::directory::{Account, Standing, without_rights};
+use super::directory::{Account, AccountState, without_rights};
 use super::resource::Resource;
 use super::source::Source;
 use super::tallies::Recent;
@@ -90,10 +90,10 @@ impl Caller {
     /// Its user as it is now; without permissions once the login is over.
     #[must_use]
     pub fn row(&self) -> Arc<UserRow> {
-        let standing = self.0.account.standing.load();
-        match self.works(&standing) {
-            true => Arc::clone(&standing.row),
-            false => without_rights(&standing.row),
+        let current = self.0.account.current.load();
+        match self.works(&current) {
+            true => Arc::clone(&current.row),
+            false => without_rights(&current.row),
         }
     }
 
@@ -126,7 +126,7 @@ impl Caller {
     pub fn is_up_to_date(&self) -> bool {
         match self.0.proof {
             Proof::Anonymous(revision) => revision == self.revision(),
-            Proof::Secret(..) => self.works(&self.0.account.standing.load()),
+            Proof::Secret(..) => self.works(&self.0.account.current.load()),
             Proof::FirstToken(_) => false,
             Proof::Node(_) | Proof::Owner => true,
         }
@@ -159,22 +159,22 @@ impl Caller {
     /// Whether it may ask for the status of the cluster: it has logged in, or `anonymous` has any right.
     #[must_use]
     pub fn is_let_in(&self) -> bool {
-        let (standing, directory) = (self.0.account.standing.load(), &self.0.access.directory);
+        let (current, directory) = (self.0.account.current.load(), &self.0.access.directory);
         match self.0.proof {
-            Proof::Anonymous(_) => !standing.row.permissions.is_empty(),
+            Proof::Anonymous(_) => !current.row.permissions.is_empty(),
             Proof::FirstToken(secret) if directory.is_current() => {
                 let account = directory.with_secret(secret);
-                account.is_some_and(|account| account.standing.load().working.contains(&secret))
+                account.is_some_and(|account| account.current.load().working.contains(&secret))
             }
-            _ => self.works(&standing),
+            _ => self.works(&current),
         }
     }
 
     /// Whether `anonymous` has a right, whoever this caller is.
     #[must_use]
     pub fn anonymous_may(&self, right: Right, resource: Resource<'_>) -> bool {
-        let standing = self.0.access.directory.anonymous.standing.load();
-        allows(&standing.row, right, resource)
+        let current = self.0.access.directory.anonymous.current.load();
+        allows(&current.row, right, resource)
     }
 
     /// Checks a right, and notes the refusal or the use by `anonymous`.
@@ -339,16 +339,16 @@ impl Caller {
         self.0.source.is_private()
     }
 
-    fn works(&self, standing: &Standing) -> bool {
+    fn works(&self, current: &AccountState) -> bool {
         match self.0.proof {
-            Proof::Secret(secret, _) => standing.working.contains(&secret),
+            Proof::Secret(secret, _) => current.working.contains(&secret),
             _ => true,
         }
     }
 
     fn holds(&self, allows: impl FnOnce(&UserRow) -> bool) -> bool {
-        let standing = self.0.account.standing.load();
-        self.works(&standing) && (standing.is_admin || allows(&standing.row))
+        let current = self.0.account.current.load();
+        self.works(&current) && (current.is_admin || allows(&current.row))
     }
 
     /// Boxed, so that it adds nothing to the size of the calls that are allowed.
@@ -380,7 +380,7 @@ impl Caller {
     #[cold]
     fn refusal(&self, right: Right, resource: Resource<'_>) -> Problem {
         let Login { access, source, .. } = &*self.0;
-        if !self.works(&self.0.account.standing.load()) {
+        if !self.works(&self.0.account.current.load()) {
             return self.shut_out_now();
         }
         let wanted = wanted(right, resource);

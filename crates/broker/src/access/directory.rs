@@ -1,6 +1,6 @@
 //! The users, as far as this node has applied the log.
 //!
-//! A caller keeps its user's [`Account`], whose standing is replaced as a whole, so a check takes no lock. The index is locked only for
+//! A caller keeps its user's [`Account`], whose state is replaced as a whole, so a check takes no lock. The index is locked only for
 //! a login and for a change.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,7 +28,7 @@ pub(crate) struct Directory {
 
 /// One user on this node.
 pub(super) struct Account {
-    pub(super) standing: ArcSwap<Standing>,
+    pub(super) current: ArcSwap<AccountState>,
     /// The connections that have logged in as this user.
     pub(super) connections: AtomicU32,
     /// The keyed hashes of the passwords that were verified as correct.
@@ -36,7 +36,7 @@ pub(super) struct Account {
 }
 
 /// A user's rights and valid secrets at one moment.
-pub(super) struct Standing {
+pub(super) struct AccountState {
     pub(super) row: Arc<UserRow>,
     pub(super) is_admin: bool,
     /// The secrets that work: none if the user is disabled or deleted.
@@ -60,23 +60,23 @@ struct Index {
 impl Account {
     pub(super) fn new(row: Arc<UserRow>) -> Arc<Self> {
         Arc::new(Self {
-            standing: ArcSwap::from_pointee(Standing::of(row, Vec::new())),
+            current: ArcSwap::from_pointee(AccountState::of(row, Vec::new())),
             connections: AtomicU32::new(0),
             remembered: Mutex::default(),
         })
     }
 
     pub(super) fn row(&self) -> Arc<UserRow> {
-        Arc::clone(&self.standing.load().row)
+        Arc::clone(&self.current.load().row)
     }
 
     fn set(&self, row: Arc<UserRow>, working: Vec<SecretId>) {
         lock(&self.remembered).retain(|secret, _| working.contains(secret));
-        self.standing.store(Arc::new(Standing::of(row, working)));
+        self.current.store(Arc::new(AccountState::of(row, working)));
     }
 }
 
-impl Standing {
+impl AccountState {
     fn of(row: Arc<UserRow>, working: Vec<SecretId>) -> Self {
         Self {
             is_admin: row.is_admin(),
@@ -173,11 +173,11 @@ impl Directory {
     /// Resolves when the revision differs from `since`.
     pub(super) async fn changed(&self, since: u64) {
         loop {
-            let rung = self.changes.notified();
+            let notified = self.changes.notified();
             if self.revision() != since {
                 return;
             }
-            rung.await;
+            notified.await;
         }
     }
 
@@ -317,7 +317,7 @@ mod tests {
     }
 
     fn works(account: &Account) -> bool {
-        !account.standing.load().working.is_empty()
+        !account.current.load().working.is_empty()
     }
 
     #[test]

@@ -87,7 +87,7 @@ impl Access {
             return Ok(self.stand_in(FIRST_ADMIN, source, Proof::Owner));
         }
         let failure = match self.find(credentials, source, deadline).await {
-            Ok((account, proof)) => match source.seat(&account) {
+            Ok((account, proof)) => match source.take_slot(&account) {
                 Ok(()) => return Ok(Caller::new(self, account, source, proof)),
                 Err(problem) => Failure::new("too many connections", problem).of(Some(&account)),
             },
@@ -325,15 +325,15 @@ impl Access {
 
     /// Why a correctly presented secret is not accepted.
     fn why_not(&self, account: &Account, secret: SecretId) -> Option<&'static str> {
-        let standing = account.standing.load_full();
-        let mut secrets = standing.row.secrets.iter();
+        let current = account.current.load_full();
+        let mut secrets = current.row.secrets.iter();
         let end = secrets
             .find(|own| own.id == secret)
             .and_then(|own| own.ends_at);
         let has_ended = end.is_some_and(|end| end <= self.log.wall_now());
         match () {
-            () if standing.row.disabled => Some("the user is disabled"),
-            () if has_ended || !standing.working.contains(&secret) => Some("the secret has ended"),
+            () if current.row.disabled => Some("the user is disabled"),
+            () if has_ended || !current.working.contains(&secret) => Some("the secret has ended"),
             () => None,
         }
     }

@@ -17,7 +17,7 @@ use super::lock;
 /// What stands for the address of a client on the node's admin socket.
 const ADMIN_SOCKET: &str = "admin socket";
 /// The retry delay for a connection that exceeds its user's limit.
-const SEAT_AGAIN_AFTER: Duration = Duration::from_secs(1);
+const SLOT_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// A connection of a client. Make one for each: it counts for the `max_connections` of its users until it and their callers are dropped.
 pub struct Source {
@@ -30,11 +30,11 @@ pub struct Source {
     pub(super) certificate: Option<Result<Vec<String>, String>>,
     pub(super) certificate_refused: Notify,
     program: OnceLock<String>,
-    seats: Mutex<BTreeMap<UserId, Seat>>,
+    slots: Mutex<BTreeMap<UserId, ConnectionSlot>>,
 }
 
 /// One of a user's connections.
-struct Seat(Arc<Account>);
+struct ConnectionSlot(Arc<Account>);
 
 impl Source {
     /// A connection over the network. It is private if nobody else can read it: it has TLS, or is on loopback.
@@ -66,7 +66,7 @@ impl Source {
             certificate: None,
             certificate_refused: Notify::new(),
             program: OnceLock::new(),
-            seats: Mutex::default(),
+            slots: Mutex::default(),
         }
     }
 
@@ -135,27 +135,27 @@ impl Source {
     }
 
     pub(super) fn has_logins(&self) -> bool {
-        lock(&self.seats).keys().any(|id| *id != UserId::ANONYMOUS)
+        lock(&self.slots).keys().any(|id| *id != UserId::ANONYMOUS)
     }
 
     /// Counts this connection as one of the user's, unless it is counted already.
-    pub(super) fn seat(&self, account: &Arc<Account>) -> Result<(), Problem> {
-        let (row, mut seats) = (account.row(), lock(&self.seats));
-        if seats.contains_key(&row.id) {
+    pub(super) fn take_slot(&self, account: &Arc<Account>) -> Result<(), Problem> {
+        let (row, mut slots) = (account.row(), lock(&self.slots));
+        if slots.contains_key(&row.id) {
             return Ok(());
         }
         let max = row.max_connections;
         let one_more = |open: u32| (max == 0 || open < max).then_some(open + 1);
         let counted = &account.connections;
         if (counted.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_more)).is_err() {
-            return Err(Problem::too_many_connections(&row.name, max).retry_after(SEAT_AGAIN_AFTER));
+            return Err(Problem::too_many_connections(&row.name, max).retry_after(SLOT_AGAIN_AFTER));
         }
-        seats.insert(row.id, Seat(Arc::clone(account)));
+        slots.insert(row.id, ConnectionSlot(Arc::clone(account)));
         Ok(())
     }
 }
 
-impl Drop for Seat {
+impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         self.0.connections.fetch_sub(1, Ordering::Relaxed);
     }

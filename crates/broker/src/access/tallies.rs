@@ -20,7 +20,7 @@ const TEXT_CHARS_MAX: usize = 255;
 
 /// What is counted.
 #[derive(Clone, Copy, Hash)]
-pub(super) enum Thing<'a> {
+pub(super) enum Counted<'a> {
     Right(RequiredRight<'a>),
     FailedLogin(&'static str),
 }
@@ -56,7 +56,7 @@ impl Tallies {
         &self,
         user: &str,
         source: &Source,
-        thing: Thing<'_>,
+        thing: Counted<'_>,
         now_ms: u64,
     ) -> Arc<Occurrences> {
         let mut hasher = DefaultHasher::new();
@@ -106,11 +106,11 @@ impl Recent {
 }
 
 impl Occurrences {
-    fn new(user: &str, source: &Source, thing: Thing<'_>, now_ms: u64) -> Self {
+    fn new(user: &str, source: &Source, thing: Counted<'_>, now_ms: u64) -> Self {
         let cut = |text: &str| text.chars().take(TEXT_CHARS_MAX).collect();
         let (wanted, login_failure) = match thing {
-            Thing::Right(wanted) => (Some(wanted), ""),
-            Thing::FailedLogin(cause) => (None, cause),
+            Counted::Right(wanted) => (Some(wanted), ""),
+            Counted::FailedLogin(cause) => (None, cause),
         };
         Self {
             user: user.to_owned(),
@@ -165,7 +165,7 @@ mod tests {
     #[test]
     fn the_oldest_lines_give_way_and_a_connection_notices() {
         let (tallies, recent, source) = (Tallies::default(), Recent::default(), Source::own());
-        let count = |name: &str, ms| tallies.count("a", &source, Thing::Right(publish(name)), ms);
+        let count = |name: &str, ms| tallies.count("a", &source, Counted::Right(publish(name)), ms);
         recent.keep(count("orders", 0));
         assert!(recent.count(publish("orders"), 0) && !recent.count(publish("other"), 0));
         assert_eq!(count("orders", 0).count.load(Ordering::Relaxed), 3);

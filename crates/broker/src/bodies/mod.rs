@@ -1,12 +1,12 @@
 //! From a reference to a message's bytes: out of the entry that published it, which is still in
 //! memory for normal traffic (`recent`) and read back from the log for a backlog (`cold`). Nothing here waits for a disk on the runtime's thread.
 //!
-//! Start at [`Bodies`]. `pace` says how fast a backlog may be read. `sieve` finds the messages that have a text.
+//! Start at [`Bodies`]. `throttle` says how fast a backlog may be read. `text_search` finds the messages that have a text.
 
 mod cold;
-mod pace;
 mod recent;
-mod sieve;
+mod text_search;
+mod throttle;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,9 +20,9 @@ use ticketrail_raft::Replica;
 use tokio::time::{Instant, timeout_at};
 
 use self::cold::Cold;
-pub(crate) use self::pace::{Cost, Pace};
 pub(crate) use self::recent::RecentEntries;
-pub(crate) use self::sieve::{Sieve, Sieves};
+pub(crate) use self::text_search::{Scanner, Scanners};
+pub(crate) use self::throttle::{BacklogThrottle, Cost};
 use crate::runtime::Enclose;
 
 /// The cache size for decoded new entries that consumers get. The cache for entries from the disk has the same size.
@@ -37,7 +37,7 @@ pub(crate) struct Bodies {
     replica: Replica,
     recent: Arc<RecentEntries>,
     cold: Cold,
-    sieves: Sieves,
+    scanners: Scanners,
 }
 
 /// The messages of an entry of the log.
@@ -90,7 +90,7 @@ impl Bodies {
     pub(crate) fn new(replica: Replica, enclose: &Enclose, recent: Arc<RecentEntries>) -> Self {
         Self {
             cold: Cold::new(replica.clone(), Arc::clone(enclose), recent.bytes_max()),
-            sieves: Sieves::default(),
+            scanners: Scanners::default(),
             replica,
             recent,
         }
@@ -107,9 +107,9 @@ impl Bodies {
         }
     }
 
-    /// The sieves that searches use.
-    pub(crate) fn sieves(&self) -> &Sieves {
-        &self.sieves
+    /// The scanners that searches use.
+    pub(crate) fn scanners(&self) -> &Scanners {
+        &self.scanners
     }
 
     /// Returns an entry if it is available without waiting.
@@ -149,7 +149,7 @@ impl Bodies {
     ) -> Result<Option<Copied>, Problem> {
         let mut browser = self.browser(until);
         let stored = browser.message(queue, offset, body).await;
-        let stored = stored.map_err(NotRead::told)?;
+        let stored = stored.map_err(NotRead::into_problem)?;
         Ok(stored.map(Copied::of))
     }
 
@@ -163,7 +163,7 @@ impl Bodies {
         body: BodyRef,
     ) -> Result<Option<StoredBody<'a>>, Problem> {
         let found = self.find(entry, queue, offset, body);
-        found.map_err(Unreadable::told)
+        found.map_err(Unreadable::into_problem)
     }
 
     fn find<'a>(
@@ -275,9 +275,9 @@ impl Browser<'_> {
 
 impl NotRead {
     /// Converts this into an error for a client.
-    pub(crate) fn told(self) -> Problem {
+    pub(crate) fn into_problem(self) -> Problem {
         match self {
-            Self::Unreadable(unreadable) => unreadable.told(),
+            Self::Unreadable(unreadable) => unreadable.into_problem(),
             Self::Late => Problem::new(
                 Reason::Overloaded,
                 "the disk of this node did not read the messages in time; try again, or use another node",
@@ -289,7 +289,7 @@ impl NotRead {
 
 impl Unreadable {
     /// Logs the failure on this node, and converts it into an error for a client.
-    pub(crate) fn told(self) -> Problem {
+    pub(crate) fn into_problem(self) -> Problem {
         let Self { index, why } = self;
         tracing::error!(
             index,

@@ -4,7 +4,7 @@
 //! The calls here pass on to a part (`consuming`, `workers`, `cluster`, `figures`), or read and write the state (`state`). The folders after this one have no
 //! state of their own. They add their calls to [`Broker`], and build them from those in `state`.
 
-mod acts;
+mod audit_entries;
 pub(crate) mod authorized;
 mod backup;
 mod cluster;
@@ -13,10 +13,10 @@ pub(crate) mod figures;
 mod logins;
 mod receipts;
 mod removal_log;
+pub(crate) mod required_rights;
 pub(crate) mod settle;
 pub(crate) mod state;
 pub(crate) mod tuning;
-pub(crate) mod wants;
 mod workers;
 
 use std::sync::Arc;

@@ -13,8 +13,8 @@ use super::authorized::AuthorizedBroker;
 use crate::access::resource::Resource;
 use crate::input::namespace::namespace_or_default;
 use crate::log::route::Urgency;
-use crate::log::sight::Sight;
 use crate::log::submit::unexpected;
+use crate::log::visibility::Visibility;
 
 /// The answer to a mutation: its position in the log, and its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,8 +66,8 @@ impl Broker {
 
 impl AuthorizedBroker {
     /// What the caller may see now.
-    pub(crate) fn sight(&self) -> Sight {
-        Sight::of(self.caller().row())
+    pub(crate) fn visibility(&self) -> Visibility {
+        Visibility::of(self.caller().row())
     }
 
     /// How far this node has applied the log. It stands in for the position of a call that had nothing to write.
@@ -107,13 +107,15 @@ impl AuthorizedBroker {
         &self,
         namespace: &str,
         deadline: Instant,
-        read: impl FnOnce(&State, &Sight) -> T,
+        read: impl FnOnce(&State, &Visibility) -> T,
     ) -> Result<T, Problem> {
         let namespace = namespace_or_default(namespace);
         let caller = self.caller();
         caller.require_somewhere(Right::Watch, namespace).await?;
-        let look = |state: &State, sight: &Sight| {
-            state.has_namespace(namespace).then(|| read(state, sight))
+        let look = |state: &State, visibility: &Visibility| {
+            state
+                .has_namespace(namespace)
+                .then(|| read(state, visibility))
         };
         let found = self.read_seen(deadline, look).await?;
         found.ok_or_else(|| Problem::namespace_not_found(namespace))
@@ -123,33 +125,36 @@ impl AuthorizedBroker {
     pub(crate) async fn read_seen<T>(
         &self,
         deadline: Instant,
-        read: impl FnOnce(&State, &Sight) -> T,
+        read: impl FnOnce(&State, &Visibility) -> T,
     ) -> Result<T, Problem> {
         self.log().read_barrier(deadline).await?;
-        let sight = self.sight();
-        Ok(self.replica().with_state(|state| read(state, &sight)))
+        let visibility = self.visibility();
+        Ok(self.replica().with_state(|state| read(state, &visibility)))
     }
 
     /// Why a command was refused, without the names that the caller may not watch. Where the namespace is known,
     /// [`Self::problem_in`] can name more.
     pub(crate) fn problem_for(&self, rejection: &Rejection) -> Problem {
-        self.log().problem_for(&self.sight(), rejection)
+        self.log().problem_for(&self.visibility(), rejection)
     }
 
     /// Why a command in this namespace was refused, without names that are hidden from the caller.
     pub(crate) fn problem_in(&self, namespace: &str, rejection: &Rejection) -> Problem {
-        self.log().problem_in(&self.sight(), namespace, rejection)
+        self.log()
+            .problem_in(&self.visibility(), namespace, rejection)
     }
 
     /// Why an item of a publish was refused, without names that are hidden from the caller.
     #[must_use]
     pub fn refusal_for(&self, namespace: &str, rejection: &Rejection) -> Problem {
-        self.log().refusal_for(&self.sight(), namespace, rejection)
+        self.log()
+            .refusal_for(&self.visibility(), namespace, rejection)
     }
 
     /// The error that names what is missing: the group, its stream, the queue, or the namespace. Check the caller's right first.
     pub(crate) fn not_found(&self, namespace: &str, queue: &str) -> Problem {
-        self.log().not_found_for(&self.sight(), namespace, queue)
+        self.log()
+            .not_found_for(&self.visibility(), namespace, queue)
     }
 
     /// Refuses a caller who lacks a right on a queue, an exchange, or a group by its joined name.
@@ -171,7 +176,7 @@ impl AuthorizedBroker {
         deadline: Instant,
         take: impl FnOnce(&Outcome) -> Option<T>,
     ) -> Result<Committed<T>, Problem> {
-        self.require_all(&self.wants_of(command)).await?;
+        self.require_all(&self.rights_for(command)).await?;
         let act = self.act_of(command);
         self.write_checked(namespace, act, command, deadline, take)
             .await

@@ -16,12 +16,12 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// Decides whether a leader may declare processes gone: not before it has listened for the full time, and not
 /// after it was paused itself, when the messages of the others are still unread.
 #[derive(Debug, Default)]
-struct Judge {
+struct FailureDetector {
     listening_since: Option<Instant>,
     paused_at: Option<Instant>,
 }
 
-impl Judge {
+impl FailureDetector {
     /// Notes that the task begins to wait for its next check.
     fn pauses(&mut self, now: Instant) {
         self.paused_at = Some(now);
@@ -44,14 +44,14 @@ impl Judge {
 /// connected sessions.
 pub(crate) async fn watch_for_lost_nodes(log: Arc<Log>) {
     let me = log.hub.owner();
-    let mut judge = Judge::default();
+    let mut detector = FailureDetector::default();
     let mut look = tokio::time::interval(LOOK_EVERY);
     look.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
-        judge.pauses(Instant::now());
+        detector.pauses(Instant::now());
         look.tick().await;
         log.peers.note_voters(&log.replica);
-        if !judge.may(log.leadership.borrow().is_leader, Instant::now()) {
+        if !detector.may(log.leadership.borrow().is_leader, Instant::now()) {
             continue;
         }
         for (node, boot) in owners(&log.replica) {
@@ -94,11 +94,11 @@ mod tests {
     #[test]
     fn a_leader_listens_before_it_judges_and_again_after_a_pause() {
         let start = Instant::now();
-        let mut judge = Judge::default();
+        let mut detector = FailureDetector::default();
         let mut look = |ms: u64, leads: bool, slept_ms: u64| {
             let now = start + Duration::from_millis(ms);
-            judge.pauses(now - Duration::from_millis(slept_ms));
-            judge.may(leads, now)
+            detector.pauses(now - Duration::from_millis(slept_ms));
+            detector.may(leads, now)
         };
         assert!(!look(500, true, 500), "it has just begun to lead");
         assert!(!look(2_000, true, 500));

@@ -188,7 +188,7 @@ impl Seen {
         let due = deliverer
             .log
             .hub
-            .pace()
+            .throttle()
             .pause(grant.queue, cost, rate, now)?;
         let whole = Duration::from_millis(grant.deadline.0.saturating_sub(self.lease_now.0));
         Some(due.min(self.at + whole / 4)).filter(|until| *until > now)
@@ -309,7 +309,7 @@ impl Answer {
                 Ok(Some(entry)) => answer.add(bodies, &entry, &mut grant, seen, &mut bytes_left)?,
                 Ok(None) => continue,
                 Err(NotRead::Late) if !answer.deliveries.is_empty() => {}
-                Err(not_read) => return Err(not_read.told()),
+                Err(not_read) => return Err(not_read.into_problem()),
             }
             if grant.count > 0 {
                 answer.rest = std::iter::once(grant).chain(grants).collect();

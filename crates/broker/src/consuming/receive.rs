@@ -17,12 +17,12 @@ use super::Deliverer;
 use super::deliver::{Answer, Deliveries, Seen};
 use super::requests::ReceiveRequest;
 use super::unseen::{GIVE_BACK_MAX, Unseen};
-use super::workers::entered::EnteredCall;
+use super::workers::guards::CallGuard;
 use crate::access::Caller;
-use crate::hub::bell::Bell;
+use crate::hub::queue_signal::QueueSignal;
 use crate::input::namespace::namespace_or_default;
-use crate::log::sight::Sight;
 use crate::log::submit::{stopped, unexpected};
+use crate::log::visibility::Visibility;
 use crate::runtime::half_way;
 
 /// A call that leases nothing, and was shown none of the ready messages, asks again after this time unless more become ready.
@@ -38,7 +38,7 @@ fn check_right(caller: &Caller, request: &ReceiveRequest) -> Result<(), Problem>
 
 struct Look {
     id: QueueId,
-    /// For a consumer group, its stream: a publish rings only that bell.
+    /// For a consumer group, its stream: a publish raises only that signal.
     stream: Option<QueueId>,
     /// How many ready messages a call can expect to get.
     promised: u64,
@@ -130,14 +130,14 @@ impl Deliverer {
                 continue;
             }
             if !fresh {
-                // Nothing in sight here, but this replica may be behind what the caller knows.
+                // Nothing is ready here, but this replica may be behind what the caller knows.
                 self.log.read_barrier(deadline).await?;
                 fresh = true;
                 continue;
             }
             let Some(look) = look else {
-                let (sight, log) = (Sight::of(caller.row()), &self.log);
-                return Err(log.no_deliveries_for(&sight, &request.namespace, &request.queue));
+                let (visibility, log) = (Visibility::of(caller.row()), &self.log);
+                return Err(log.no_deliveries_for(&visibility, &request.namespace, &request.queue));
             };
             if look.use_within == Some(Duration::ZERO) {
                 // This comes before any wait, because a call with a zero wait uses the queue, too.
@@ -162,10 +162,10 @@ impl Deliverer {
     /// Enters a call as work on this incarnation of its queue, unless it is entered there already. A call that leases nothing is no work.
     fn enter<'a, 'b>(
         &'a self,
-        entered: &'b mut Option<EnteredCall<'a>>,
+        entered: &'b mut Option<CallGuard<'a>>,
         queue: QueueId,
         request: &ReceiveRequest,
-    ) -> Option<&'b EnteredCall<'a>> {
+    ) -> Option<&'b CallGuard<'a>> {
         let is_entered = entered.as_ref().is_some_and(|call| call.queue() == queue);
         if !is_entered && request.lease_ms != Some(0) {
             let caller = self.new_worker(
@@ -173,7 +173,7 @@ impl Deliverer {
                 &request.client.program,
                 request.client.address,
             );
-            *entered = Some(EnteredCall::new(self, queue, caller));
+            *entered = Some(CallGuard::new(self, queue, caller));
         }
         entered.as_ref()
     }
@@ -356,19 +356,19 @@ impl Deliverer {
         messages: u64,
         until: Instant,
     ) -> Result<bool, Problem> {
-        let bell = Bell::of(&self.log.hub, id);
-        let stream = stream.map(|stream| Bell::second(&self.log.hub, stream));
+        let signal = QueueSignal::of(&self.log.hub, id);
+        let stream = stream.map(|stream| QueueSignal::second(&self.log.hub, stream));
         let found = async {
             loop {
-                let rung = bell.rung();
-                let published = OptionFuture::from(stream.as_ref().map(Bell::rung));
+                let notified = signal.notified();
+                let published = OptionFuture::from(stream.as_ref().map(QueueSignal::notified));
                 let look = self.look(request);
                 if look.is_none_or(|look| look.id != id || look.has(messages)) {
                     return;
                 }
                 tokio::select! {
                     biased;
-                    () = rung => {}
+                    () = notified => {}
                     Some(()) = published => {}
                 }
             }

@@ -16,7 +16,7 @@ use crate::broker::authorized::AuthorizedBroker;
 use crate::broker::state::Committed;
 use crate::input::check;
 use crate::input::names::Namespace;
-use crate::log::sight::Sight;
+use crate::log::visibility::Visibility;
 
 impl AuthorizedBroker {
     /// Removes messages whose publish delay has not passed yet, from one queue or from all that got them. Returns the messages
@@ -64,10 +64,10 @@ impl AuthorizedBroker {
         mut messages: Vec<MessageId>,
         deadline: Instant,
     ) -> Result<Committed<Vec<MessageId>>, Problem> {
-        let look = |state: &State, sight: &Sight| -> Vec<String> {
-            let queues = sight.queues(state, namespace, None);
+        let look = |state: &State, visibility: &Visibility| -> Vec<String> {
+            let queues = visibility.queues(state, namespace, None);
             let queues = queues.filter(|view| view.delayed > 0);
-            let own = queues.filter(|view| sight.may(Right::Publish, namespace, view.name));
+            let own = queues.filter(|view| visibility.may(Right::Publish, namespace, view.name));
             let names = own.map(|view| view.name.to_owned());
             names.take(CANCEL_QUEUES_MAX + 1).collect()
         };

@@ -1,8 +1,8 @@
 //! What happened to one message, as far as this node's ring of events knows.
 //!
-//! A settlement is in the ring by queue and offset, without ids. So the ring is read twice: once for the places that the message had,
-//! and once for all events at these places. Others have their turn after each block. In a group of a stream, a message and its
-//! correction take turns at one place.
+//! A settlement is in the ring by queue and offset, without ids. So the ring is read twice: once for the locations that the message had,
+//! and once for all events at these locations. Others have their turn after each block. In a group of a stream, a message and its
+//! correction take turns at one location.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
@@ -16,10 +16,10 @@ use tokio::task::{consume_budget, yield_now};
 use tokio::time::Instant;
 
 use crate::broker::authorized::AuthorizedBroker;
-use crate::hub::event_ring::{Block, Event, What};
+use crate::hub::event_ring::{Block, Event, EventKind};
 use crate::input::limits::LISTED_EVENTS_MAX;
 use crate::input::names::{Namespace, QueueName};
-use crate::log::sight::Sight;
+use crate::log::visibility::Visibility;
 
 /// The past of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,7 +79,7 @@ pub enum MessageEventKind {
 
 /// Where the copies of a message are, or were.
 #[derive(Default)]
-struct Places {
+struct Locations {
     all: BTreeSet<(QueueId, Offset)>,
     /// The names of their queues.
     names: BTreeMap<QueueId, String>,
@@ -103,36 +103,36 @@ impl AuthorizedBroker {
             let must = "the id of a message; ids begin at 1";
             return Err(Problem::invalid_field("message_id", must));
         }
-        let seen = |_: &State, sight: &Sight| sight.clone();
-        let sight = self.read_namespace(namespace, deadline, seen).await?;
+        let seen = |_: &State, visibility: &Visibility| visibility.clone();
+        let visibility = self.read_namespace(namespace, deadline, seen).await?;
         let remembered = self.log().hub.events().remembered();
-        let places = self
-            .places(&sight, &remembered.blocks, namespace, message)
+        let locations = self
+            .locations(&visibility, &remembered.blocks, namespace, message)
             .await;
         let (mut last, mut omitted) = (VecDeque::new(), 0);
-        // The places at which another message was seen last.
+        // The locations at which another message was seen last.
         let mut taken = BTreeSet::new();
         let blocks = remembered.blocks.iter();
-        for block in blocks.take_while(|_| !places.all.is_empty()) {
+        for block in blocks.take_while(|_| !locations.all.is_empty()) {
             for event in block.events() {
-                for place in places.of(event) {
-                    let is_its = event.offset_of(message) == Some(place.1);
-                    if let What::Replaced(..) = event.what {
+                for location in locations.of(event) {
+                    let is_its = event.offset_of(message) == Some(location.1);
+                    if let EventKind::Replaced(..) = event.what {
                         let is_deletion = |(_, event, at): &&mut (_, &Event, _)| {
-                            is_its && *at == place && event.what == What::Deleted
+                            is_its && *at == location && event.what == EventKind::Deleted
                         };
                         if let Some(deletion) = last.iter_mut().rfind(is_deletion) {
-                            *deletion = (block, event, place);
+                            *deletion = (block, event, location);
                         }
                         continue;
                     }
                     if is_its {
-                        taken.remove(&place);
+                        taken.remove(&location);
                     } else if event.has_ids() {
-                        taken.insert(place);
+                        taken.insert(location);
                     }
-                    if !taken.contains(&place) {
-                        last.push_back((block, event, place));
+                    if !taken.contains(&location) {
+                        last.push_back((block, event, location));
                     }
                     if last.len() > LISTED_EVENTS_MAX {
                         last.pop_front();
@@ -143,11 +143,11 @@ impl AuthorizedBroker {
             yield_now().await;
         }
         let events = last.into_iter().map(|(block, event, (queue, offset))| {
-            let queue = places.names.get(&queue).cloned().unwrap_or_default();
-            let mut kind = self.event_kind(&sight, block, event.what);
+            let queue = locations.names.get(&queue).cloned().unwrap_or_default();
+            let mut kind = self.event_kind(&visibility, block, event.what);
             if let MessageEventKind::Failed(_, text) | MessageEventKind::Replaced(_, text) =
                 &mut kind
-                && !sight.may(Right::Peek, namespace, &queue)
+                && !visibility.may(Right::Peek, namespace, &queue)
             {
                 text.clear();
             }
@@ -167,14 +167,14 @@ impl AuthorizedBroker {
         })
     }
 
-    async fn places(
+    async fn locations(
         &self,
-        sight: &Sight,
+        visibility: &Visibility,
         blocks: &[Arc<Block>],
         namespace: &str,
         message: MessageId,
-    ) -> Places {
-        let mut places = Places::default();
+    ) -> Locations {
+        let mut locations = Locations::default();
         for block in blocks {
             for event in block.events() {
                 let Some(offset) = event.offset_of(message) else {
@@ -182,25 +182,30 @@ impl AuthorizedBroker {
                 };
                 let name = |state: &State| {
                     let view = state.queue_by_id(event.queue)?;
-                    (view.namespace == namespace && sight.sees(namespace, view.name))
+                    (view.namespace == namespace && visibility.sees(namespace, view.name))
                         .then(|| view.name.to_owned())
                 };
                 if let Some(name) = self.replica().with_state(name) {
-                    places.add(event.queue, name, offset);
+                    locations.add(event.queue, name, offset);
                 }
                 // A message may have a copy in each of thousands of queues.
                 consume_budget().await;
             }
             yield_now().await;
         }
-        places
+        locations
     }
 
-    fn event_kind(&self, sight: &Sight, block: &Block, what: What) -> MessageEventKind {
+    fn event_kind(
+        &self,
+        visibility: &Visibility,
+        block: &Block,
+        what: EventKind,
+    ) -> MessageEventKind {
         let name = |queue| {
             let name = |state: &State| {
                 let view = state.queue_by_id(queue)?;
-                sight
+                visibility
                     .sees(view.namespace, view.name)
                     .then(|| view.name.to_owned())
             };
@@ -208,25 +213,25 @@ impl AuthorizedBroker {
         };
         let note = |id| block.note(id).unwrap_or_default();
         match what {
-            What::Delivered(delivery_count, id) => MessageEventKind::Delivered {
+            EventKind::Delivered(delivery_count, id) => MessageEventKind::Delivered {
                 delivery_count,
                 consumer_name: note(id).0.to_owned(),
                 client: note(id).1,
             },
-            What::Acknowledged => MessageEventKind::Acknowledged,
-            What::Failed(kind, id) => MessageEventKind::Failed(kind, note(id).0.to_owned()),
-            What::Released => MessageEventKind::Released,
-            What::Parked(reason) => MessageEventKind::Parked(reason),
-            What::DeadLettered(reason, to) => MessageEventKind::DeadLettered(reason, name(to)),
-            What::Dropped(reason) => MessageEventKind::Dropped(reason),
-            What::Moved(to) => MessageEventKind::Moved(QueueName(name(to))),
-            What::Deleted => MessageEventKind::Deleted,
-            What::Replaced(by, id) => MessageEventKind::Replaced(by, note(id).0.to_owned()),
+            EventKind::Acknowledged => MessageEventKind::Acknowledged,
+            EventKind::Failed(kind, id) => MessageEventKind::Failed(kind, note(id).0.to_owned()),
+            EventKind::Released => MessageEventKind::Released,
+            EventKind::Parked(reason) => MessageEventKind::Parked(reason),
+            EventKind::DeadLettered(reason, to) => MessageEventKind::DeadLettered(reason, name(to)),
+            EventKind::Dropped(reason) => MessageEventKind::Dropped(reason),
+            EventKind::Moved(to) => MessageEventKind::Moved(QueueName(name(to))),
+            EventKind::Deleted => MessageEventKind::Deleted,
+            EventKind::Replaced(by, id) => MessageEventKind::Replaced(by, note(id).0.to_owned()),
         }
     }
 }
 
-impl Places {
+impl Locations {
     fn add(&mut self, queue: QueueId, name: String, offset: Offset) {
         self.all.insert((queue, offset));
         self.names.insert(queue, name);
@@ -234,7 +239,7 @@ impl Places {
         self.offsets = Some((lowest.min(offset), highest.max(offset)));
     }
 
-    /// The places that an event is about.
+    /// The locations that an event is about.
     fn of(&self, event: &Event) -> impl Iterator<Item = (QueueId, Offset)> {
         let (first, end) = (
             event.first_offset,

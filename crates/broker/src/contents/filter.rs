@@ -15,7 +15,7 @@ use ticketrail_proto::{public, v1};
 use crate::input::check::{at_most, name, wall_time};
 use crate::input::limits::{HEADER_KEY_BYTES_MAX, HEADERS_BYTES_MAX};
 use crate::input::message::check_headers;
-use crate::log::sight::NOT_SHOWN;
+use crate::log::visibility::NOT_SHOWN;
 
 /// The maximum number of ids, and of offsets, in a filter.
 const IDS_MAX: usize = 1_000;

@@ -102,9 +102,9 @@ impl AuthorizedBroker {
         let id = id.await?;
         let id = id.ok_or_else(|| {
             self.log()
-                .no_deliveries_for(&self.sight(), namespace, queue)
+                .no_deliveries_for(&self.visibility(), namespace, queue)
         })?;
-        let mut first = First::new(query);
+        let mut first = TopKeys::new(query);
         match key_hash(query.key) {
             Some(key) => first.add(self.replica().with_state(|state| state.key(id, key))),
             None => self.walk_keys(id, &mut first).await,
@@ -136,7 +136,7 @@ impl AuthorizedBroker {
         Ok(ListedKeys { keys, total, share })
     }
 
-    async fn walk_keys(&self, queue: QueueId, first: &mut First<'_>) {
+    async fn walk_keys(&self, queue: QueueId, first: &mut TopKeys<'_>) {
         let mut after = None;
         loop {
             let look = |state: &State| state.waiting_keys(queue, after, LOOK_KEYS);
@@ -171,14 +171,14 @@ fn waiting_key(key: KeyView, head: v1::PeekedMessage) -> v1::WaitingKey {
 type Rank = (Reverse<u64>, Option<WallTime>, Offset, KeyHash);
 
 /// Keeps the keys that rank first among those added.
-struct First<'a> {
+struct TopKeys<'a> {
     query: KeyQuery<'a>,
     /// The last of them is on top.
     ranks: BinaryHeap<Rank>,
     total: u64,
 }
 
-impl<'a> First<'a> {
+impl<'a> TopKeys<'a> {
     fn new(query: KeyQuery<'a>) -> Self {
         Self {
             query,

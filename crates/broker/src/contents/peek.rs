@@ -262,7 +262,7 @@ impl Broker {
         while messages.len() < limit {
             match reader.next().await {
                 Some(Found::Fits(message)) => messages.push(message),
-                Some(Found::Unreadable(_, unreadable)) => return Err(unreadable.told()),
+                Some(Found::Unreadable(_, unreadable)) => return Err(unreadable.into_problem()),
                 None => break,
             }
         }

@@ -66,7 +66,7 @@ pub(crate) enum Found {
 
 /// The parts of a message that an exchange needs for routing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Asked {
+pub(crate) struct RoutingParts {
     /// The key that it was published with.
     pub(crate) routing_key: bool,
     pub(crate) headers: bool,
@@ -163,7 +163,7 @@ impl<'a> Reader<'a> {
     /// [`Self::rest`] for a client that started at `from`. Fails if there was no progress, or the client would retry for ever.
     pub(crate) fn rest_behind(&self, from: Offset) -> Result<Option<Offset>, Problem> {
         match self.is_late && self.rest() == Some(from) {
-            true => Err(NotRead::Late.told()),
+            true => Err(NotRead::Late.into_problem()),
             false => Ok(self.rest()),
         }
     }
@@ -182,14 +182,14 @@ impl<'a> Reader<'a> {
     pub(crate) async fn letter(
         &mut self,
         found: &Peeked,
-        asked: Asked,
+        asked: RoutingParts,
     ) -> Result<Option<Letter>, Unreadable> {
         let mut letter = letter(MessageAt {
             queue: self.queue,
             offset: found.offset,
             message: found.message_id,
         });
-        if asked == Asked::default() {
+        if asked == RoutingParts::default() {
             return Ok(Some(letter));
         }
         let browser = &mut self.browser;
@@ -297,7 +297,7 @@ impl PeekFilter<'_> {
     }
 }
 
-impl Asked {
+impl RoutingParts {
     /// What is needed to route dead letters to `target`.
     pub(crate) fn on_the_way_to(target: &DeadLetter, state: &State, namespace: &str) -> Self {
         if target.to_queue().is_some() {

@@ -15,7 +15,7 @@ use super::job::{STEP_BYTES_MAX, STEP_TIME_MAX, bytes_of};
 use super::tried::Tried;
 use crate::bodies::Bodies;
 use crate::contents::filter::MessageFilter;
-use crate::contents::reader::{Asked, CALL_LOOKS, Found, PeekFilter, Reader, TURN_WAIT_MAX};
+use crate::contents::reader::{CALL_LOOKS, Found, PeekFilter, Reader, RoutingParts, TURN_WAIT_MAX};
 use crate::log::Log;
 
 /// The first retry delay for letters that stay parked. It doubles with each retry.
@@ -153,7 +153,7 @@ impl Forwarding {
     }
 
     /// Records that `moved` of these letters were forwarded.
-    fn note(&mut self, moved: u64, offsets: &[Offset], asked: Asked) {
+    fn note(&mut self, moved: u64, offsets: &[Offset], asked: RoutingParts) {
         let is_retry = mem::take(&mut self.is_retry);
         if moved > 0 {
             // The letters that stayed are retried with the next ones: their target may only have lacked room for the whole batch.
@@ -162,7 +162,7 @@ impl Forwarding {
             }
             return;
         }
-        if asked == Asked::default() && offsets.len() >= MOVED_PER_COMMAND_MAX {
+        if asked == RoutingParts::default() && offsets.len() >= MOVED_PER_COMMAND_MAX {
             // All letters take the same route, and a thousand have failed on it.
             self.tried.add_all();
         }
@@ -175,7 +175,7 @@ impl Forwarding {
         log: &Log,
         browsed: &Bodies,
         queue: QueueId,
-        asked: Asked,
+        asked: RoutingParts,
     ) -> (Vec<Letter>, bool) {
         let all = MessageFilter::default();
         let filter = PeekFilter {
@@ -222,7 +222,7 @@ impl Forwarding {
                     self.tried.add(found.offset);
                     if !mem::replace(&mut self.is_unreadable_told, true) {
                         // The next leader may be able to read the letter.
-                        drop(why.told());
+                        drop(why.into_problem());
                     }
                 }
             }
@@ -235,12 +235,12 @@ impl Forwarding {
 }
 
 /// What the target exchange needs to route a queue's dead letters; `None` if it does not exist.
-fn asked_by_target(state: &State, queue: QueueId) -> Option<Asked> {
+fn asked_by_target(state: &State, queue: QueueId) -> Option<RoutingParts> {
     let view = state.queue_by_id(queue)?;
     let target = view.settings.dead_letter.as_ref()?;
     let exchange = state.find_exchange(view.namespace, &target.exchange);
     exchange.ok()?;
-    Some(Asked::on_the_way_to(target, state, view.namespace))
+    Some(RoutingParts::on_the_way_to(target, state, view.namespace))
 }
 
 /// Tells an operator that letters stay.
@@ -272,7 +272,7 @@ fn tell(log: &Log, queue: QueueId) {
 mod tests {
     use super::*;
 
-    const KEYS: Asked = Asked {
+    const KEYS: RoutingParts = RoutingParts {
         routing_key: true,
         headers: false,
     };
@@ -344,7 +344,7 @@ mod tests {
         let many = offsets(MOVED_PER_COMMAND_MAX as u64);
         forwarding.note(0, &many, KEYS);
         assert_eq!(forwarding.tried.skip(Offset(0)), Offset(1_000));
-        forwarding.note(0, &many, Asked::default());
+        forwarding.note(0, &many, RoutingParts::default());
         assert_eq!(forwarding.tried.skip(Offset(0)), Offset(u64::MAX));
     }
 

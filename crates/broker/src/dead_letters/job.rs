@@ -14,11 +14,11 @@ use ticketrail_proto::error::Problem;
 use tokio::task::yield_now;
 use tokio::time::Instant;
 
-use super::pace::Pace;
+use super::rate_limiter::RateLimiter;
 use crate::bodies::Bodies;
 use crate::contents::filter::MessageFilter;
 use crate::contents::reader::{
-    Asked, Found, LOOK_MESSAGES, PeekFilter, Reader, TURN_WAIT_MAX, letter,
+    Found, LOOK_MESSAGES, PeekFilter, Reader, RoutingParts, TURN_WAIT_MAX, letter,
 };
 use crate::log::Log;
 
@@ -38,7 +38,7 @@ const WAIT_MAX: Duration = Duration::from_secs(1);
 pub(super) struct Job {
     id: JobId,
     filter: MessageFilter,
-    pace: Pace,
+    limiter: RateLimiter,
     /// The maximum number of letters sent together. It starts small after a queue was full.
     most: usize,
     /// The current backoff, while the job is blocked.
@@ -54,14 +54,14 @@ struct Plan {
     queue: QueueId,
     next: JobPlace,
     end: Offset,
-    asked: Asked,
+    asked: RoutingParts,
     /// The job that is undone.
     undone: Option<JobId>,
 }
 
 /// How some steps went.
 #[derive(Clone, Copy)]
-struct Went {
+struct StepsOutcome {
     moved: u64,
     /// All that they asked for is done.
     is_whole: bool,
@@ -74,8 +74,10 @@ impl Plan {
     fn of(state: &State, id: JobId) -> Option<Self> {
         let job = state.job(id)?;
         let asked = match &job.task {
-            JobTask::Redrive { to: Some(to) } => Asked::on_the_way_to(to, state, &job.namespace),
-            _ => Asked::default(),
+            JobTask::Redrive { to: Some(to) } => {
+                RoutingParts::on_the_way_to(to, state, &job.namespace)
+            }
+            _ => RoutingParts::default(),
         };
         let undone = match job.task {
             JobTask::Undo { job } => Some(job),
@@ -93,11 +95,16 @@ impl Plan {
 }
 
 impl Job {
-    pub(super) fn new(id: JobId, filter: MessageFilter, pace: Pace, now: Instant) -> Self {
+    pub(super) fn new(
+        id: JobId,
+        filter: MessageFilter,
+        limiter: RateLimiter,
+        now: Instant,
+    ) -> Self {
         Self {
             id,
             filter,
-            pace,
+            limiter,
             most: usize::MAX,
             wait: Duration::ZERO,
             due: now,
@@ -106,13 +113,13 @@ impl Job {
     }
 
     /// How fast it may go from now on.
-    pub(super) fn pace(&self) -> Pace {
-        self.pace
+    pub(super) fn limiter(&self) -> RateLimiter {
+        self.limiter
     }
 
     /// When the job's next turn is due.
     pub(super) fn due(&self) -> Instant {
-        self.due.max(self.pace.due())
+        self.due.max(self.limiter.due())
     }
 
     /// Makes some steps.
@@ -134,7 +141,7 @@ impl Job {
             job.is_some_and(|job| job.waits_for.is_some())
         });
         // A step behind one that stopped early finds the job elsewhere.
-        let went = Went {
+        let went = StepsOutcome {
             moved: answers.iter().map(moved).sum(),
             is_whole: !waits && answers.iter().all(Result::is_ok),
             is_blocked: waits || answers.first().is_none_or(Result::is_err),
@@ -149,13 +156,13 @@ impl Job {
         }
     }
 
-    fn note(&mut self, went: Went, now: Instant) {
-        let Went {
+    fn note(&mut self, went: StepsOutcome, now: Instant) {
+        let StepsOutcome {
             moved,
             is_whole,
             is_blocked,
         } = went;
-        self.pace.note(moved, now);
+        self.limiter.note(moved, now);
         self.most = match is_whole {
             true => self.most.saturating_mul(4),
             false => usize::try_from(moved).unwrap_or(usize::MAX).max(1),
@@ -170,7 +177,7 @@ impl Job {
 
     /// The next steps, each of which begins where the one before it ends.
     async fn steps(&mut self, log: &Log, browsed: &Bodies, plan: &Plan) -> Vec<AdvanceJob> {
-        let mut left = self.most.min(self.pace.letters());
+        let mut left = self.most.min(self.limiter.letters());
         let (mut steps, mut next) = (Vec::new(), Some(plan.next));
         while let Some(from) = next
             && left > 0
@@ -316,10 +323,10 @@ mod tests {
         let mut job = Job::new(
             JobId(1),
             MessageFilter::default(),
-            Pace::new(None, start),
+            RateLimiter::new(None, start),
             start,
         );
-        let went = |moved, is_whole, is_blocked| Went {
+        let went = |moved, is_whole, is_blocked| StepsOutcome {
             moved,
             is_whole,
             is_blocked,

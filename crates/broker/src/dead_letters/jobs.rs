@@ -13,14 +13,14 @@ use tokio::time::Instant;
 use super::progress::progress;
 use super::public_form;
 use crate::broker::authorized::AuthorizedBroker;
+use crate::broker::required_rights::{right_for_job, target_name};
 use crate::broker::state::{Committed, done};
-use crate::broker::wants::{right_for_job, target_name};
 use crate::contents::filter::MessageFilter;
 use crate::input::limits::ANSWER_BYTES_MAX;
 use crate::input::names::{Namespace, QueueRef};
 use crate::input::queue_settings;
 use crate::input::valid::{PageSize, Valid};
-use crate::log::sight::{NOT_SHOWN, Sight};
+use crate::log::visibility::{NOT_SHOWN, Visibility};
 
 /// A job to start.
 #[derive(Clone, Debug)]
@@ -95,7 +95,7 @@ impl AuthorizedBroker {
             filter: filter.encode(),
             rate,
         });
-        self.require_all(&self.wants_of(&command)).await?;
+        self.require_all(&self.rights_for(&command)).await?;
         // The count of a job would tell what the letters contain.
         if filter.needs_peek() {
             self.require(Right::Peek, namespace, queue).await?;
@@ -200,11 +200,11 @@ impl AuthorizedBroker {
     }
 
     fn job_row(&self, namespace: &str, job: JobId) -> Result<JobRow, Problem> {
-        let sight = self.sight();
+        let visibility = self.visibility();
         let row = self.replica().with_state(|state| state.job(job).cloned());
-        let row = row.filter(|row| is_listed(&sight, namespace, row));
+        let row = row.filter(|row| is_listed(&visibility, namespace, row));
         let row = row.ok_or_else(|| Problem::from(&Rejection::JobNotFound { job }))?;
-        Ok(shown(&sight, row))
+        Ok(shown(&visibility, row))
     }
 
     /// Lists a page of the jobs before a given one, and one more, newest first. Each filter may have 64 KiB, so the list
@@ -219,10 +219,11 @@ impl AuthorizedBroker {
         size: PageSize,
         deadline: Instant,
     ) -> Result<Vec<v1::Job>, Problem> {
-        let look = |state: &State, sight: &Sight| -> Vec<JobId> {
+        let look = |state: &State, visibility: &Visibility| -> Vec<JobId> {
             let is_older = |id: JobId| before.is_none_or(|before| id < before);
             let jobs = state.jobs();
-            let jobs = jobs.filter(|(id, job)| is_older(*id) && is_listed(sight, namespace, job));
+            let jobs =
+                jobs.filter(|(id, job)| is_older(*id) && is_listed(visibility, namespace, job));
             jobs.map(|(id, _)| id).collect()
         };
         let ids = self.read_namespace(namespace, deadline, look).await?;
@@ -240,19 +241,19 @@ impl AuthorizedBroker {
     }
 }
 
-fn is_listed(sight: &Sight, namespace: &str, job: &JobRow) -> bool {
-    job.namespace == namespace && sight.sees(namespace, &job.queue_name)
+fn is_listed(visibility: &Visibility, namespace: &str, job: &JobRow) -> bool {
+    job.namespace == namespace && visibility.sees(namespace, &job.queue_name)
 }
 
 /// A job without the texts and the names that somebody may not see.
-fn shown(sight: &Sight, mut job: JobRow) -> JobRow {
+fn shown(visibility: &Visibility, mut job: JobRow) -> JobRow {
     let namespace = job.namespace.as_str();
-    if !sight.may(Right::Peek, namespace, &job.queue_name) {
+    if !visibility.may(Right::Peek, namespace, &job.queue_name) {
         let filter = MessageFilter::decode(&job.filter).unwrap_or_default();
         job.filter = filter.without_content().encode();
     }
     if let JobTask::Redrive { to: Some(to) } = &mut job.task
-        && !sight.sees(namespace, target_name(to))
+        && !visibility.sees(namespace, target_name(to))
     {
         *to = DeadLetter {
             exchange: String::new(),
@@ -260,7 +261,7 @@ fn shown(sight: &Sight, mut job: JobRow) -> JobRow {
         };
     }
     if let Some(queue) = &mut job.waits_for {
-        *queue = sight.shown(namespace, queue);
+        *queue = visibility.shown(namespace, queue);
     }
     job
 }

@@ -4,18 +4,18 @@
 //! (`ticketrail_core::job`). This module makes a job's steps. It also forwards letters to exchanges, which requires reading
 //! them. Start at [`work`].
 
-mod desk;
 mod forwarding;
 mod job;
 mod jobs;
-mod pace;
 mod progress;
 mod public_form;
+mod rate_limiter;
 mod replace;
 mod summary;
 mod tried;
+mod worker;
 
-pub(crate) use self::desk::work;
 pub use self::jobs::JobRequest;
 pub use self::replace::Replacement;
 pub use self::summary::{DeadLetterGroup, DeadLetterSummary, FailureGroup};
+pub(crate) use self::worker::work;

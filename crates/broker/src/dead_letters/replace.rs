@@ -7,8 +7,8 @@ use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
 use crate::broker::authorized::AuthorizedBroker;
+use crate::broker::required_rights::RequiredRights;
 use crate::broker::state::Committed;
-use crate::broker::wants::Wants;
 use crate::contents::filter::MessageFilter;
 use crate::contents::reader::{CALL_LOOKS, Found, PeekFilter, Reader};
 use crate::contents::replace::in_place_of;
@@ -69,13 +69,13 @@ impl AuthorizedBroker {
         deadline: Instant,
     ) -> Result<Committed<(MessageId, u32)>, Problem> {
         let (namespace, queue) = (queue.namespace(), &*queue.joined());
-        let wants = Wants::on(Right::Operate, namespace, queue).and(Right::Peek, queue);
-        let wants = match (message.exchange.as_str(), message.routing_key.as_str()) {
-            ("", "") => wants,
-            ("", to) if split_group(to).1.is_some() => wants.and(Right::Operate, to),
-            ("", to) | (to, _) => wants.and(Right::Publish, to),
+        let rights = RequiredRights::on(Right::Operate, namespace, queue).and(Right::Peek, queue);
+        let rights = match (message.exchange.as_str(), message.routing_key.as_str()) {
+            ("", "") => rights,
+            ("", to) if split_group(to).1.is_some() => rights.and(Right::Operate, to),
+            ("", to) | (to, _) => rights.and(Right::Publish, to),
         };
-        self.require_all(&wants).await?;
+        self.require_all(&rights).await?;
         self.check_replacement(&message, replacement.keep_times)?;
         let id = self.read_queue(Right::Watch, namespace, queue, deadline, |_, view| view.id);
         let id = id.await?;
@@ -107,7 +107,7 @@ impl AuthorizedBroker {
                         "correcting a letter of a dead-letter queue for one group",
                     ));
                 }
-            } else if !self.sight().may(Right::Operate, namespace, source) {
+            } else if !self.visibility().may(Right::Operate, namespace, source) {
                 self.require(Right::Publish, namespace, source).await?;
             }
             message.routing_key = source.to_owned();

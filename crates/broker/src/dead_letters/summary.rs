@@ -108,7 +108,7 @@ impl AuthorizedBroker {
         while groups.len() < groups_max {
             let mut letter = match reader.next().await {
                 Some(Found::Fits(letter)) => letter,
-                Some(Found::Unreadable(_, unreadable)) => return Err(unreadable.told()),
+                Some(Found::Unreadable(_, unreadable)) => return Err(unreadable.into_problem()),
                 None => break,
             };
             summary.in_flight += u64::from(letter.state == MessageState::InFlight);

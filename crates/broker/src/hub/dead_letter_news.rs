@@ -21,7 +21,7 @@ pub(crate) struct News {
 
 /// See [`News`].
 #[derive(Debug, Default)]
-pub(crate) struct Told {
+pub(crate) struct PendingNews {
     pub(crate) parked: Parked,
     /// Messages that had no route may have one now.
     pub(crate) ways: bool,
@@ -95,8 +95,8 @@ impl News {
     }
 
     /// Takes the news. Call it before reading the state.
-    pub(crate) fn take(&self) -> Told {
-        Told {
+    pub(crate) fn take(&self) -> PendingNews {
+        PendingNews {
             parked: mem::take(&mut *self.lock()),
             ways: self.ways.swap(false, Ordering::AcqRel),
         }

@@ -9,12 +9,12 @@
 //!
 //! Start at `applied` in this file, then `waiters` and `sessions`.
 
-pub(crate) mod bell;
 pub(crate) mod counts;
 pub(crate) mod dead_letter_news;
 pub(crate) mod event_ring;
 pub(crate) mod given_up_log;
 mod progress;
+pub(crate) mod queue_signal;
 pub(crate) mod recent_losses;
 pub(crate) mod sessions;
 pub(crate) mod waiters;
@@ -35,7 +35,7 @@ use self::progress::NO_DEADLINE;
 use self::recent_losses::RecentLosses;
 use self::sessions::SessionEvent;
 use self::waiters::{Answer, AppliedCommand, Waiters};
-use crate::bodies::{DELIVERED_BYTES_MAX, Pace, RecentEntries};
+use crate::bodies::{BacklogThrottle, DELIVERED_BYTES_MAX, RecentEntries};
 
 /// Passes applied entries on to the calls, sessions and long polls that wait for them.
 pub(crate) struct Hub {
@@ -45,8 +45,8 @@ pub(crate) struct Hub {
     /// may hold; one that does not keep up is cut off rather than buffered.
     sessions: Mutex<BTreeMap<(SessionId, u64), mpsc::Sender<SessionEvent>>>,
     polls: Mutex<BTreeMap<QueueId, Arc<Notify>>>,
-    /// Long polls of consumer groups, which wait at two bells.
-    second_bells: AtomicUsize,
+    /// Long polls of consumer groups, which wait for two signals.
+    second_signals: AtomicUsize,
     next_correlation: AtomicU64,
     applied_term: AtomicU64,
     state_version: AtomicU32,
@@ -67,7 +67,7 @@ pub(crate) struct Hub {
     losses: RecentLosses,
     events: EventRing,
     letters: News,
-    pace: Pace,
+    throttle: BacklogThrottle,
     recent: Arc<RecentEntries>,
 }
 
@@ -84,7 +84,7 @@ impl Hub {
             waiters: Mutex::default(),
             sessions: Mutex::default(),
             polls: Mutex::default(),
-            second_bells: AtomicUsize::new(0),
+            second_signals: AtomicUsize::new(0),
             next_correlation: AtomicU64::new(1),
             applied_term: AtomicU64::new(0),
             state_version: AtomicU32::new(0),
@@ -102,7 +102,7 @@ impl Hub {
             losses: RecentLosses::default(),
             events: EventRing::default(),
             letters: News::default(),
-            pace: Pace::default(),
+            throttle: BacklogThrottle::default(),
             recent: Arc::new(RecentEntries::new(DELIVERED_BYTES_MAX)),
         }
     }
@@ -138,8 +138,8 @@ impl Hub {
     }
 
     /// How fast backlogs are delivered.
-    pub(crate) fn pace(&self) -> &Pace {
-        &self.pace
+    pub(crate) fn throttle(&self) -> &BacklogThrottle {
+        &self.throttle
     }
 
     /// The new messages that consumers of this node get.
@@ -164,10 +164,13 @@ impl Hub {
 
     /// Long polls that wait.
     pub(crate) fn polling(&self) -> usize {
-        // One of each bell's holders is the map.
+        // One of each signal's holders is the map.
         let polls = lock(&self.polls);
-        let held: usize = polls.values().map(|bell| Arc::strong_count(bell) - 1).sum();
-        held.saturating_sub(self.second_bells.load(Ordering::Relaxed))
+        let held: usize = polls
+            .values()
+            .map(|signal| Arc::strong_count(signal) - 1)
+            .sum();
+        held.saturating_sub(self.second_signals.load(Ordering::Relaxed))
     }
 
     /// Registers a waiter. Returns its correlation number and the receiver of its answer.
@@ -198,11 +201,11 @@ impl Hub {
         Arc::clone(lock(&self.polls).entry(queue).or_default())
     }
 
-    /// A long poll is over; forgets the queue's bell when this was the last.
-    pub(crate) fn unpoll(&self, queue: QueueId, bell: &Arc<Notify>) {
+    /// A long poll is over; forgets the queue's signal when this was the last.
+    pub(crate) fn unpoll(&self, queue: QueueId, signal: &Arc<Notify>) {
         let mut polls = lock(&self.polls);
         // The two references are the map's and the caller's.
-        if Arc::strong_count(bell) <= 2 {
+        if Arc::strong_count(signal) <= 2 {
             polls.remove(&queue);
         }
     }
@@ -240,7 +243,7 @@ impl Hub {
 impl AppliedSink for Hub {
     fn applied(&self, state: &State, mut applied: AppliedEntry<'_>) {
         let now = Instant::now();
-        self.pace
+        self.throttle
             .applied(&applied.entry.commands, state.lease_now(), now);
         if self.delivers_from(&applied) {
             self.recent.keep_applied(&mut applied);
@@ -257,8 +260,8 @@ impl AppliedSink for Hub {
 
     fn replaced(&self, state: &State, replaced: Replaced) {
         self.resync_sessions(state, replaced.index);
-        for bell in lock(&self.polls).values() {
-            bell.notify_waiters();
+        for signal in lock(&self.polls).values() {
+            signal.notify_waiters();
         }
         self.note_progress(state, replaced.term);
         self.letters.parked_somewhere();

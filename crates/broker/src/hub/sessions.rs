@@ -46,12 +46,12 @@ pub(crate) struct Resynced {
     pub(crate) index: u64,
     pub(crate) lease_now: LeaseTime,
     pub(crate) at: Instant,
-    pub(crate) now: Now,
+    pub(crate) now: SessionSnapshot,
 }
 
 /// See [`Resynced`].
 #[derive(Debug)]
-pub(crate) enum Now {
+pub(crate) enum SessionSnapshot {
     /// The session holds these grants.
     Holds(Vec<Grant>),
     /// Another connection serves it.
@@ -153,8 +153,8 @@ impl Hub {
                     continue;
                 }
                 Event::Ready { queue } | Event::QueueDeleted { queue, .. } => {
-                    if let Some(bell) = lock(&self.polls).get(queue) {
-                        bell.notify_waiters();
+                    if let Some(signal) = lock(&self.polls).get(queue) {
+                        signal.notify_waiters();
                     }
                     continue;
                 }
@@ -185,9 +185,9 @@ impl Hub {
                 ..self.owner
             };
             let now = match state.session(session) {
-                None => Now::Gone,
-                Some(view) if view.owner != here => Now::Moved,
-                Some(_) => Now::Holds(state.held(session)),
+                None => SessionSnapshot::Gone,
+                Some(view) if view.owner != here => SessionSnapshot::Moved,
+                Some(_) => SessionSnapshot::Holds(state.held(session)),
             };
             let resynced = Resynced {
                 index,

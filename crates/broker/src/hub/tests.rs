@@ -6,7 +6,7 @@ use ticketrail_core::{
 };
 use ticketrail_proto::stored::{Bodies, Origin};
 
-use super::sessions::{Now, Resynced};
+use super::sessions::{Resynced, SessionSnapshot};
 use super::*;
 
 const OWNER: Owner = Owner {
@@ -180,7 +180,7 @@ async fn a_session_that_a_snapshot_does_not_know_is_told_so() {
         events.recv().await,
         Some(SessionEvent::Resynced(Resynced {
             index: 50,
-            now: Now::Gone,
+            now: SessionSnapshot::Gone,
             ..
         }))
     );

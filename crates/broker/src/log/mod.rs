@@ -12,10 +12,10 @@ pub(crate) mod lane;
 pub(crate) mod peers;
 pub(crate) mod proposer;
 pub(crate) mod route;
-pub(crate) mod sight;
 pub(crate) mod submit;
 pub(crate) mod suggestions;
 mod version;
+pub(crate) mod visibility;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;

@@ -139,7 +139,7 @@ impl Held {
 }
 
 /// One term of this node as the leader.
-struct Reign {
+struct Tenure {
     term: u64,
     lease: LeaseClock,
     wall: WallClock,
@@ -154,7 +154,7 @@ impl Proposer {
             held.forget_before(lead.term);
             if lead.is_leader && self.hub.applied_term() == lead.term {
                 // Entries of earlier terms are applied, so the clocks' committed values are known.
-                let goes_on = self.reign(lead.term, &mut proposals, &mut held).await;
+                let goes_on = self.tenure(lead.term, &mut proposals, &mut held).await;
                 // Another node sees the clocks from now on.
                 self.hub.counts().set_clock_alarm(false);
                 if !goes_on {
@@ -175,14 +175,14 @@ impl Proposer {
     }
 
     /// Proposes until the term is over; `false` when all senders are gone.
-    async fn reign(
+    async fn tenure(
         &mut self,
         term: u64,
         proposals: &mut Intake<Proposal>,
         held: &mut Held,
     ) -> bool {
         let now = Instant::now();
-        let mut reign = Reign {
+        let mut tenure = Tenure {
             term,
             lease: LeaseClock::resume(self.hub.lease_now(), now),
             wall: WallClock::resume(self.hub.wall_now(), now),
@@ -198,7 +198,7 @@ impl Proposer {
             let may_go = in_flight.is_empty() || (!is_full && Instant::now() >= gathered_at);
             if is_full || !held.is_urgent() {
                 let due = match may_go {
-                    true => earlier(self.tick_at(&reign), held.due()),
+                    true => earlier(self.tick_at(&tenure), held.due()),
                     false => None,
                 };
                 tokio::select! {
@@ -235,27 +235,32 @@ impl Proposer {
                 // move in step, while cores idle.
                 yield_now().await;
             }
-            let payload = self.entry(&mut reign, proposals, held);
+            let payload = self.entry(&mut tenure, proposals, held);
             gathered_at = Instant::now() + GATHER_MAX;
             in_flight.push(self.replica.propose(term, payload));
         }
     }
 
-    fn tick_at(&self, reign: &Reign) -> Option<Instant> {
+    fn tick_at(&self, tenure: &Tenure) -> Option<Instant> {
         let Some(due) = self.hub.next_deadline() else {
-            let at = reign.lease.last_at() + Duration::from_millis(REQUEST_TICK_MS);
+            let at = tenure.lease.last_at() + Duration::from_millis(REQUEST_TICK_MS);
             return self.hub.knows_requests().then_some(at);
         };
-        let at = tick_at(due, self.hub.lease_now(), &reign.lease, Instant::now());
+        let at = tick_at(due, self.hub.lease_now(), &tenure.lease, Instant::now());
         Some(at)
     }
 
-    fn entry(&self, reign: &mut Reign, proposals: &mut Intake<Proposal>, held: &mut Held) -> Bytes {
+    fn entry(
+        &self,
+        tenure: &mut Tenure,
+        proposals: &mut Intake<Proposal>,
+        held: &mut Held,
+    ) -> Bytes {
         let now = Instant::now();
         let (mut clocks, voters) = self.peers.wall_clocks(now);
         let stamps = Stamps {
-            lease_now: reign.lease.stamp(now),
-            wall_now: reign.wall.stamp(now, &mut clocks, voters),
+            lease_now: tenure.lease.stamp(now),
+            wall_now: tenure.wall.stamp(now, &mut clocks, voters),
         };
         // A quarter is more than the framing takes.
         let bytes_max = ENTRY_BYTES_MAX.min(self.replica.entry_bytes_max() / 4 * 3);
@@ -265,10 +270,10 @@ impl Proposer {
         // A single command is always proposed, so its effort need not be estimated.
         let mut first: Option<Box<StoredCommand>> = None;
         while let Some(mut next) = held.pop().or_else(|| proposals.try_recv()) {
-            if next.forward.term < reign.term {
+            if next.forward.term < tenure.term {
                 continue;
             }
-            if next.forward.term > reign.term {
+            if next.forward.term > tenure.term {
                 held.put_back(next);
                 break;
             }
@@ -299,7 +304,7 @@ impl Proposer {
             }
         }
         let counts = self.hub.counts();
-        counts.set_clock_alarm(reign.wall.disagrees());
+        counts.set_clock_alarm(tenure.wall.disagrees());
         counts.note_entry(commands.len(), bytes);
         let mut payload = BytesMut::with_capacity(bytes + commands.len() * 8 + 32);
         stored::encode_entry(stamps, &commands, &mut payload);
@@ -335,7 +340,7 @@ async fn at(instant: Option<Instant>) {
     }
 }
 
-/// A proposal fails only with its term, which ends the reign by itself.
+/// A proposal fails only with its term, which ends the tenure by itself.
 fn note(result: Result<ticketrail_raft::Committed, ProposeError>) {
     if let Err(error) = result {
         tracing::debug!(%error, "a proposal did not come through");

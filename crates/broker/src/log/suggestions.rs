@@ -11,7 +11,7 @@ use ticketrail_proto::error::{GROUPS_NAMED_MAX, Problem};
 use tokio::time::Instant;
 
 use super::Log;
-use super::sight::Sight;
+use super::visibility::Visibility;
 use crate::input::namespace::namespace_or_default;
 
 /// Names that are compared for one look, twice: the first ones of the namespace, and those from the same letter on.
@@ -99,19 +99,19 @@ const ANY_NAMESPACE: &str = "*";
 impl Log {
     /// Why a command was refused, in words that everybody may read.
     pub(crate) fn problem(&self, rejection: &Rejection) -> Problem {
-        let sight = self.replica.with_state(Sight::of_anonymous);
-        self.problem_for(&sight, rejection)
+        let visibility = self.replica.with_state(Visibility::of_anonymous);
+        self.problem_for(&visibility, rejection)
     }
 
     /// Why a command of any namespace was refused, in a client's words.
-    pub(crate) fn problem_for(&self, sight: &Sight, rejection: &Rejection) -> Problem {
-        self.problem_in(sight, ANY_NAMESPACE, rejection)
+    pub(crate) fn problem_for(&self, visibility: &Visibility, rejection: &Rejection) -> Problem {
+        self.problem_in(visibility, ANY_NAMESPACE, rejection)
     }
 
     /// Why an item of a publish was refused, in a client's words.
     pub(crate) fn refusal_for(
         &self,
-        sight: &Sight,
+        visibility: &Visibility,
         namespace: &str,
         rejection: &Rejection,
     ) -> Problem {
@@ -121,17 +121,17 @@ impl Log {
                 routing_key,
             } if exchange.is_empty() && !routing_key.is_empty() => {
                 let namespace = namespace_or_default(namespace);
-                let nearest = self.nearest(sight, Named::Queue, namespace, routing_key);
+                let nearest = self.nearest(visibility, Named::Queue, namespace, routing_key);
                 Problem::unroutable(namespace, routing_key, nearest.as_deref())
             }
-            other => self.problem_in(sight, namespace, other),
+            other => self.problem_in(visibility, namespace, other),
         }
     }
 
     /// Why a command of this namespace was refused, in a client's words.
     pub(crate) fn problem_in(
         &self,
-        sight: &Sight,
+        visibility: &Visibility,
         namespace: &str,
         rejection: &Rejection,
     ) -> Problem {
@@ -140,24 +140,29 @@ impl Log {
                 namespace,
                 exchange,
             } => {
-                let nearest = self.nearest(sight, Named::Exchange, namespace, exchange);
+                let nearest = self.nearest(visibility, Named::Exchange, namespace, exchange);
                 Problem::exchange_not_found(namespace, exchange, nearest.as_deref())
             }
             Rejection::GroupNotFound {
                 namespace,
                 stream,
                 group,
-            } => self.group_not_found(sight, namespace, stream, group),
+            } => self.group_not_found(visibility, namespace, stream, group),
             Rejection::GroupRequired { namespace, stream } => {
-                let with_groups = self.group_required(sight, namespace, stream);
+                let with_groups = self.group_required(visibility, namespace, stream);
                 with_groups.unwrap_or_else(|| Problem::from(rejection))
             }
-            other => Problem::from(&without_hidden_names(sight, namespace, other.clone())),
+            other => Problem::from(&without_hidden_names(visibility, namespace, other.clone())),
         }
     }
 
     /// The error that names what is missing: the group, its stream, the queue, or the namespace.
-    pub(crate) fn not_found_for(&self, sight: &Sight, namespace: &str, name: &str) -> Problem {
+    pub(crate) fn not_found_for(
+        &self,
+        visibility: &Visibility,
+        namespace: &str,
+        name: &str,
+    ) -> Problem {
         let namespace = namespace_or_default(namespace);
         let (queue, group) = split_group(name);
         let (has_namespace, is_stream) = self.replica.with_state(|state| {
@@ -167,7 +172,7 @@ impl Log {
             (state.has_namespace(namespace), is_stream)
         });
         match (is_stream, group) {
-            (Some(true), Some(group)) => self.group_not_found(sight, namespace, queue, group),
+            (Some(true), Some(group)) => self.group_not_found(visibility, namespace, queue, group),
             (Some(false), Some(_)) => Problem::not_a_stream(namespace, queue),
             _ if has_namespace => Problem::queue_not_found(namespace, queue),
             _ => Problem::namespace_not_found(namespace),
@@ -175,19 +180,29 @@ impl Log {
     }
 
     /// Why nothing is delivered under a name: it is that of a stream, or of nothing.
-    pub(crate) fn no_deliveries_for(&self, sight: &Sight, namespace: &str, name: &str) -> Problem {
+    pub(crate) fn no_deliveries_for(
+        &self,
+        visibility: &Visibility,
+        namespace: &str,
+        name: &str,
+    ) -> Problem {
         let namespace = namespace_or_default(namespace);
-        let group_required = self.group_required(sight, namespace, name);
-        group_required.unwrap_or_else(|| self.not_found_for(sight, namespace, name))
+        let group_required = self.group_required(visibility, namespace, name);
+        group_required.unwrap_or_else(|| self.not_found_for(visibility, namespace, name))
     }
 
     /// None if there is no such stream.
-    fn group_required(&self, sight: &Sight, namespace: &str, stream: &str) -> Option<Problem> {
+    fn group_required(
+        &self,
+        visibility: &Visibility,
+        namespace: &str,
+        stream: &str,
+    ) -> Option<Problem> {
         let look = |state: &State| {
             let all = state.queue(namespace, stream)?.stream?.groups;
-            let is_seen = |group: &&str| sight.sees(namespace, &join_group(stream, group));
+            let is_seen = |group: &&str| visibility.sees(namespace, &join_group(stream, group));
             let seen = || state.group_names(namespace, stream).filter(is_seen);
-            let total = match sight.sees_all(namespace) {
+            let total = match visibility.sees_all(namespace) {
                 true => all,
                 false => seen().map(|_| 1).sum(),
             };
@@ -200,38 +215,43 @@ impl Log {
 
     fn group_not_found(
         &self,
-        sight: &Sight,
+        visibility: &Visibility,
         namespace: &str,
         stream: &str,
         group: &str,
     ) -> Problem {
-        let nearest = self.nearest(sight, Named::Group, namespace, &join_group(stream, group));
+        let nearest = self.nearest(
+            visibility,
+            Named::Group,
+            namespace,
+            &join_group(stream, group),
+        );
         Problem::group_not_found(namespace, stream, group, nearest.as_deref())
     }
 
     /// Suggests an existing name of this kind for one that does not exist.
     pub(crate) fn nearest(
         &self,
-        sight: &Sight,
+        visibility: &Visibility,
         what: Named,
         namespace: &str,
         wanted: &str,
     ) -> Option<String> {
-        let viewer = (!sight.sees_all(namespace)).then(|| sight.user());
-        let look = || self.look_for(sight, what, namespace, wanted);
+        let viewer = (!visibility.sees_all(namespace)).then(|| visibility.user());
+        let look = || self.look_for(visibility, what, namespace, wanted);
         let nearest = self
             .suggestions
             .nearest(viewer, what, namespace, wanted, look);
         // It may have been found before a right was taken away.
         nearest.filter(|name| match what {
-            Named::Group => sight.sees(namespace, &join_group(split_group(wanted).0, name)),
-            Named::Queue | Named::Exchange => sight.sees(namespace, name),
+            Named::Group => visibility.sees(namespace, &join_group(split_group(wanted).0, name)),
+            Named::Queue | Named::Exchange => visibility.sees(namespace, name),
         })
     }
 
     fn look_for(
         &self,
-        sight: &Sight,
+        visibility: &Visibility,
         what: Named,
         namespace: &str,
         wanted: &str,
@@ -246,19 +266,23 @@ impl Log {
             // Apply waits while the state is held, so the names are compared afterwards.
             self.replica.with_state(|state| match what {
                 Named::Queue => {
-                    let found = sight.queue_names(state, namespace, after).take(NAMES_MAX);
+                    let found = visibility
+                        .queue_names(state, namespace, after)
+                        .take(NAMES_MAX);
                     names.extend(found.map(str::to_owned));
                 }
                 Named::Group => {
                     let after = after.map(|after| join_group(stream, after));
-                    let found = sight.groups(state, namespace, Some(stream), after.as_deref());
+                    let found = visibility.groups(state, namespace, Some(stream), after.as_deref());
                     let found = found
                         .take(NAMES_MAX)
                         .filter_map(|view| split_group(view.name).1);
                     names.extend(found.map(str::to_owned));
                 }
                 Named::Exchange => {
-                    let found = sight.exchanges(state, namespace, after).take(NAMES_MAX);
+                    let found = visibility
+                        .exchanges(state, namespace, after)
+                        .take(NAMES_MAX);
                     names.extend(found.map(|exchange| exchange.name.to_owned()));
                 }
             });
@@ -273,7 +297,11 @@ impl Log {
 }
 
 /// Some rejections name what the command did not: a queue behind an exchange, or other exchanges on the way.
-fn without_hidden_names(sight: &Sight, namespace: &str, mut rejection: Rejection) -> Rejection {
+fn without_hidden_names(
+    visibility: &Visibility,
+    namespace: &str,
+    mut rejection: Rejection,
+) -> Rejection {
     let names = match &mut rejection {
         Rejection::QueueFull { queue, .. }
         | Rejection::TooManyKeys { queue, .. }
@@ -284,7 +312,7 @@ fn without_hidden_names(sight: &Sight, namespace: &str, mut rejection: Rejection
         _ => &mut [],
     };
     for name in names {
-        *name = sight.shown(namespace, name);
+        *name = visibility.shown(namespace, name);
     }
     rejection
 }

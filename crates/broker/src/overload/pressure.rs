@@ -45,7 +45,7 @@ pub struct Blocked {
 
 /// The shortages that another node reported.
 #[derive(Clone, Copy, Debug)]
-struct Told {
+struct PeerShortages {
     bits: u32,
     /// The node that has the first of these shortages.
     short: Option<NodeId>,
@@ -62,16 +62,16 @@ pub(super) struct Pressure {
 #[derive(Debug, Default)]
 struct Known {
     own: u32,
-    told: BTreeMap<NodeId, Told>,
+    told: BTreeMap<NodeId, PeerShortages>,
 }
 
 impl Known {
     /// The shortages of other nodes, and the node that has the first of them.
     fn told(&self, now: Instant) -> (u32, Option<NodeId>) {
-        let fresh = |told: &&Told| now.saturating_duration_since(told.at) < TOLD_VALID;
+        let fresh = |told: &&PeerShortages| now.saturating_duration_since(told.at) < TOLD_VALID;
         let told = || self.told.values().filter(fresh);
         let bits = told().fold(0, |bits, told| bits | told.bits);
-        let is_first = |told: &Told| first(told.bits) == first(bits);
+        let is_first = |told: &PeerShortages| first(told.bits) == first(bits);
         let short = told().filter(|told| is_first(told));
         (bits, short.filter_map(|told| told.short).next())
     }
@@ -110,7 +110,7 @@ impl Pressure {
             0 => drop(known.told.remove(&node)),
             bits => {
                 let at = Instant::now();
-                known.told.insert(node, Told { bits, short, at });
+                known.told.insert(node, PeerShortages { bits, short, at });
             }
         }
         self.decide(&known);

@@ -13,8 +13,8 @@ use crate::broker::state::Committed;
 use crate::broker::tuning::Fit;
 use crate::input::names::{GroupRef, Name};
 use crate::input::valid::Valid;
-use crate::log::sight::Sight;
 use crate::log::submit::unexpected;
+use crate::log::visibility::Visibility;
 
 /// What a seek did, or would do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,7 +77,7 @@ impl AuthorizedBroker {
         deadline: Instant,
     ) -> Result<Committed<bool>, Problem> {
         let name = join_group(stream, group);
-        let right = match self.sight().sees(namespace, &name) {
+        let right = match self.visibility().sees(namespace, &name) {
             true => Right::Watch,
             false => Right::Operate,
         };
@@ -130,7 +130,7 @@ impl AuthorizedBroker {
             return self.perform(namespace, &command, deadline, created).await;
         }
         // The command would create it, if it went meanwhile.
-        if !self.has(&self.wants_of(&command)) {
+        if !self.has(&self.rights_for(&command)) {
             return Ok(unchanged);
         }
         self.write_checked(namespace, None, &command, deadline, created)
@@ -217,9 +217,11 @@ impl AuthorizedBroker {
         if self.replica().with_state(is_work_queue) {
             return Ok(0);
         }
-        let count = |state: &State, sight: &Sight| {
+        let count = |state: &State, visibility: &Visibility| {
             let stream = Stream::named(state, namespace, queue)?;
-            sight.sees(namespace, queue).then_some(stream.kept.groups)
+            visibility
+                .sees(namespace, queue)
+                .then_some(stream.kept.groups)
         };
         let count = self.read_seen(deadline, count).await?.unwrap_or_default();
         Ok(u32::try_from(count).unwrap_or(u32::MAX))

@@ -9,7 +9,7 @@ use ticketrail_core::{QueueId, State};
 use ticketrail_raft::Replica;
 use tokio::time::sleep;
 
-use crate::log::sight::Sight;
+use crate::log::visibility::Visibility;
 use crate::overload::{Admission, Blocked, Bound};
 
 /// The maximum number of streams that are named.
@@ -23,7 +23,7 @@ const BETWEEN_LOOKS: Duration = Duration::from_millis(1);
 const MEASURE_EVERY: Duration = Duration::from_secs(2);
 
 /// A stream with its bytes, namespace and name. The largest comes first.
-type Measured = (Reverse<u64>, String, String);
+type StreamSize = (Reverse<u64>, String, String);
 
 /// Keeps the admission informed while a disk of the cluster is short.
 pub(crate) async fn watch(admission: Arc<Admission>, replica: Replica) {
@@ -42,7 +42,7 @@ pub(crate) async fn watch(admission: Arc<Admission>, replica: Replica) {
                     "a disk is short, and these streams keep the most: lower their retention, or purge them"
                 );
             }
-            let everybody = replica.with_state(Sight::of_anonymous);
+            let everybody = replica.with_state(Visibility::of_anonymous);
             largest.retain(|(_, namespace, name)| everybody.sees(namespace, name));
             admission.streams_measured(in_words(&largest));
             sleep(MEASURE_EVERY).await;
@@ -51,7 +51,7 @@ pub(crate) async fn watch(admission: Arc<Admission>, replica: Replica) {
     }
 }
 
-async fn largest(replica: &Replica) -> Vec<Measured> {
+async fn largest(replica: &Replica) -> Vec<StreamSize> {
     let (mut found, mut after) = (Vec::new(), None);
     loop {
         after = replica.with_state(|state| look(state, after, &mut found));
@@ -65,7 +65,7 @@ async fn largest(replica: &Replica) -> Vec<Measured> {
 }
 
 /// Adds the streams among the next queues after an id. Returns the id of the last queue if there may be more.
-fn look(state: &State, after: Option<QueueId>, found: &mut Vec<Measured>) -> Option<QueueId> {
+fn look(state: &State, after: Option<QueueId>, found: &mut Vec<StreamSize>) -> Option<QueueId> {
     for (seen, view) in (1..).zip(state.queues_in_order(after)) {
         if let Some(stream) = view.stream.filter(|stream| stream.bytes > 0) {
             found.push((
@@ -81,8 +81,8 @@ fn look(state: &State, after: Option<QueueId>, found: &mut Vec<Measured>) -> Opt
     None
 }
 
-fn in_words(streams: &[Measured]) -> String {
-    let one = |(Reverse(bytes), namespace, name): &Measured| {
+fn in_words(streams: &[StreamSize]) -> String {
+    let one = |(Reverse(bytes), namespace, name): &StreamSize| {
         let size = match bytes >> 20 {
             0 => "under 1".to_owned(),
             mib => mib.to_string(),

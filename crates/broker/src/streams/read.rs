@@ -17,7 +17,7 @@ use crate::broker::authorized::AuthorizedBroker;
 use crate::consuming::deliver::answer_bytes;
 use crate::contents::peek::PeekedMessage;
 use crate::contents::reader::{LOOK_MESSAGES, READ_BYTES_MAX, TURN_BYTES};
-use crate::hub::bell::Bell;
+use crate::hub::queue_signal::QueueSignal;
 use crate::input::check;
 use crate::input::limits::{
     ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES, READ_MESSAGES_DEFAULT, READ_MESSAGES_MAX,
@@ -130,7 +130,7 @@ impl AuthorizedBroker {
             }
             // Its first message was cut meanwhile. The next look says so, or finds the new beginning.
             if Instant::now() >= deadline {
-                return Err(NotRead::Late.told());
+                return Err(NotRead::Late.into_problem());
             }
             yield_now().await;
         }
@@ -175,9 +175,9 @@ impl AuthorizedBroker {
         if !page.is_at_end() || Instant::now() >= until {
             return Ok(page);
         }
-        let bell = Bell::of(&self.log().hub, page.stream);
+        let signal = QueueSignal::of(&self.log().hub, page.stream);
         loop {
-            let rung = bell.rung();
+            let notified = signal.notified();
             page = self.empty_page(request)?;
             if !page.is_at_end() {
                 return Ok(page);
@@ -186,7 +186,7 @@ impl AuthorizedBroker {
                 biased;
                 () = sleep_until(until) => return Ok(page),
                 () = self.broker().drain_begun() => return Ok(page),
-                () = rung => {}
+                () = notified => {}
             }
         }
     }
@@ -215,11 +215,11 @@ impl AuthorizedBroker {
         if is_cold {
             let cost = Cost::of(page.messages.iter().map(|kept| &kept.message));
             let rate = admission.config().backlog_bytes_per_second;
-            if let Some(due) = self
-                .log()
-                .hub
-                .pace()
-                .pause(page.stream, cost, rate, Instant::now())
+            if let Some(due) =
+                self.log()
+                    .hub
+                    .throttle()
+                    .pause(page.stream, cost, rate, Instant::now())
             {
                 sleep_until(due.min(until)).await;
             }
@@ -250,7 +250,7 @@ impl AuthorizedBroker {
                 .await
             {
                 Ok(Some(stored)) => Copied::of(stored),
-                Err(not_read) if page.messages.is_empty() => return Err(not_read.told()),
+                Err(not_read) if page.messages.is_empty() => return Err(not_read.into_problem()),
                 Ok(None) | Err(_) => break,
             };
             let published = copied.exchange.len() + copied.routing_key.len();

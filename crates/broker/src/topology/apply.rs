@@ -10,19 +10,19 @@ use tokio::time::Instant;
 
 use super::changes::{Subject, TopologyChange};
 use super::declared::{DeclaredTopology, labels_of};
+use super::dry_run;
 use super::groups::each_group;
 use super::known::Known;
-use super::others::check_empty;
 use super::plan::plan;
 use super::planned_change::PlannedChange;
 use super::public_form::topology_change;
-use super::trial;
+use super::undeclared::check_empty;
 use crate::broker::authorized::AuthorizedBroker;
 use crate::input::limits::{ANSWER_BYTES_MAX, TOPOLOGY_GROUPS_MAX, TOPOLOGY_PARTS_MAX};
 use crate::input::names::{Namespace, QueueName};
 use crate::input::valid::Valid;
-use crate::log::sight::Sight;
 use crate::log::submit::RETRY_AFTER;
+use crate::log::visibility::Visibility;
 use crate::topology::changes::ChangeKind;
 
 /// Changes that are on their way to the log together.
@@ -92,12 +92,12 @@ impl AuthorizedBroker {
         }
         let caller = self.caller();
         caller.require_somewhere(Right::Watch, namespace).await?;
-        self.require_sight_of(namespace, declared).await?;
+        self.require_visible(namespace, declared).await?;
         let now = self.log().wall_now();
-        let look = |state: &State, sight: &Sight| {
+        let look = |state: &State, visibility: &Visibility| {
             let mut known = match options.delete_others {
-                true => Known::all(state, sight, namespace)?,
-                false => Known::named(state, namespace, declared).seen_by(sight, namespace),
+                true => Known::all(state, visibility, namespace)?,
+                false => Known::named(state, namespace, declared).seen_by(visibility, namespace),
             };
             known.add_groups(state, namespace, declared, now);
             let labels = labels_of(state, namespace, declared.labels.keys().cloned());
@@ -106,7 +106,7 @@ impl AuthorizedBroker {
         let known = self.read_namespace(namespace, deadline, look).await??;
         let changes = plan(namespace, declared, &known, options.delete_others)?;
         self.require_for_plan(&changes).await?;
-        trial::check(namespace, &known, &changes)?;
+        dry_run::check(namespace, &known, &changes)?;
         check_answer(&changes)?;
         if !options.validate_only {
             check_empty(&changes)?;

@@ -15,7 +15,7 @@ use super::exchanges::fits_budget;
 use crate::broker::authorized::AuthorizedBroker;
 use crate::input::limits::{BINDINGS_BUDGET, TOPOLOGY_GROUPS_MAX, TOPOLOGY_PARTS_MAX};
 use crate::input::names::Namespace;
-use crate::log::sight::Sight;
+use crate::log::visibility::Visibility;
 use crate::streams::position::StartPosition;
 
 /// Queues, exchanges and bindings of a namespace. The headers of a binding come in the order of their names.
@@ -75,13 +75,17 @@ impl DeclaredTopology {
     }
 
     /// Reads the parts of a namespace that the caller may see, without labels. Fails if there are too many.
-    pub(super) fn of(state: &State, sight: &Sight, namespace: &str) -> Result<Self, Problem> {
+    pub(super) fn of(
+        state: &State,
+        visibility: &Visibility,
+        namespace: &str,
+    ) -> Result<Self, Problem> {
         let max = TOPOLOGY_PARTS_MAX;
-        if !has_few_parts(state, sight, namespace) {
+        if !has_few_parts(state, visibility, namespace) {
             let what = format!("more than {max} queues, exchanges and bindings");
             return Err(Problem::topology_too_large(&what));
         }
-        if sight
+        if visibility
             .groups(state, namespace, None, None)
             .nth(TOPOLOGY_GROUPS_MAX)
             .is_some()
@@ -94,16 +98,16 @@ impl DeclaredTopology {
         let mut budget = BINDINGS_BUDGET;
         let bindings = bindings.map(|(_, binding)| binding);
         let bindings = bindings.take_while(|binding| fits_budget(&mut budget, binding));
-        let bindings = bindings.filter(|binding| sight.sees_binding(namespace, binding));
+        let bindings = bindings.filter(|binding| visibility.sees_binding(namespace, binding));
         let bindings: Vec<Binding> = bindings.collect();
         if budget == 0 {
             let what = "bindings with more headers than an answer holds";
             return Err(Problem::topology_too_large(what));
         }
-        let queues = sight.queues(state, namespace, None);
-        let exchanges = sight.exchanges(state, namespace, None);
+        let queues = visibility.queues(state, namespace, None);
+        let exchanges = visibility.exchanges(state, namespace, None);
         Ok(Self {
-            groups: groups(state, sight, namespace),
+            groups: groups(state, visibility, namespace),
             queues: queues
                 .map(|queue| (queue.name.to_owned(), queue.settings.clone()))
                 .collect(),
@@ -138,9 +142,13 @@ impl DeclaredTopology {
     }
 }
 
-fn groups(state: &State, sight: &Sight, namespace: &str) -> BTreeMap<String, Vec<DeclaredGroup>> {
+fn groups(
+    state: &State,
+    visibility: &Visibility,
+    namespace: &str,
+) -> BTreeMap<String, Vec<DeclaredGroup>> {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for view in sight.groups(state, namespace, None, None) {
+    for view in visibility.groups(state, namespace, None, None) {
         let (stream, name) = split_group(view.name);
         groups
             .entry(stream.to_owned())
@@ -174,7 +182,7 @@ fn is_exclusive(state: &State, namespace: &str, queue: &str) -> bool {
 
 /// Whether a namespace has no more parts than may be declared. Exclusive queues and what leads to them do not count,
 /// but only as many of them are examined as bindings are read.
-fn has_few_parts(state: &State, sight: &Sight, namespace: &str) -> bool {
+fn has_few_parts(state: &State, visibility: &Visibility, namespace: &str) -> bool {
     let mut left = TOPOLOGY_PARTS_MAX;
     let mut take = |count: usize| {
         let rest = left.checked_sub(count);
@@ -182,14 +190,14 @@ fn has_few_parts(state: &State, sight: &Sight, namespace: &str) -> bool {
         rest.is_some()
     };
     let max = TOPOLOGY_PARTS_MAX + 1;
-    let queues = sight.queues(state, namespace, None);
+    let queues = visibility.queues(state, namespace, None);
     let queues = queues
         .take(BINDINGS_BUDGET)
         .filter(|queue| !queue.exclusive);
-    let exchanges = sight.exchanges(state, namespace, None);
+    let exchanges = visibility.exchanges(state, namespace, None);
     let bindings = state.bindings(namespace, BindingFilter::All, (ExchangeId(0), 0));
     let bindings = bindings.take(BINDINGS_BUDGET);
-    let bindings = bindings.filter(|(_, binding)| sight.sees_binding(namespace, binding));
+    let bindings = bindings.filter(|(_, binding)| visibility.sees_binding(namespace, binding));
     let declared = bindings.filter(|(_, binding)| match &binding.to {
         Destination::Queue(name) => !is_exclusive(state, namespace, name),
         Destination::Exchange(_) => true,
@@ -217,8 +225,8 @@ impl AuthorizedBroker {
         Namespace(namespace): Namespace<'_>,
         deadline: Instant,
     ) -> Result<DeclaredTopology, Problem> {
-        let look = |state: &State, sight: &Sight| {
-            let all = DeclaredTopology::of(state, sight, namespace)?;
+        let look = |state: &State, visibility: &Visibility| {
+            let all = DeclaredTopology::of(state, visibility, namespace)?;
             let declared = all.without_exclusive(state, namespace);
             Ok(declared.with_labels(state, namespace))
         };
@@ -259,7 +267,7 @@ mod tests {
                     &(),
                 )
                 .unwrap();
-            DeclaredTopology::of(&state, &Sight::of_anonymous(&state), "default")
+            DeclaredTopology::of(&state, &Visibility::of_anonymous(&state), "default")
         };
         let mut commands = vec![
             Command::Bootstrap(Bootstrap {

@@ -9,11 +9,11 @@ use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
 use crate::broker::authorized::AuthorizedBroker;
+use crate::broker::required_rights::plain_command;
 use crate::broker::state::Committed;
 use crate::broker::tuning::Fit;
-use crate::broker::wants::plain_command;
 use crate::input::namespace::namespace_or_default;
-use crate::log::sight::{Sight, name_of};
+use crate::log::visibility::{Visibility, name_of};
 
 /// What is declared, with the name and the labels by which it is looked for.
 struct Declaration {
@@ -24,7 +24,7 @@ struct Declaration {
 }
 
 /// A declared resource that already exists with matching settings.
-struct There {
+struct Existing {
     /// What a command would answer.
     outcome: Outcome,
     has_labels: bool,
@@ -71,32 +71,32 @@ impl AuthorizedBroker {
         mut wanted: Declaration,
         deadline: Instant,
     ) -> Result<Committed<Outcome>, Problem> {
-        let there = self.look_for(&mut wanted, deadline).await?;
+        let existing = self.look_for(&mut wanted, deadline).await?;
         let (namespace, command) = (wanted.namespace.as_str(), wanted.command());
-        let wants = self.wants_of(&command);
-        let act = match there {
+        let rights = self.rights_for(&command);
+        let act = match existing {
             None => {
-                let required = self.require_all(&wants).await;
+                let required = self.require_all(&rights).await;
                 required.map_err(|problem| {
                     self.refusal_to_declare(problem, namespace, &wanted.subject)
                 })?;
                 self.act_of(&command)
             }
-            Some(there) if there.has_labels => {
+            Some(existing) if existing.has_labels => {
                 self.require_watch(namespace, &wanted.subject).await?;
-                if !(wanted.is_written_again() && self.has(&wants)) {
-                    let (position, value) = (None, there.outcome);
+                if !(wanted.is_written_again() && self.has(&rights)) {
+                    let (position, value) = (None, existing.outcome);
                     return Ok(Committed { position, value });
                 }
                 None
             }
-            Some(there) => {
+            Some(existing) => {
                 let labelling = wanted.labelling();
-                if !self.has(&wants) {
-                    let take = |_: &Outcome| Some(there.outcome);
+                if !self.has(&rights) {
+                    let take = |_: &Outcome| Some(existing.outcome);
                     return self.perform(namespace, &labelling, deadline, take).await;
                 }
-                self.require_all(&self.wants_of(&labelling)).await?;
+                self.require_all(&self.rights_for(&labelling)).await?;
                 self.act_of(&labelling)
             }
         };
@@ -107,11 +107,11 @@ impl AuthorizedBroker {
 
     /// A caller who may not watch the subject must not learn whether it exists, so the refusal names both rights.
     fn refusal_to_declare(&self, problem: Problem, namespace: &str, subject: &Labelled) -> Problem {
-        let sight = self.sight();
+        let visibility = self.visibility();
         let sees = match subject {
             Labelled::Namespace => self.caller().may_somewhere(Right::Watch, namespace),
-            Labelled::Queue(name) | Labelled::Exchange(name) => sight.sees(namespace, name),
-            Labelled::Binding(binding) => sight.sees_binding(namespace, binding),
+            Labelled::Queue(name) | Labelled::Exchange(name) => visibility.sees(namespace, name),
+            Labelled::Binding(binding) => visibility.sees_binding(namespace, binding),
         };
         match sees {
             true => problem,
@@ -143,25 +143,25 @@ impl AuthorizedBroker {
         &self,
         wanted: &mut Declaration,
         deadline: Instant,
-    ) -> Result<Option<There>, Problem> {
-        let sight = self.sight();
+    ) -> Result<Option<Existing>, Problem> {
+        let visibility = self.visibility();
         let seems_new = self
             .replica()
-            .with_state(|state| wanted.find(state, &sight).is_none());
-        if seems_new && wanted.labels.is_empty() && self.has(&self.wants_of(&wanted.command())) {
+            .with_state(|state| wanted.find(state, &visibility).is_none());
+        if seems_new && wanted.labels.is_empty() && self.has(&self.rights_for(&wanted.command())) {
             return Ok(None);
         }
-        let look = |state: &State, sight: &Sight| {
-            let there = wanted.find(state, sight)?;
+        let look = |state: &State, visibility: &Visibility| {
+            let existing = wanted.find(state, visibility)?;
             let fit = match &wanted.creation {
                 Creation::Queue(c) => {
                     Some(Fit::of(&c.settings, &state.queue(&c.namespace, &c.queue)?))
                 }
                 _ => None,
             };
-            Some((there, fit))
+            Some((existing, fit))
         };
-        let Some((there, fit)) = self.read_seen(deadline, look).await? else {
+        let Some((existing, fit)) = self.read_seen(deadline, look).await? else {
             return Ok(None);
         };
         if let (Creation::Queue(c), Some(fit)) = (&mut wanted.creation, fit) {
@@ -172,7 +172,7 @@ impl AuthorizedBroker {
             self.note_fit(&fit, deadline).await?;
             c.settings = fit.settings;
         }
-        Ok(Some(there))
+        Ok(Some(existing))
     }
 }
 
@@ -224,38 +224,41 @@ impl Declaration {
     }
 
     /// A queue is found whatever its settings are. What the caller may not see is not found, so that he is refused as if it were not there.
-    fn find(&self, state: &State, sight: &Sight) -> Option<There> {
+    fn find(&self, state: &State, visibility: &Visibility) -> Option<Existing> {
         let namespace = self.namespace.as_str();
         let was_there = Outcome::Declared { created: false };
         let outcome = match &self.creation {
             Creation::Namespace(_) => {
-                let is_there = sight.sees_namespace(namespace) && state.has_namespace(namespace);
+                let is_there =
+                    visibility.sees_namespace(namespace) && state.has_namespace(namespace);
                 is_there.then_some(Outcome::Done)?
             }
             Creation::Queue(c) => {
-                let there = state.queue(namespace, &c.queue)?;
-                sight.sees(namespace, &c.queue).then_some(Outcome::Queue {
-                    id: there.id,
-                    revision: there.revision,
-                    created: false,
-                })?
+                let existing = state.queue(namespace, &c.queue)?;
+                visibility
+                    .sees(namespace, &c.queue)
+                    .then_some(Outcome::Queue {
+                        id: existing.id,
+                        revision: existing.revision,
+                        created: false,
+                    })?
             }
             Creation::Exchange(c) => {
-                let there = state.exchange(namespace, &c.exchange)?;
+                let existing = state.exchange(namespace, &c.exchange)?;
                 let wanted = (c.settings.kind, c.settings.alternate_exchange.as_deref());
-                let is_same = (there.kind, there.alternate_exchange) == wanted;
-                (is_same && sight.sees(namespace, &c.exchange)).then_some(was_there)?
+                let is_same = (existing.kind, existing.alternate_exchange) == wanted;
+                (is_same && visibility.sees(namespace, &c.exchange)).then_some(was_there)?
             }
             Creation::Binding(c) => {
                 let is_there = state.has_binding(namespace, &c.binding);
-                (is_there && sight.sees_binding(namespace, &c.binding)).then_some(was_there)?
+                (is_there && visibility.sees_binding(namespace, &c.binding)).then_some(was_there)?
             }
         };
         let has_labels = self.labels.is_empty() || {
             let labels = state.labels_by_name(namespace, &self.subject);
             labels.is_ok_and(|labels| labels.changed(&self.labels, &[]) == labels)
         };
-        Some(There {
+        Some(Existing {
             outcome,
             has_labels,
         })

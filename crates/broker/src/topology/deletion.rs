@@ -17,7 +17,7 @@ impl AuthorizedBroker {
         command: &Command,
         deadline: Instant,
     ) -> Result<Committed<DeletedQueue>, Problem> {
-        self.require_all(&self.wants_of(command)).await?;
+        self.require_all(&self.rights_for(command)).await?;
         self.write_whole(namespace, self.act_of(command), command, deadline)
             .await
     }

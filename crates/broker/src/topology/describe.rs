@@ -12,7 +12,7 @@ use ticketrail_proto::{public, v1};
 
 use super::pages::Found;
 use crate::input::names::QueueName;
-use crate::log::sight::Sight;
+use crate::log::visibility::Visibility;
 
 /// A user with any right in a namespace sees its quota and usage, which decide whether their next queue or message fits.
 pub(super) fn namespace(state: &State, name: &str) -> Found<v1::Namespace> {
@@ -66,16 +66,21 @@ pub(super) fn queue(state: &State, view: QueueView<'_>) -> Found<v1::Queue> {
 /// A queue with its active consumer and its first failing message.
 pub(super) fn queue_in_detail(
     state: &State,
-    sight: &Sight,
+    visibility: &Visibility,
     view: QueueView<'_>,
 ) -> Found<v1::Queue> {
     let mut found = queue(state, view);
     found.0.active_consumer = active_consumer(state, view);
-    found.0.first_failing = first_failing(sight, view);
+    found.0.first_failing = first_failing(visibility, view);
     found
 }
 
-pub(super) fn group(state: &State, sight: &Sight, view: QueueView<'_>, now: WallTime) -> v1::Group {
+pub(super) fn group(
+    state: &State,
+    visibility: &Visibility,
+    view: QueueView<'_>,
+    now: WallTime,
+) -> v1::Group {
     let group = view.group.expect("only groups have joined names");
     let (stream, name) = QueueName::of(&view).into_fields();
     let age_ms = |came: WallTime| now.0.saturating_sub(came.0);
@@ -94,7 +99,7 @@ pub(super) fn group(state: &State, sight: &Sight, view: QueueView<'_>, now: Wall
         lag_time: Some(duration(group.oldest_pending_time.map_or(0, age_ms))),
         stats: Some(stats(state, view, now)),
         active_consumer: active_consumer(state, view),
-        first_failing: first_failing(sight, view),
+        first_failing: first_failing(visibility, view),
     }
 }
 
@@ -172,10 +177,10 @@ fn active_consumer(state: &State, view: QueueView<'_>) -> Option<v1::ActiveConsu
 }
 
 /// The reason of a failure may quote the message, so it needs `peek`.
-fn first_failing(sight: &Sight, view: QueueView<'_>) -> Option<v1::FailingMessage> {
+fn first_failing(visibility: &Visibility, view: QueueView<'_>) -> Option<v1::FailingMessage> {
     let first = view.first_failing?;
     let mut failures = public::failures(first.failures());
-    if !sight.may(Right::Peek, view.namespace, view.name) {
+    if !visibility.may(Right::Peek, view.namespace, view.name) {
         failures.reason.clear();
     }
     Some(v1::FailingMessage {

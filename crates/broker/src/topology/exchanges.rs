@@ -18,7 +18,7 @@ use crate::input::limits::ANSWER_BYTES_MAX;
 use crate::input::names::{Name, Namespace};
 use crate::input::routing;
 use crate::input::valid::{PageSize, Valid};
-use crate::log::sight::Sight;
+use crate::log::visibility::Visibility;
 
 /// A binding costs 1 unit of the budget, plus 1 per this many bytes of its headers, which may have 64 KiB.
 const BUDGET_UNIT_BYTES: usize = 1_024;
@@ -125,7 +125,7 @@ impl AuthorizedBroker {
         Valid(binding): Valid<Binding>,
         deadline: Instant,
     ) -> Result<Committed<()>, Problem> {
-        let is_hidden = !self.sight().sees_binding(namespace, &binding);
+        let is_hidden = !self.visibility().sees_binding(namespace, &binding);
         let command = Command::DeleteBinding(DeleteBinding {
             namespace: namespace.to_owned(),
             binding,
@@ -160,17 +160,17 @@ impl AuthorizedBroker {
         {
             self.require(Right::Watch, namespace, name).await?;
         }
-        let check = |state: &State, _: &Sight| check_filter(state, namespace, filter);
+        let check = |state: &State, _: &Visibility| check_filter(state, namespace, filter);
         let checked = self.read_namespace(namespace, deadline, check).await?;
         checked.map_err(|rejection| self.problem_in(namespace, &rejection))?;
-        let (sight, mut listed, mut from) = (self.sight(), Vec::new(), from);
+        let (visibility, mut listed, mut from) = (self.visibility(), Vec::new(), from);
         // At least as many bytes as an answer has.
         let mut budget = limit + ANSWER_BYTES_MAX / BUDGET_UNIT_BYTES;
         loop {
             let look = |state: &State| {
                 let mut passed = PASSED_BUDGET;
                 for (place, binding) in state.bindings(namespace, filter, from) {
-                    if !sight.sees_binding(namespace, &binding) {
+                    if !visibility.sees_binding(namespace, &binding) {
                         if fits_budget(&mut passed, &binding) {
                             continue;
                         }

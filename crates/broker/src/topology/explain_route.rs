@@ -18,8 +18,8 @@ use crate::broker::authorized::AuthorizedBroker;
 use crate::input::limits::ROUTING_KEY_BYTES_MAX;
 use crate::input::names::Namespace;
 use crate::input::{check, routing};
-use crate::log::sight::{Sight, name_of};
 use crate::log::suggestions::Named;
+use crate::log::visibility::{Visibility, name_of};
 
 /// The budget for bindings that are looked at for one message. Apply waits while they are copied, and not while they are compared.
 const CANDIDATES_MAX: usize = 10_000;
@@ -68,14 +68,14 @@ impl AuthorizedBroker {
         let read: Result<_, Rejection> = read.await?;
         let (mut route, mut candidates) =
             read.map_err(|rejection| self.problem_in(namespace, &rejection))?;
-        let sight = self.sight();
-        keep_seen(&mut route, &sight, namespace);
-        candidates.retain(|(_, binding)| sight.sees_binding(namespace, binding));
+        let visibility = self.visibility();
+        keep_seen(&mut route, &visibility, namespace);
+        candidates.retain(|(_, binding)| visibility.sees_binding(namespace, binding));
         let nearest = match exchange {
             "" if route.queue_count == 0 && !routing_key.is_empty() => {
                 let queue = self
                     .log()
-                    .nearest(&sight, Named::Queue, namespace, routing_key);
+                    .nearest(&visibility, Named::Queue, namespace, routing_key);
                 queue.map(by_default)
             }
             _ => nearest_binding(candidates, routing_key, headers),
@@ -84,9 +84,9 @@ impl AuthorizedBroker {
     }
 }
 
-fn keep_seen(route: &mut RouteExplanation, sight: &Sight, namespace: &str) {
+fn keep_seen(route: &mut RouteExplanation, visibility: &Visibility, namespace: &str) {
     // The default exchange has no name to hide.
-    let sees = |name: &str| name.is_empty() || sight.sees(namespace, name);
+    let sees = |name: &str| name.is_empty() || visibility.sees(namespace, name);
     route
         .steps
         .retain(|step| sees(&step.exchange) && sees(name_of(&step.to)));

@@ -9,7 +9,7 @@ use super::declared::{DeclaredGroup, DeclaredTopology};
 use super::known::Known;
 use super::plan::{check_once, queue_at};
 use super::planned_change::PlannedChange;
-use super::words;
+use super::setting_changes;
 
 /// Each declared group, with its path and its stream.
 pub(super) fn each_group(
@@ -42,7 +42,7 @@ pub(super) fn group_changes(
         let (namespace, name) = (namespace.to_owned(), join_group(stream, &group.name));
         let subject = Subject::Queue(name.clone());
         if let Some(there) = known.groups.get(&name) {
-            let (changed, told) = words::queue_changes(&there.settings, &group.settings);
+            let (changed, told) = setting_changes::queue_changes(&there.settings, &group.settings);
             if !told.is_empty() {
                 let command = Command::UpdateQueue(UpdateQueue {
                     namespace,

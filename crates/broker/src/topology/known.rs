@@ -13,7 +13,7 @@ use super::changes::Subject;
 use super::declared::{DeclaredTopology, settings_of};
 use super::exchanges::{bindings_between, fits_budget};
 use crate::input::limits::BINDINGS_BUDGET;
-use crate::log::sight::Sight;
+use crate::log::visibility::Visibility;
 use crate::streams::position::Stream;
 
 /// The existing parts of a namespace, against which a declaration is planned.
@@ -45,14 +45,18 @@ pub(super) struct KnownQueue {
 
 impl Known {
     /// Reads all parts of a namespace that the caller may see.
-    pub(super) fn all(state: &State, sight: &Sight, namespace: &str) -> Result<Self, Problem> {
-        let all = DeclaredTopology::of(state, sight, namespace)?;
-        let queues = sight.queues(state, namespace, None);
+    pub(super) fn all(
+        state: &State,
+        visibility: &Visibility,
+        namespace: &str,
+    ) -> Result<Self, Problem> {
+        let all = DeclaredTopology::of(state, visibility, namespace)?;
+        let queues = visibility.queues(state, namespace, None);
         Ok(Self {
             queues: queues.map(queue).collect(),
             exchanges: all.exchanges.into_iter().collect(),
             bindings: all.bindings,
-            groups: sight
+            groups: visibility
                 .groups(state, namespace, None, None)
                 .map(queue)
                 .collect(),
@@ -118,11 +122,13 @@ impl Known {
     }
 
     /// Drops what the caller may not see, so that no error names it. A cycle through a hidden part is found when the change is made.
-    pub(super) fn seen_by(mut self, sight: &Sight, namespace: &str) -> Self {
-        self.queues.retain(|name, _| sight.sees(namespace, name));
-        self.exchanges.retain(|name, _| sight.sees(namespace, name));
+    pub(super) fn seen_by(mut self, visibility: &Visibility, namespace: &str) -> Self {
+        self.queues
+            .retain(|name, _| visibility.sees(namespace, name));
+        self.exchanges
+            .retain(|name, _| visibility.sees(namespace, name));
         self.bindings
-            .retain(|binding| sight.sees_binding(namespace, binding));
+            .retain(|binding| visibility.sees_binding(namespace, binding));
         self
     }
 

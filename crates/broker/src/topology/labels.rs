@@ -12,7 +12,7 @@ use super::declared::DeclaredTopology;
 use super::known::Known;
 use super::plan::{binding_at, exchange_at, queue_at};
 use super::planned_change::PlannedChange;
-use super::words;
+use super::setting_changes;
 
 /// Gives labels to the changes that create or update something, and adds a change where only labels differ.
 pub(super) fn add_labels(
@@ -83,7 +83,7 @@ fn differences(there: &Labels, wanted: &Labels) -> Vec<SettingChange> {
     let there: BTreeMap<&str, &str> = there.iter().collect();
     let differing = wanted.iter().filter_map(|(key, text)| {
         let before = there.get(key).copied();
-        (before != Some(text)).then(|| words::label_change(key, before, text))
+        (before != Some(text)).then(|| setting_changes::label_change(key, before, text))
     });
     differing.collect()
 }

@@ -2,7 +2,7 @@
 //!
 //! `namespaces`, `queues`, `exchanges` and `labelling` have the calls that change one thing; all create it by `declaring`.
 //! `apply` makes a whole namespace as a file declares it: it reads
-//! what is there (`known`), lists the changes (`plan`, `groups`), judges the caller's `rights`, tries them (`trial`), and then makes them.
+//! what is there (`known`), lists the changes (`plan`, `groups`), judges the caller's `rights`, tries them (`dry_run`), and then makes them.
 //! `reading` has the calls that show them, with `describe` and `pages`.
 //! `explain_route` tells where a message would go.
 //!
@@ -14,6 +14,7 @@ mod declared;
 mod declaring;
 mod deletion;
 mod describe;
+mod dry_run;
 mod exchanges;
 pub(crate) mod explain_route;
 mod groups;
@@ -22,7 +23,6 @@ mod labelling;
 mod labels;
 mod namespaces;
 mod nearest_binding;
-mod others;
 mod pages;
 mod plan;
 mod planned_change;
@@ -30,8 +30,8 @@ mod public_form;
 mod queues;
 mod reading;
 mod rights;
-mod trial;
-mod words;
+mod setting_changes;
+mod undeclared;
 
 pub use self::apply::ApplyOptions;
 pub use self::declared::{DeclaredGroup, DeclaredTopology};

@@ -17,9 +17,9 @@ use super::declared::DeclaredTopology;
 use super::groups::group_changes;
 use super::known::{Known, KnownQueue};
 use super::labels::add_labels;
-use super::others::delete_others;
 use super::planned_change::PlannedChange;
-use super::words;
+use super::setting_changes;
+use super::undeclared::delete_others;
 
 /// The changes from what is there to what is declared.
 ///
@@ -137,7 +137,7 @@ fn queue_changes(
         if there.settings.kind != settings.kind {
             let must = format!(
                 "{}, as that of `{name}` is and stays; for another kind delete the queue and apply this again",
-                words::queue_kind(there.settings.kind).to_uppercase()
+                setting_changes::queue_kind(there.settings.kind).to_uppercase()
             );
             problems.add(Problem::invalid_field(format!("{at}.settings.kind"), must));
             continue;
@@ -146,7 +146,7 @@ fn queue_changes(
         if settings.kind == QueueKind::Work {
             check_limits(there, settings, &at, problems);
         }
-        let (changed, told) = words::queue_changes(&there.settings, settings);
+        let (changed, told) = setting_changes::queue_changes(&there.settings, settings);
         if !told.is_empty() {
             let command = Command::UpdateQueue(UpdateQueue {
                 namespace,
@@ -210,7 +210,7 @@ fn exchange_changes(
         if there.kind != settings.kind {
             let must = format!(
                 "{}, as that of `{name}` is and stays; for another type delete the exchange and apply this again",
-                words::exchange_type(there.kind)
+                setting_changes::exchange_type(there.kind)
             );
             problems.add(Problem::invalid_field(format!("{at}.settings.type"), must));
             continue;
@@ -218,7 +218,7 @@ fn exchange_changes(
         let before = there.alternate_exchange.as_deref();
         let after = settings.alternate_exchange.as_deref();
         if before != after {
-            let told = vec![words::alternate_change(before, after)];
+            let told = vec![setting_changes::alternate_change(before, after)];
             let command = Command::UpdateExchange(UpdateExchange {
                 namespace,
                 exchange,

@@ -11,10 +11,10 @@ use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1::SettingChange;
 use tokio::time::Instant;
 
-use super::words;
+use super::setting_changes;
 use crate::broker::authorized::AuthorizedBroker;
+use crate::broker::required_rights::RequiredRights;
 use crate::broker::state::Committed;
-use crate::broker::wants::Wants;
 use crate::input::names::{Name, QueueRef};
 use crate::input::valid::Valid;
 use crate::log::submit::unexpected;
@@ -66,13 +66,14 @@ impl AuthorizedBroker {
     /// Returns the settings in which a just-declared queue or group differs from its declaration, in this node's state.
     #[must_use]
     pub fn tuned(&self, queue: QueueRef<'_>, declared: &QueueSettings) -> Vec<SettingChange> {
-        let (namespace, name, sight) = (queue.namespace(), &*queue.joined(), self.sight());
+        let (namespace, name, visibility) =
+            (queue.namespace(), &*queue.joined(), self.visibility());
         self.replica().with_state(|state| {
             let there = state
                 .queue(namespace, name)
-                .filter(|_| sight.sees(namespace, name));
+                .filter(|_| visibility.sees(namespace, name));
             there.map_or_else(Vec::new, |there| {
-                words::tuned_settings(declared, there.settings)
+                setting_changes::tuned_settings(declared, there.settings)
             })
         })
     }
@@ -107,7 +108,7 @@ impl AuthorizedBroker {
         deadline: Instant,
     ) -> Result<Committed<QueueInfo>, Problem> {
         let (namespace, queue) = (queue.namespace(), &*queue.joined());
-        self.require_all(&Wants::to_manage(namespace, queue))
+        self.require_all(&RequiredRights::to_manage(namespace, queue))
             .await?;
         loop {
             let read = self.read_queue(Right::Watch, namespace, queue, deadline, |_, view| {
@@ -122,7 +123,7 @@ impl AuthorizedBroker {
             let mut judged = changes.clone();
             judged.dead_letter.take_if(|to| *to == settings.dead_letter);
             let judged = update(namespace, queue, judged, None);
-            self.require_all(&self.wants_of(&judged)).await?;
+            self.require_all(&self.rights_for(&judged)).await?;
             let command = update(namespace, queue, changes, Some(current));
             let act = self.act_of(&command);
             let updated = self.write_checked(namespace, act, &command, deadline, queue_info);
@@ -201,7 +202,7 @@ impl AuthorizedBroker {
         let (namespace, queue) = queue.parts();
         let unparked = |rest| purge(namespace, queue, include_delayed, false, rest);
         let first = unparked(None);
-        self.require_all(&self.wants_of(&first)).await?;
+        self.require_all(&self.rights_for(&first)).await?;
         let mut line = self.removal_log("purged a queue", namespace, queue);
         let purging = self.purge(namespace, self.act_of(&first), unparked, deadline);
         let committed = line.outcome(purging).await?;

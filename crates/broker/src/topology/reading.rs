@@ -12,7 +12,7 @@ use super::pages::{Page, page};
 use crate::broker::authorized::AuthorizedBroker;
 use crate::input::names::{GroupRef, Name, Namespace, QueueRef};
 use crate::input::valid::PageSize;
-use crate::log::sight::Sight;
+use crate::log::visibility::Visibility;
 
 impl AuthorizedBroker {
     /// A namespace.
@@ -24,7 +24,7 @@ impl AuthorizedBroker {
         Namespace(name): Namespace<'_>,
         deadline: Instant,
     ) -> Result<v1::Namespace, Problem> {
-        let look = |state: &State, _: &Sight| describe::namespace(state, name);
+        let look = |state: &State, _: &Visibility| describe::namespace(state, name);
         Ok(self.read_namespace(name, deadline, look).await?.whole())
     }
 
@@ -43,9 +43,9 @@ impl AuthorizedBroker {
         size: PageSize,
         deadline: Instant,
     ) -> Result<Page<v1::Namespace>, Problem> {
-        let read = self.read_seen(deadline, |state, sight| {
+        let read = self.read_seen(deadline, |state, visibility| {
             let rest = state.namespaces().filter(|name| Some(*name) > after);
-            let seen = rest.filter(|name| sight.sees_namespace(name));
+            let seen = rest.filter(|name| visibility.sees_namespace(name));
             let found = seen.map(|name| describe::namespace(state, name));
             found.take(size.get() + 1).collect()
         });
@@ -98,14 +98,14 @@ impl AuthorizedBroker {
         label_prefix: &str,
         deadline: Instant,
     ) -> Result<Page<v1::Queue>, Problem> {
-        let read = self.read_namespace(namespace, deadline, |state, sight| {
+        let read = self.read_namespace(namespace, deadline, |state, visibility| {
             let now = self.log().wall_now();
             let show = |view: QueueView<'_>| {
-                let mut found = describe::queue_in_detail(state, sight, view);
+                let mut found = describe::queue_in_detail(state, visibility, view);
                 found.0.stats = with_stats.then(|| describe::stats(state, view, now));
                 found
             };
-            let rest = sight.queues(state, namespace, after);
+            let rest = visibility.queues(state, namespace, after);
             rest.take(size.get() + 1).map(show).collect()
         });
         Ok(page(read.await?, size, label_prefix))
@@ -120,8 +120,8 @@ impl AuthorizedBroker {
         group: GroupRef<'_>,
         deadline: Instant,
     ) -> Result<v1::Group, Problem> {
-        let found = self.watch(group.into(), deadline, |state, sight, view| {
-            describe::group(state, sight, view, self.log().wall_now())
+        let found = self.watch(group.into(), deadline, |state, visibility, view| {
+            describe::group(state, visibility, view, self.log().wall_now())
         });
         found.await
     }
@@ -131,8 +131,8 @@ impl AuthorizedBroker {
     /// # Errors
     /// It does not exist, or the caller may not watch it.
     pub fn known_group(&self, group: GroupRef<'_>) -> Result<v1::Group, Problem> {
-        self.known(group.into(), |state, sight, view| {
-            describe::group(state, sight, view, self.log().wall_now())
+        self.known(group.into(), |state, visibility, view| {
+            describe::group(state, visibility, view, self.log().wall_now())
         })
     }
 
@@ -150,10 +150,10 @@ impl AuthorizedBroker {
     ) -> Result<Vec<v1::Group>, Problem> {
         let stream = stream.map(|stream| stream.parts().1);
         let after = after.map(|after| after.0.joined());
-        let show = |state: &State, sight: &Sight| {
+        let show = |state: &State, visibility: &Visibility| {
             let now = self.log().wall_now();
-            let rest = sight.groups(state, namespace, stream, after.as_deref());
-            let rest = rest.map(|view| describe::group(state, sight, view, now));
+            let rest = visibility.groups(state, namespace, stream, after.as_deref());
+            let rest = rest.map(|view| describe::group(state, visibility, view, now));
             rest.take(size.get() + 1).collect()
         };
         let Some(stream) = stream else {
@@ -161,8 +161,10 @@ impl AuthorizedBroker {
         };
         self.require(Right::Watch, namespace, stream).await?;
         self.log().read_barrier(deadline).await?;
-        let sight = self.sight();
-        self.with_stream(namespace, stream, |found| Ok(show(found.state, &sight)))
+        let visibility = self.visibility();
+        self.with_stream(namespace, stream, |found| {
+            Ok(show(found.state, &visibility))
+        })
     }
 
     /// An exchange.
@@ -188,7 +190,7 @@ impl AuthorizedBroker {
     /// It does not exist, or the caller may not watch it.
     pub fn known_exchange(&self, name: Name<'_>) -> Result<v1::Exchange, Problem> {
         let (namespace, name) = name.parts();
-        let is_visible = self.sight().sees(namespace, name);
+        let is_visible = self.visibility().sees(namespace, name);
         let found = self.replica().with_state(|state| {
             let view = state.exchange(namespace, name).filter(|_| is_visible)?;
             Some(describe::exchange(state, namespace, view))
@@ -208,8 +210,8 @@ impl AuthorizedBroker {
         size: PageSize,
         deadline: Instant,
     ) -> Result<Page<v1::Exchange>, Problem> {
-        let read = self.read_namespace(namespace, deadline, |state, sight| {
-            let rest = sight.exchanges(state, namespace, after);
+        let read = self.read_namespace(namespace, deadline, |state, visibility| {
+            let rest = visibility.exchanges(state, namespace, after);
             let rest = rest.map(|view| describe::exchange(state, namespace, view));
             rest.take(size.get() + 1).collect()
         });
@@ -220,10 +222,10 @@ impl AuthorizedBroker {
         &self,
         queue: QueueRef<'_>,
         deadline: Instant,
-        show: impl FnOnce(&State, &Sight, QueueView<'_>) -> T,
+        show: impl FnOnce(&State, &Visibility, QueueView<'_>) -> T,
     ) -> Result<T, Problem> {
-        let (namespace, name, sight) = (queue.namespace(), queue.joined(), self.sight());
-        let show = |state: &State, view: QueueView<'_>| show(state, &sight, view);
+        let (namespace, name, visibility) = (queue.namespace(), queue.joined(), self.visibility());
+        let show = |state: &State, view: QueueView<'_>| show(state, &visibility, view);
         self.read_queue(Right::Watch, namespace, &name, deadline, show)
             .await
     }
@@ -231,13 +233,13 @@ impl AuthorizedBroker {
     fn known<T>(
         &self,
         queue: QueueRef<'_>,
-        show: impl FnOnce(&State, &Sight, QueueView<'_>) -> T,
+        show: impl FnOnce(&State, &Visibility, QueueView<'_>) -> T,
     ) -> Result<T, Problem> {
-        let (namespace, name, sight) = (queue.namespace(), queue.joined(), self.sight());
-        let is_visible = sight.sees(namespace, &name);
+        let (namespace, name, visibility) = (queue.namespace(), queue.joined(), self.visibility());
+        let is_visible = visibility.sees(namespace, &name);
         let found = self.replica().with_state(|state| {
             let view = state.queue(namespace, &name).filter(|_| is_visible)?;
-            Some(show(state, &sight, view))
+            Some(show(state, &visibility, view))
         });
         found.ok_or_else(|| queue.not_found())
     }

@@ -8,41 +8,44 @@ use super::groups::each_group;
 use super::plan::{binding_at, exchange_at, queue_at};
 use super::planned_change::PlannedChange;
 use crate::broker::authorized::AuthorizedBroker;
-use crate::broker::wants::Wants;
+use crate::broker::required_rights::RequiredRights;
 
 impl AuthorizedBroker {
     /// Refuses to declare a part that the caller may not watch, as if it had to be created: the caller must not learn whether it exists.
-    pub(super) async fn require_sight_of(
+    pub(super) async fn require_visible(
         &self,
         namespace: &str,
         declared: &DeclaredTopology,
     ) -> Result<(), Problem> {
-        let sight = self.sight();
+        let visibility = self.visibility();
         let mut hidden = Vec::new();
         for (place, (name, _)) in declared.queues.iter().enumerate() {
-            if !sight.sees(namespace, name) {
-                hidden.push((queue_at(place), Wants::to_manage(namespace, name)));
+            if !visibility.sees(namespace, name) {
+                hidden.push((queue_at(place), RequiredRights::to_manage(namespace, name)));
             }
         }
         for (at, stream, group) in each_group(declared) {
             let name = join_group(stream, &group.name);
-            if !sight.sees(namespace, &name) {
-                hidden.push((at, Wants::to_manage(namespace, &name)));
+            if !visibility.sees(namespace, &name) {
+                hidden.push((at, RequiredRights::to_manage(namespace, &name)));
             }
         }
         for (place, (name, _)) in declared.exchanges.iter().enumerate() {
-            if !sight.sees(namespace, name) {
-                let wants = Wants::on(Right::Configure, namespace, name);
-                hidden.push((exchange_at(place), wants));
+            if !visibility.sees(namespace, name) {
+                let rights = RequiredRights::on(Right::Configure, namespace, name);
+                hidden.push((exchange_at(place), rights));
             }
         }
         for (place, binding) in declared.bindings.iter().enumerate() {
-            if !sight.sees_binding(namespace, binding) {
-                hidden.push((binding_at(place), Wants::to_bind(namespace, binding)));
+            if !visibility.sees_binding(namespace, binding) {
+                hidden.push((
+                    binding_at(place),
+                    RequiredRights::to_bind(namespace, binding),
+                ));
             }
         }
-        for (at, wants) in &hidden {
-            let required = self.require_at(at, wants).await;
+        for (at, rights) in &hidden {
+            let required = self.require_at(at, rights).await;
             required.map_err(Problem::or_watch_if_it_exists)?;
         }
         Ok(())
@@ -52,16 +55,16 @@ impl AuthorizedBroker {
     pub(super) async fn require_for_plan(&self, plan: &[PlannedChange]) -> Result<(), Problem> {
         for planned in plan {
             for command in planned.commands() {
-                let wants = self.wants_of(command);
-                self.require_at(&planned.declared_at, &wants).await?;
+                let rights = self.rights_for(command);
+                self.require_at(&planned.declared_at, &rights).await?;
             }
         }
         Ok(())
     }
 
     /// `at` is the path of the part in the declaration; empty for what is deleted.
-    async fn require_at(&self, at: &str, wants: &Wants) -> Result<(), Problem> {
-        match self.require_all(wants).await {
+    async fn require_at(&self, at: &str, rights: &RequiredRights) -> Result<(), Problem> {
+        match self.require_all(rights).await {
             Err(problem) if !at.is_empty() => Err(problem.with("field", at)),
             judged => judged,
         }

@@ -42,7 +42,7 @@ pub enum RequestedSecret {
 }
 
 /// A secret that is ready for the log.
-pub(super) struct Made {
+pub(super) struct PreparedSecret {
     pub(super) secret: NewSecret,
     pub(super) token: Option<String>,
 }
@@ -156,7 +156,7 @@ impl AuthorizedBroker {
         request: &SecretRequest,
         of: Option<&UserRow>,
         deadline: Instant,
-    ) -> Result<Made, Problem> {
+    ) -> Result<PreparedSecret, Problem> {
         let valid_for_ms = request.valid_for_ms;
         let (kind, verifier) = match &request.kind {
             RequestedSecret::Certificate(name) => {
@@ -167,7 +167,7 @@ impl AuthorizedBroker {
             wanted if !self.caller().is_private() => return Err(needs_tls(wanted)),
             RequestedSecret::Token => {
                 let (token, hash) = TokenHash::new_token(|| self.broker().random());
-                return Ok(Made {
+                return Ok(PreparedSecret {
                     secret: hash.secret(valid_for_ms),
                     token: Some(token),
                 });
@@ -191,11 +191,11 @@ impl AuthorizedBroker {
             made_with: None,
         };
         let token = None;
-        Ok(Made { secret, token })
+        Ok(PreparedSecret { secret, token })
     }
 }
 
-impl Made {
+impl PreparedSecret {
     /// Describes the secret for the audit log.
     pub(super) fn words(&self) -> String {
         let NewSecret { id, verifier, .. } = &self.secret;

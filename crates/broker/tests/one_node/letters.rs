@@ -352,7 +352,7 @@ async fn letters_go_to_an_exchange_by_their_own_keys_and_one_without_a_way_holds
 }
 
 #[tokio::test]
-async fn a_letter_that_is_mended_takes_its_own_place_once() {
+async fn a_letter_that_is_corrected_takes_its_own_place_once() {
     let node = Node::with_letters(2).await;
     let all = MessageFilter::default();
     let filter = PeekFilter {
@@ -369,12 +369,12 @@ async fn a_letter_that_is_mended_takes_its_own_place_once() {
     );
     let letter = peeked.await.unwrap().messages[1].message_id;
     let replace = |key: &str| {
-        let mended = halved("", key, 7);
+        let corrected = halved("", key, 7);
         let broker = &node.broker;
         broker.replace_dead_letter(
             names::queue("", "dead"),
             Replacement::new(Some(letter), None, false).unwrap(),
-            mended,
+            corrected,
             soon(),
         )
     };

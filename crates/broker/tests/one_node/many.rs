@@ -202,11 +202,11 @@ async fn letters_behind_more_than_a_call_looks_at_are_counted_found_and_sent() {
     let other = Some((other, Offset(0)));
     assert!(count(other).await.groups.is_empty());
 
-    let (letter, mended) = (MessageId(last), halved("", "", 7));
+    let (letter, corrected) = (MessageId(last), halved("", "", 7));
     let replaced = node.broker.replace_dead_letter(
         names::queue("", "dead"),
         Replacement::new(Some(letter), None, false).unwrap(),
-        mended,
+        corrected,
         soon(),
     );
     let (new, _) = replaced.await.unwrap().value;

@@ -12,14 +12,14 @@ use super::{PATIENCE_LOOKS, has_quorum, leads};
 #[derive(Debug, Default)]
 pub(super) struct Progress {
     /// The oldest first.
-    looks: VecDeque<Look>,
+    looks: VecDeque<Sample>,
     /// The commit index when the node first heard of a leader, after a start or a while without one. These entries are due at once.
     first_commit: Option<u64>,
 }
 
 /// Indexes of the log at one moment.
 #[derive(Clone, Copy, Debug)]
-struct Look {
+struct Sample {
     has_quorum: bool,
     fetches: bool,
     leads_in_term: Option<u64>,
@@ -35,7 +35,7 @@ impl Progress {
         if self.looks.len() > PATIENCE_LOOKS {
             self.looks.pop_front();
         }
-        self.looks.push_back(Look::at(status));
+        self.looks.push_back(Sample::at(status));
         if self.looks.iter().all(|look| !look.has_quorum) {
             self.first_commit = None;
         }
@@ -50,7 +50,7 @@ impl Progress {
 
     /// Whether the node lacks entries that were committed while it was away.
     pub(super) fn catches_up(&self, status: &Status) -> bool {
-        let held = Look::at(status).held();
+        let held = Sample::at(status).held();
         self.first_commit.is_none_or(|due| held < due)
     }
 
@@ -61,7 +61,7 @@ impl Progress {
 
     /// Whether entries waited to be applied throughout the sampled period, and none was.
     pub(super) fn is_stuck(&self, status: &Status) -> bool {
-        let could = |look: &Look| look.has_quorum && !look.fetches;
+        let could = |look: &Sample| look.has_quorum && !look.fetches;
         self.compare(status, |then, now| {
             now.applied < then.committed && now.applied == then.applied && could(then) && could(now)
         })
@@ -85,7 +85,7 @@ impl Progress {
     pub(super) fn overdue_of(&self, status: &Status, node: NodeId) -> u64 {
         let member = status.members.get(&node).filter(|_| node != status.node_id);
         match (self.then(), member) {
-            (Some(then), Some(member)) if Look::at(status).leads_since(then) => {
+            (Some(then), Some(member)) if Sample::at(status).leads_since(then) => {
                 let matched = member.matched_index.unwrap_or_default();
                 then.written.saturating_sub(matched)
             }
@@ -93,13 +93,13 @@ impl Progress {
         }
     }
 
-    fn compare(&self, status: &Status, is_so: impl Fn(&Look, &Look) -> bool) -> bool {
-        let now = Look::at(status);
+    fn compare(&self, status: &Status, is_so: impl Fn(&Sample, &Sample) -> bool) -> bool {
+        let now = Sample::at(status);
         self.then().is_some_and(|then| is_so(then, &now))
     }
 
     /// The sample from a while ago; `None` if the process has not run that long.
-    fn then(&self) -> Option<&Look> {
+    fn then(&self) -> Option<&Sample> {
         let is_old = self.looks.len() > PATIENCE_LOOKS;
         self.looks.front().filter(|_| is_old)
     }
@@ -107,11 +107,11 @@ impl Progress {
 
 /// Entries that a node knows to be committed, and does not hold.
 pub(super) fn missing(status: &Status) -> u64 {
-    let now = Look::at(status);
+    let now = Sample::at(status);
     now.committed.saturating_sub(now.held())
 }
 
-impl Look {
+impl Sample {
     fn at(status: &Status) -> Self {
         let index = Option::unwrap_or_default;
         Self {

@@ -17,7 +17,7 @@ use crate::consuming::deliver::Seen;
 use crate::consuming::requests::ConsumeRequest;
 use crate::consuming::right::ConsumerRight;
 use crate::consuming::workers::Worker;
-use crate::consuming::workers::entered::EnteredStream;
+use crate::consuming::workers::guards::StreamGuard;
 use crate::input::namespace::namespace_or_default;
 use crate::log::submit::unexpected;
 
@@ -63,7 +63,7 @@ impl Deliverer {
         // The credit may be raised later up to the most; what waits costs memory only when it waits.
         let capacity = PREFETCH_MAX as usize + EVENTS_SPARE;
         let events = deliverer.log.hub.serve(session, owner.connection, capacity);
-        let mut guard = Unserve {
+        let mut guard = AttachGuard {
             deliverer: &deliverer,
             session,
             owner,
@@ -98,7 +98,7 @@ impl Deliverer {
         let grants = held.into_iter().map(|grant| (grant, seen, true)).collect();
         drop(guard);
         Ok(Attachment {
-            entered: EnteredStream::new(&deliverer, queue, owner.connection, worker),
+            entered: StreamGuard::new(&deliverer, queue, owner.connection, worker),
             handle: AttachmentHandle {
                 deliverer,
                 session,
@@ -127,7 +127,7 @@ impl Deliverer {
 
 /// Takes the session's channel back when attaching fails or is dropped in the middle; and, since
 /// it may have been attached all the same, says that the connection is gone.
-struct Unserve<'a> {
+struct AttachGuard<'a> {
     deliverer: &'a Arc<Deliverer>,
     session: SessionId,
     owner: Owner,
@@ -139,7 +139,7 @@ struct Unserve<'a> {
     detach: bool,
 }
 
-impl Drop for Unserve<'_> {
+impl Drop for AttachGuard<'_> {
     fn drop(&mut self) {
         if !self.armed {
             return;

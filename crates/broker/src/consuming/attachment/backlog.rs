@@ -65,9 +65,9 @@ impl Attachment {
                     }
                 }
                 Waited::Read(_, Err(NotRead::Late)) => self.wait = Some(self.stop()),
-                Waited::Read(_, Err(not_read)) => return Err(not_read.told()),
+                Waited::Read(_, Err(not_read)) => return Err(not_read.into_problem()),
                 Waited::Stopped => self.wait = Some(self.give_back()),
-                Waited::GivenBack => return Err(NotRead::Late.told()),
+                Waited::GivenBack => return Err(NotRead::Late.into_problem()),
             }
         }
         Ok(None)

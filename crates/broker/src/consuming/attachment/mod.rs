@@ -29,7 +29,7 @@ use self::detach::{Detach, detach_in_background};
 pub use self::handle::AttachmentHandle;
 use super::deliver::{self, BATCH_BYTES_MAX, BATCH_MESSAGES_MAX, Delivery, Seen};
 use super::right::ConsumerRight;
-use super::workers::entered::EnteredStream;
+use super::workers::guards::StreamGuard;
 use crate::bodies::Entry;
 use crate::hub::sessions::SessionEvent;
 use crate::log::route::Urgency;
@@ -75,7 +75,7 @@ pub struct Attachment {
     pub resumed: bool,
     /// Commit position of the attachment.
     pub position: Position,
-    entered: EnteredStream,
+    entered: StreamGuard,
     events: mpsc::Receiver<SessionEvent>,
     grants: VecDeque<(Grant, Seen, bool)>,
     attached_at: u64,

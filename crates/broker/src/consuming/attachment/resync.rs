@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::{Attachment, AttachmentHandle, last_fence};
 use crate::consuming::deliver::{self, Seen};
-use crate::hub::sessions::{Now, Resynced, SessionEvent};
+use crate::hub::sessions::{Resynced, SessionEvent, SessionSnapshot};
 
 impl Attachment {
     /// Goes on from what a snapshot says of the session: what it holds and was not delivered here yet
@@ -18,9 +18,9 @@ impl Attachment {
             return None; // It was attached after that: its entry says it all.
         }
         let held = match resynced.now {
-            Now::Holds(held) => held,
-            Now::Moved => return Some(SessionEvent::Moved),
-            Now::Gone => return Some(SessionEvent::CutOff),
+            SessionSnapshot::Holds(held) => held,
+            SessionSnapshot::Moved => return Some(SessionEvent::Moved),
+            SessionSnapshot::Gone => return Some(SessionEvent::CutOff),
         };
         let seen = Seen {
             lease_now: resynced.lease_now,

@@ -6,7 +6,7 @@
 //!
 //! Start at `roster`.
 
-pub(crate) mod entered;
+pub(crate) mod guards;
 mod merge;
 pub(crate) mod report;
 pub(crate) mod roster;

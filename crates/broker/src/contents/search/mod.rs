@@ -1,6 +1,6 @@
 //! Finds the messages that have a text, in one queue or in all. There is no index: a search reads the log.
 //!
-//! `cursor` says which queue is next. The state tells that queue's messages by runs, and a sieve (`bodies/sieve.rs`) says which of them
+//! `cursor` says which queue is next. The state tells that queue's messages by runs, and a scanner (`bodies/text_search.rs`) says which of them
 //! match. `throttle` keeps all this out of the way of other work.
 
 mod cursor;
@@ -18,7 +18,7 @@ pub use self::cursor::SearchCursor;
 use self::cursor::{Rest, Unlisted};
 use self::throttle::Throttle;
 use super::peek::PeekedMessage;
-use crate::bodies::{NotRead, Sieve};
+use crate::bodies::{NotRead, Scanner};
 use crate::broker::Broker;
 use crate::broker::authorized::AuthorizedBroker;
 use crate::input::check;
@@ -26,7 +26,7 @@ use crate::input::message::read_message;
 use crate::input::namespace::namespace_or_default;
 use crate::input::search_text::{SearchText, TextMatch};
 use crate::input::valid::Valid;
-use crate::log::sight::Sight;
+use crate::log::visibility::Visibility;
 use crate::runtime::half_way;
 
 /// How long one call searches.
@@ -113,9 +113,9 @@ pub enum Offered {
 struct Search<'a, F> {
     broker: &'a Broker,
     scope: SearchScope<'a>,
-    sight: Sight,
+    visibility: Visibility,
     text: Arc<SearchText>,
-    sieve: Sieve<'a>,
+    scanner: Scanner<'a>,
     throttle: Throttle<'a>,
     take: F,
     searched: SearchProgress,
@@ -145,15 +145,15 @@ impl AuthorizedBroker {
         take: impl FnMut(MessageMatch) -> Result<Offered, Problem>,
     ) -> Result<SearchProgress, Problem> {
         let one_queue = self.find_scope(scope, deadline).await?;
-        let (text, sieves) = (Arc::new(text), self.broker().browsed().sieves());
-        let sieve = sieves.take(self.replica(), Arc::clone(&text), half_way(deadline));
+        let (text, scanners) = (Arc::new(text), self.broker().browsed().scanners());
+        let scanner = scanners.take(self.replica(), Arc::clone(&text), half_way(deadline));
         let mut search = Search {
             broker: self.broker(),
             scope,
-            sight: self.sight(),
-            sieve: sieve.await?,
+            visibility: self.visibility(),
+            scanner: scanner.await?,
             text,
-            throttle: Throttle::new(&self.log().hub, sieves),
+            throttle: Throttle::new(&self.log().hub, scanners),
             take,
             searched: SearchProgress::default(),
             ends_at: half_way(deadline).min(Instant::now() + CALL_TIME),
@@ -163,13 +163,14 @@ impl AuthorizedBroker {
             Some(cursor) => cursor,
             None => search.count().await,
         };
-        self.replica()
-            .with_state(|state| cursor.measure(state, |view| scope.contains(&search.sight, view)));
+        self.replica().with_state(|state| {
+            cursor.measure(state, |view| scope.contains(&search.visibility, view))
+        });
         let ended = search.run(&mut cursor).await;
         let mut searched = search.searched;
         searched.rest = (!cursor.is_done()).then_some(cursor);
         if searched.rest.is_some() {
-            search.sieve.keep();
+            search.scanner.keep();
         }
         match ended {
             Err(End::Failed(problem)) if searched.messages + searched.unreadable == 0 => {
@@ -216,12 +217,12 @@ impl<'a> SearchScope<'a> {
         }
     }
 
-    fn contains(self, sight: &Sight, view: &QueueView<'_>) -> bool {
+    fn contains(self, visibility: &Visibility, view: &QueueView<'_>) -> bool {
         let is_other_queue = matches!(self, Self::Queue(_, queue) if queue != view.name);
         view.group.is_none()
             && !is_other_queue
             && self.namespace().is_none_or(|name| name == view.namespace)
-            && sight.may(Right::Peek, view.namespace, view.name)
+            && visibility.may(Right::Peek, view.namespace, view.name)
     }
 }
 
@@ -260,8 +261,8 @@ impl<F: FnMut(MessageMatch) -> Result<Offered, Problem>> Search<'_, F> {
         let are_all = runs.len() < LOOK_RUNS;
         for run in runs {
             rest.from = run.first_offset;
-            let is_known = self.sieve.knows(run.body.position.index);
-            if is_known || self.sift(run, rest).await? {
+            let is_known = self.scanner.knows(run.body.position.index);
+            if is_known || self.scan(run, rest).await? {
                 while let Some(offset) = self.next_match(run, rest.from) {
                     self.pass(rest, offset);
                     self.offer(rest).await?;
@@ -286,12 +287,12 @@ impl<F: FnMut(MessageMatch) -> Result<Offered, Problem>> Search<'_, F> {
         Ok(())
     }
 
-    /// Has the sieve read the entry of a run. False if that is impossible: then the run is skipped.
-    async fn sift(&mut self, run: MessageRun, rest: &mut Rest) -> Result<bool, End> {
+    /// Has the scanner read the entry of a run. False if that is impossible: then the run is skipped.
+    async fn scan(&mut self, run: MessageRun, rest: &mut Rest) -> Result<bool, End> {
         let index = run.body.position.index;
-        let unreadable = match self.sieve.sift(index, half_way(self.deadline)).await {
+        let unreadable = match self.scanner.scan(index, half_way(self.deadline)).await {
             Ok(()) => return Ok(true),
-            Err(NotRead::Late) => return Err(End::Failed(NotRead::Late.told())),
+            Err(NotRead::Late) => return Err(End::Failed(NotRead::Late.into_problem())),
             Err(NotRead::Unreadable(unreadable)) => unreadable,
         };
         let end = run.first_offset.plus(run.count.into());
@@ -301,19 +302,19 @@ impl<F: FnMut(MessageMatch) -> Result<Offered, Problem>> Search<'_, F> {
         let live: u64 = live.iter().map(|run| u64::from(run.count)).sum();
         if live > 0 && self.searched.unreadable == 0 {
             // One line in the log for each call.
-            drop(unreadable.told());
+            drop(unreadable.into_problem());
         }
         self.searched.unreadable += live;
         rest.skip_to(end);
         Ok(false)
     }
 
-    /// The first message of a sifted run, from an offset on, that has the text or is named by it.
+    /// The first message of a scanned run, from an offset on, that has the text or is named by it.
     fn next_match(&self, run: MessageRun, from: Offset) -> Option<Offset> {
         let done = u32::try_from(from.0 - run.first_offset.0).ok()?;
         let mut body = run.body;
         body.item += done;
-        let by_text = self.sieve.first_match(body, run.count - done);
+        let by_text = self.scanner.first_match(body, run.count - done);
         let by_text = by_text.map(|nth| u64::from(done + nth));
         let id = self.text.id();
         let by_id = id.and_then(|id| id.0.checked_sub(run.first_message_id.0));
@@ -353,7 +354,7 @@ impl<F: FnMut(MessageMatch) -> Result<Offered, Problem>> Search<'_, F> {
     }
 
     fn is_asked(&self, view: &QueueView<'_>) -> bool {
-        self.scope.contains(&self.sight, view)
+        self.scope.contains(&self.visibility, view)
     }
 
     fn is_over(&self) -> bool {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 
-use crate::bodies::Sieves;
+use crate::bodies::Scanners;
 use crate::hub::Hub;
 
 /// How long a search works before it yields to other tasks.
@@ -21,15 +21,15 @@ const QUIET_AFTER: Duration = Duration::from_millis(50);
 /// Pauses a search between slices while the node has other work.
 pub(super) struct Throttle<'a> {
     hub: &'a Hub,
-    sieves: &'a Sieves,
+    scanners: &'a Scanners,
     slice_began: Instant,
 }
 
 impl<'a> Throttle<'a> {
-    pub(super) fn new(hub: &'a Hub, sieves: &'a Sieves) -> Self {
+    pub(super) fn new(hub: &'a Hub, scanners: &'a Scanners) -> Self {
         Self {
             hub,
-            sieves,
+            scanners,
             slice_began: Instant::now(),
         }
     }
@@ -40,7 +40,7 @@ impl<'a> Throttle<'a> {
         if worked < SLICE {
             return;
         }
-        match pause(worked, self.hub.since_applied(), self.sieves.in_use()) {
+        match pause(worked, self.hub.since_applied(), self.scanners.in_use()) {
             Some(pause) => sleep(pause).await,
             None => yield_now().await,
         }

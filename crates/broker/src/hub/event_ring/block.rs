@@ -39,12 +39,12 @@ pub(crate) struct Event {
     first_message_id: MessageId,
     pub(crate) count: u32,
     since_began_ms: u32,
-    pub(crate) what: What,
+    pub(crate) what: EventKind,
 }
 
 /// [`ticketrail_core::Happened`], as it is kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum What {
+pub(crate) enum EventKind {
     /// With the delivery count, and the consumer's name and address.
     Delivered(u32, NoteId),
     Acknowledged,
@@ -146,7 +146,7 @@ impl OpenBlock {
     }
 
     /// Adds an event that it [takes](Self::takes).
-    pub(super) fn push(&mut self, now: WallTime, traced: &Traced, what: What) {
+    pub(super) fn push(&mut self, now: WallTime, traced: &Traced, what: EventKind) {
         let block = &mut self.block;
         if block.events.is_empty() {
             block.began = now;

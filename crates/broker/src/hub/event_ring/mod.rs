@@ -15,7 +15,7 @@ use ticketrail_core::{Command, Entry, Happened, Outcome, Recipient, State, Trace
 use ticketrail_raft::AppliedEntry;
 
 use self::block::{BLOCK_EVENTS, OpenBlock};
-pub(crate) use self::block::{Block, Event, What};
+pub(crate) use self::block::{Block, Event, EventKind};
 pub(crate) use self::corrections::correction_detail;
 use self::corrections::{Correction, corrections};
 use self::names::{NAMES_BYTES_MAX, Names};
@@ -110,19 +110,19 @@ impl Ring {
                         _ => ("", None),
                     },
                 };
-                What::Delivered(delivery_count, self.open.note(shortened(name), client))
+                EventKind::Delivered(delivery_count, self.open.note(shortened(name), client))
             }
-            Happened::Acknowledged => What::Acknowledged,
+            Happened::Acknowledged => EventKind::Acknowledged,
             Happened::Failed { kind, reason } => {
                 let reason = reason.map_or("", |at| entry.reason(at));
-                What::Failed(kind, self.open.note(reason, None))
+                EventKind::Failed(kind, self.open.note(reason, None))
             }
-            Happened::Released => What::Released,
-            Happened::Parked(reason) => What::Parked(reason),
-            Happened::DeadLettered(reason, to) => What::DeadLettered(reason, to.queue),
-            Happened::Dropped(reason) => What::Dropped(reason),
-            Happened::Moved(to) => What::Moved(to.queue),
-            Happened::Deleted => What::Deleted,
+            Happened::Released => EventKind::Released,
+            Happened::Parked(reason) => EventKind::Parked(reason),
+            Happened::DeadLettered(reason, to) => EventKind::DeadLettered(reason, to.queue),
+            Happened::Dropped(reason) => EventKind::Dropped(reason),
+            Happened::Moved(to) => EventKind::Moved(to.queue),
+            Happened::Deleted => EventKind::Deleted,
         };
         self.open.push(now, traced, what);
     }
@@ -141,7 +141,7 @@ impl Ring {
         };
         let hash = self.open.note(shortened(correction.old_body_sha256), None);
         self.open
-            .push(now, &traced, What::Replaced(correction.new, hash));
+            .push(now, &traced, EventKind::Replaced(correction.new, hash));
     }
 
     #[cold]
@@ -202,7 +202,7 @@ mod tests {
     /// The time and the reason of the oldest event.
     fn oldest(ring: &Ring) -> (WallTime, String) {
         let (block, event) = (&ring.sealed[0], &ring.sealed[0].events()[0]);
-        let What::Failed(_, note) = event.what else {
+        let EventKind::Failed(_, note) = event.what else {
             panic!("{event:?}");
         };
         (block.time_of(event), block.note(note).unwrap().0.to_owned())

@@ -8,11 +8,11 @@ use ticketrail_proto::error::{Problem, Reason};
 
 use crate::topology::changes::{ChangeKind, Subject};
 use crate::topology::declared::DeclaredTopology;
+use crate::topology::dry_run;
 use crate::topology::known::{Known, KnownQueue};
-use crate::topology::others::check_empty;
 use crate::topology::plan::plan;
 use crate::topology::planned_change::PlannedChange;
-use crate::topology::trial;
+use crate::topology::undeclared::check_empty;
 
 use ExchangeType::{Direct, Fanout, Topic};
 
@@ -75,7 +75,7 @@ fn tried_plan(
     delete_others: bool,
 ) -> Result<Vec<PlannedChange>, Problem> {
     let changes = plan("shop", declared, known, delete_others)?;
-    trial::check("shop", known, &changes)?;
+    dry_run::check("shop", known, &changes)?;
     Ok(changes)
 }
 

@@ -10,23 +10,23 @@ const TOGETHER: Duration = Duration::from_millis(100);
 
 /// The rate limiter of a job.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Pace {
+pub(super) struct RateLimiter {
     rate: Option<Rate>,
     /// When the next letters may go.
     due: Instant,
 }
 
-impl Pace {
-    /// Creates a pace that allows the first letters at once.
+impl RateLimiter {
+    /// Creates a limiter that allows the first letters at once.
     pub(super) fn new(rate: Option<Rate>, now: Instant) -> Self {
         Self { rate, due: now }
     }
 
     /// Another leader began the job, and may have sent its last letter just now.
     pub(super) fn taken_over(rate: Option<Rate>, now: Instant) -> Self {
-        let mut pace = Self::new(rate, now);
-        pace.note(1, now);
-        pace
+        let mut limiter = Self::new(rate, now);
+        limiter.note(1, now);
+        limiter
     }
 
     /// When the next letters may go.
@@ -65,13 +65,13 @@ mod tests {
     /// Returns how many letters are sent in `seconds` if each step takes 5 ms, and the largest batch.
     fn gone(per_1_000_seconds: u64, seconds: u64) -> (u64, u64) {
         let start = Instant::now();
-        let mut pace = Pace::new(Some(Rate(per_1_000_seconds)), start);
+        let mut limiter = RateLimiter::new(Some(Rate(per_1_000_seconds)), start);
         let (mut now, mut gone, mut most) = (start, 0, 0);
         while now < start + Duration::from_secs(seconds) {
-            let letters = pace.letters() as u64;
+            let letters = limiter.letters() as u64;
             now += Duration::from_millis(5);
-            pace.note(letters, now);
-            now = now.max(pace.due());
+            limiter.note(letters, now);
+            now = now.max(limiter.due());
             gone += letters;
             most = most.max(letters);
         }
@@ -89,25 +89,25 @@ mod tests {
     #[test]
     fn what_could_not_go_is_not_made_up_for() {
         let start = Instant::now();
-        let mut pace = Pace::new(Some(Rate(1_000)), start);
+        let mut limiter = RateLimiter::new(Some(Rate(1_000)), start);
         let later = start + Duration::from_secs(60);
-        pace.note(1, later);
-        assert_eq!(pace.due(), later + Duration::from_secs(1));
+        limiter.note(1, later);
+        assert_eq!(limiter.due(), later + Duration::from_secs(1));
     }
 
     #[test]
     fn a_new_leader_sends_no_letter_at_once() {
         let start = Instant::now();
-        let pace = Pace::taken_over(Some(Rate(100)), start);
-        assert_eq!(pace.due(), start + Duration::from_secs(10));
-        assert_eq!(Pace::taken_over(None, start).due(), start);
+        let limiter = RateLimiter::taken_over(Some(Rate(100)), start);
+        assert_eq!(limiter.due(), start + Duration::from_secs(10));
+        assert_eq!(RateLimiter::taken_over(None, start).due(), start);
     }
 
     #[test]
     fn without_a_rate_all_may_go_at_once() {
         let start = Instant::now();
-        let mut pace = Pace::new(None, start);
-        pace.note(1_000_000, start);
-        assert_eq!((pace.letters(), pace.due()), (usize::MAX, start));
+        let mut limiter = RateLimiter::new(None, start);
+        limiter.note(1_000_000, start);
+        assert_eq!((limiter.letters(), limiter.due()), (usize::MAX, start));
     }
 }

@@ -12,12 +12,12 @@ use ticketrail_core::{
 };
 
 use super::authorized::AuthorizedBroker;
-use super::wants::{pauses, plain_command, target_name};
+use super::required_rights::{pauses, plain_command, target_name};
 use crate::access::resource::Resource;
-use crate::log::sight::name_of;
+use crate::log::visibility::name_of;
 
 /// An act without its user. `name` is joined for a group.
-struct Told {
+struct Description {
     action: &'static str,
     namespace: String,
     name: String,
@@ -27,18 +27,23 @@ struct Told {
 impl AuthorizedBroker {
     /// The audit entry for a command; `None` if it is not administrative, or its call writes the entry itself.
     pub(crate) fn act_of(&self, command: &Command) -> Option<Act> {
-        let told = told(command)?;
-        Some(self.act(told.action, &told.namespace, &told.name, told.detail))
+        let description = description(command)?;
+        Some(self.act(
+            description.action,
+            &description.namespace,
+            &description.name,
+            description.detail,
+        ))
     }
 
     /// The audit entry for one of the many commands of a call, which `action` names.
     pub(crate) fn act_of_part(&self, action: &'static str, command: &Command) -> Option<Act> {
-        let told = told(command)?;
-        let detail = match told.detail.is_empty() {
-            true => told.action.to_owned(),
-            false => format!("{}: {}", told.action, told.detail),
+        let description = description(command)?;
+        let detail = match description.detail.is_empty() {
+            true => description.action.to_owned(),
+            false => format!("{}: {}", description.action, description.detail),
         };
-        Some(self.act(action, &told.namespace, &told.name, detail))
+        Some(self.act(action, &description.namespace, &description.name, detail))
     }
 
     /// An entry about a queue, an exchange, or a group by its joined name.
@@ -54,7 +59,7 @@ impl AuthorizedBroker {
     }
 }
 
-impl Told {
+impl Description {
     fn new(action: &'static str, namespace: &str, name: &str) -> Self {
         Self {
             action,
@@ -70,17 +75,17 @@ impl Told {
     }
 }
 
-fn told(command: &Command) -> Option<Told> {
+fn description(command: &Command) -> Option<Description> {
     Some(match command {
-        Command::CreateNamespace(c) => Told::new("CreateNamespace", &c.namespace, ""),
-        Command::DeleteNamespace(c) => Told::new("DeleteNamespace", &c.namespace, ""),
-        Command::SetQuota(c) => Told::new("SetQuota", &c.namespace, "").with(quota(c)),
-        Command::CreateQueue(c) => Told::new("CreateQueue", &c.namespace, &c.queue)
+        Command::CreateNamespace(c) => Description::new("CreateNamespace", &c.namespace, ""),
+        Command::DeleteNamespace(c) => Description::new("DeleteNamespace", &c.namespace, ""),
+        Command::SetQuota(c) => Description::new("SetQuota", &c.namespace, "").with(quota(c)),
+        Command::CreateQueue(c) => Description::new("CreateQueue", &c.namespace, &c.queue)
             .with(c.settings.dead_letter.as_ref().map(dead_letters_to)),
         Command::CreateGroup(c) => {
             let target = c.settings.dead_letter.as_ref().map(dead_letters_to);
             let start = format!("from {}", position(c.start));
-            Told::new(
+            Description::new(
                 "CreateGroup",
                 &c.namespace,
                 &join_group(&c.stream, &c.group),
@@ -89,32 +94,31 @@ fn told(command: &Command) -> Option<Told> {
         }
         Command::UpdateQueue(c) => update(c),
         Command::DeleteQueue(c) if is_group(&c.queue) => {
-            Told::new("DeleteGroup", &c.namespace, &c.queue)
+            Description::new("DeleteGroup", &c.namespace, &c.queue)
         }
-        Command::DeleteQueue(c) => Told::new("DeleteQueue", &c.namespace, &c.queue),
-        Command::PurgeQueue(c) => Told::new("PurgeQueue", &c.namespace, &c.queue)
+        Command::DeleteQueue(c) => Description::new("DeleteQueue", &c.namespace, &c.queue),
+        Command::PurgeQueue(c) => Description::new("PurgeQueue", &c.namespace, &c.queue)
             .with(c.include_delayed.then(|| "with delayed messages".into())),
-        Command::SeekGroup(c) => {
-            Told::new("SeekGroup", &c.namespace, &c.name).with([format!("to {}", position(c.to))])
-        }
-        Command::CreateExchange(c) => Told::new("CreateExchange", &c.namespace, &c.exchange)
+        Command::SeekGroup(c) => Description::new("SeekGroup", &c.namespace, &c.name)
+            .with([format!("to {}", position(c.to))]),
+        Command::CreateExchange(c) => Description::new("CreateExchange", &c.namespace, &c.exchange)
             .with(c.settings.alternate_exchange.as_deref().map(alternate)),
         Command::UpdateExchange(c) => {
             let words = c.alternate_exchange.as_deref().map(alternate);
-            Told::new("UpdateExchange", &c.namespace, &c.exchange)
+            Description::new("UpdateExchange", &c.namespace, &c.exchange)
                 .with([words.unwrap_or_else(|| "no alternate exchange".into())])
         }
-        Command::DeleteExchange(c) => Told::new("DeleteExchange", &c.namespace, &c.exchange)
+        Command::DeleteExchange(c) => Description::new("DeleteExchange", &c.namespace, &c.exchange)
             .with(c.with_bindings.then(|| "with its bindings".into())),
         Command::CreateBinding(c) => {
-            Told::new("CreateBinding", &c.namespace, name_of(&c.binding.to))
+            Description::new("CreateBinding", &c.namespace, name_of(&c.binding.to))
                 .with([binding(&c.binding)])
         }
         Command::DeleteBinding(c) => {
-            Told::new("DeleteBinding", &c.namespace, name_of(&c.binding.to))
+            Description::new("DeleteBinding", &c.namespace, name_of(&c.binding.to))
                 .with([binding(&c.binding)])
         }
-        Command::CreateLabelled(c) => return told(&plain_command(c.creation.clone())),
+        Command::CreateLabelled(c) => return description(&plain_command(c.creation.clone())),
         Command::UpdateLabels(c) => labels(c),
         Command::EndLeases(c) => {
             let of = match c.holder {
@@ -122,7 +126,7 @@ fn told(command: &Command) -> Option<Told> {
                 Some(Holder::Attempt(_)) => "of one Receive call",
                 None => "of everybody",
             };
-            Told::new("EndLeases", &c.namespace, &c.queue).with([of.to_owned()])
+            Description::new("EndLeases", &c.namespace, &c.queue).with([of.to_owned()])
         }
         Command::RemoveMessages(c) => removal(c),
         Command::StartJob(c) => job(c),
@@ -134,13 +138,15 @@ fn is_group(name: &str) -> bool {
     split_group(name).1.is_some()
 }
 
-fn update(update: &UpdateQueue) -> Told {
-    let told = |action| Told::new(action, &update.namespace, &update.queue);
+fn update(update: &UpdateQueue) -> Description {
+    let description = |action| Description::new(action, &update.namespace, &update.queue);
     match pauses(&update.changes) {
-        Some(true) => told("PauseQueue"),
-        Some(false) => told("ResumeQueue"),
-        None if is_group(&update.queue) => told("UpdateGroup").with(settings(&update.changes)),
-        None => told("UpdateQueue").with(settings(&update.changes)),
+        Some(true) => description("PauseQueue"),
+        Some(false) => description("ResumeQueue"),
+        None if is_group(&update.queue) => {
+            description("UpdateGroup").with(settings(&update.changes))
+        }
+        None => description("UpdateQueue").with(settings(&update.changes)),
     }
 }
 
@@ -164,7 +170,7 @@ fn quota(set: &SetQuota) -> impl Iterator<Item = String> {
     given.filter_map(|(name, limit)| Some(format!("{name} {}", limit?)))
 }
 
-fn labels(update: &UpdateLabels) -> Told {
+fn labels(update: &UpdateLabels) -> Description {
     let (name, of) = match &update.subject {
         Labelled::Namespace => ("", None),
         Labelled::Queue(name) | Labelled::Exchange(name) => (name.as_str(), None),
@@ -173,31 +179,31 @@ fn labels(update: &UpdateLabels) -> Told {
     let set = update.set.iter().map(|(key, _)| format!("set `{key}`"));
     let removed = update.remove.iter().map(|key| format!("removed `{key}`"));
     let words = of.into_iter().chain(set).chain(removed);
-    Told::new("UpdateLabels", &update.namespace, name).with(words)
+    Description::new("UpdateLabels", &update.namespace, name).with(words)
 }
 
-fn removal(remove: &RemoveMessages) -> Told {
+fn removal(remove: &RemoveMessages) -> Description {
     let which = match &remove.messages[..] {
         [one] => format!("message {}", one.message),
         many => format!("{} messages", many.len()),
     };
-    let told = |action| Told::new(action, &remove.namespace, &remove.queue);
+    let description = |action| Description::new(action, &remove.namespace, &remove.queue);
     match &remove.to_queue {
-        Some(to) => told("MoveMessages").with([format!("{which} to `{to}`")]),
-        None => told("DeleteMessages").with([which]),
+        Some(to) => description("MoveMessages").with([format!("{which} to `{to}`")]),
+        None => description("DeleteMessages").with([which]),
     }
 }
 
-fn job(start: &StartJob) -> Told {
-    let told = |action| Told::new(action, &start.namespace, &start.queue);
+fn job(start: &StartJob) -> Description {
+    let description = |action| Description::new(action, &start.namespace, &start.queue);
     let filtered = (!start.filter.is_empty()).then(|| "with a filter".to_owned());
     match &start.task {
         JobTask::Redrive { to } => {
             let to = to.iter().map(|to| format!("to `{}`", target_name(to)));
-            told("RedriveDeadLetters").with(to.chain(filtered))
+            description("RedriveDeadLetters").with(to.chain(filtered))
         }
-        JobTask::Delete => told("DeleteDeadLetters").with(filtered),
-        JobTask::Undo { job } => told("UndoRedrive").with([format!("job {job}")]),
+        JobTask::Delete => description("DeleteDeadLetters").with(filtered),
+        JobTask::Undo { job } => description("UndoRedrive").with([format!("job {job}")]),
     }
 }
 

@@ -329,7 +329,8 @@ mod forgotten {
 
     #[test]
     fn a_plan_prints_each_setting() {
-        let advice = "Give it an arm in `queue_setting` in crates/broker/src/topology/words.rs.";
+        let advice =
+            "Give it an arm in `queue_setting` in crates/broker/src/topology/setting_changes.rs.";
         let is_printed = |setting| queue_setting(setting, &QueueSettings::default()).is_some();
         each_setting(advice, |one| {
             Setting::from_public_name(&one.name).is_none_or(is_printed)

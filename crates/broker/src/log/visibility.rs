@@ -16,9 +16,9 @@ pub(crate) const NOT_SHOWN: &str = "(not shown)";
 ///
 /// A `name` is that of a queue or an exchange, or the joined name of a group.
 #[derive(Clone, Debug)]
-pub(crate) struct Sight(Arc<UserRow>);
+pub(crate) struct Visibility(Arc<UserRow>);
 
-impl Sight {
+impl Visibility {
     pub(crate) fn of(user: Arc<UserRow>) -> Self {
         Self(user)
     }

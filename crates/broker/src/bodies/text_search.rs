@@ -1,6 +1,6 @@
 //! Which messages of the log have the text of a search.
 //!
-//! A sieve reads a short stretch of the log at a time, on a thread that may block, and decodes only entries that have a needle. It notes
+//! A scanner reads a short stretch of the log at a time, on a thread that may block, and decodes only entries that have a needle. It notes
 //! the result for all messages in the stretch, whatever their queues. An entry never changes, so the notes stay true. The node keeps them
 //! for the next call of the search. So the log is read once, also where thousands of queues share its entries.
 
@@ -22,21 +22,21 @@ use crate::input::search_text::SearchText;
 
 /// Bytes of one read. They take a core for about a tenth of a millisecond.
 const STRETCH_BYTES: usize = 128 << 10;
-/// The maximum of bitmap words and matches that a sieve notes, together: about 2 MiB. Beyond it the sieve starts over.
+/// The maximum of bitmap words and matches that a scanner notes, together: about 2 MiB. Beyond it the scanner starts over.
 const NOTES_MAX: usize = 65_536;
-/// The retry delay for a search that found no free sieve.
+/// The retry delay for a search that found no free scanner.
 const BUSY_RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// The sieves of a node. Their number bounds the searches that run at once.
-pub(crate) struct Sieves {
+/// The scanners of a node. Their number bounds the searches that run at once.
+pub(crate) struct Scanners {
     places: Semaphore,
     /// The notes of the last searches, by their texts; the newest last.
     kept: Mutex<VecDeque<(String, Notes)>>,
 }
 
 /// Scans the log for the text of one search, and remembers the matches.
-pub(crate) struct Sieve<'a> {
-    sieves: &'a Sieves,
+pub(crate) struct Scanner<'a> {
+    scanners: &'a Scanners,
     replica: &'a Replica,
     text: Arc<SearchText>,
     notes: Notes,
@@ -45,19 +45,19 @@ pub(crate) struct Sieve<'a> {
 
 #[derive(Default)]
 struct Notes {
-    /// A bit for each entry that is sifted, by its index divided by 64.
-    sifted: BTreeMap<u64, u64>,
+    /// A bit for each entry that is scanned, by its index divided by 64.
+    scanned: BTreeMap<u64, u64>,
     matches: BTreeSet<BodyRef>,
 }
 
-/// Entries that were sifted together, and their matches.
+/// Entries that were scanned together, and their matches.
 #[derive(Default)]
-struct Sifted {
+struct Scanned {
     indexes: Vec<u64>,
     matches: Vec<BodyRef>,
 }
 
-impl Default for Sieves {
+impl Default for Scanners {
     fn default() -> Self {
         Self {
             places: Semaphore::new(SEARCHES_MAX),
@@ -66,17 +66,17 @@ impl Default for Sieves {
     }
 }
 
-impl Sieves {
-    /// A sieve for one call.
+impl Scanners {
+    /// A scanner for one call.
     ///
     /// # Errors
-    /// `OVERLOADED`: other searches have all sieves until `until`.
+    /// `OVERLOADED`: other searches have all scanners until `until`.
     pub(crate) async fn take<'a>(
         &'a self,
         replica: &'a Replica,
         text: Arc<SearchText>,
         until: Instant,
-    ) -> Result<Sieve<'a>, Problem> {
+    ) -> Result<Scanner<'a>, Problem> {
         let Ok(Ok(place)) = timeout_at(until, self.places.acquire()).await else {
             let what = format!("{SEARCHES_MAX} searches at a time");
             return Err(Problem::overloaded(what, BUSY_RETRY_AFTER));
@@ -84,8 +84,8 @@ impl Sieves {
         let mut kept = self.kept();
         let known = kept.iter().position(|(of, _)| of == text.as_str());
         let notes = known.and_then(|at| kept.remove(at));
-        Ok(Sieve {
-            sieves: self,
+        Ok(Scanner {
+            scanners: self,
             replica,
             text,
             notes: notes.map(|(_, notes)| notes).unwrap_or_default(),
@@ -103,10 +103,10 @@ impl Sieves {
     }
 }
 
-impl Sieve<'_> {
+impl Scanner<'_> {
     /// Whether the matches of an entry are known.
     pub(crate) fn knows(&self, index: u64) -> bool {
-        let word = self.notes.sifted.get(&(index / 64));
+        let word = self.notes.scanned.get(&(index / 64));
         word.is_some_and(|word| (word >> (index % 64)) & 1 == 1)
     }
 
@@ -117,76 +117,76 @@ impl Sieve<'_> {
         is_neighbour.then(|| next.item - first.item)
     }
 
-    /// Sifts an entry, and those that the same read brings along.
-    pub(crate) async fn sift(&mut self, index: u64, until: Instant) -> Result<(), NotRead> {
-        let sifted = match self.replica.cached_body(index) {
-            Some(payload) => Sifted::of([(index, payload)], &self.text),
+    /// Scans an entry, and those that the same read brings along.
+    pub(crate) async fn scan(&mut self, index: u64, until: Instant) -> Result<(), NotRead> {
+        let scanned = match self.replica.cached_body(index) {
+            Some(payload) => Scanned::of([(index, payload)], &self.text),
             None => {
                 let read = timeout_at(until, self.read(index)).await;
                 read.map_err(|_| NotRead::Late)?
             }
         };
-        let sifted = sifted.map_err(|why| NotRead::Unreadable(Unreadable { index, why }))?;
+        let scanned = scanned.map_err(|why| NotRead::Unreadable(Unreadable { index, why }))?;
         let notes = &mut self.notes;
-        if notes.sifted.len() + notes.matches.len() > NOTES_MAX {
+        if notes.scanned.len() + notes.matches.len() > NOTES_MAX {
             *notes = Notes::default();
         }
-        for index in sifted.indexes {
-            *notes.sifted.entry(index / 64).or_default() |= 1 << (index % 64);
+        for index in scanned.indexes {
+            *notes.scanned.entry(index / 64).or_default() |= 1 << (index % 64);
         }
-        notes.matches.extend(sifted.matches);
+        notes.matches.extend(scanned.matches);
         Ok(())
     }
 
     /// Keeps the notes for the next call of the same search.
     pub(crate) fn keep(self) {
-        let mut kept = self.sieves.kept();
+        let mut kept = self.scanners.kept();
         kept.push_back((self.text.as_str().to_owned(), self.notes));
         if kept.len() > SEARCHES_MAX {
             kept.pop_front();
         }
     }
 
-    async fn read(&self, index: u64) -> Result<Sifted, String> {
+    async fn read(&self, index: u64) -> Result<Scanned, String> {
         let stretch = self.replica.locate_bodies(index, STRETCH_BYTES);
         let stretch = stretch.filter(|stretch| stretch.indexes().next() == Some(index));
         let text = Arc::clone(&self.text);
-        let sift = move |stretch: Stretch| {
+        let scan = move |stretch: Stretch| {
             // The damage may be a neighbour's.
             let records = stretch.read().or_else(|_| stretch.first_only().read());
             let records = records.map_err(|error| error.to_string())?.into_iter();
-            Sifted::of(records.map(|record| (record.index, record.payload)), &text)
+            Scanned::of(records.map(|record| (record.index, record.payload)), &text)
         };
         let stretch = stretch.ok_or("no file holds it")?;
-        let read = self.replica.read_bodies(stretch, sift).await;
+        let read = self.replica.read_bodies(stretch, scan).await;
         read.unwrap_or_else(|error| Err(error.to_string()))
     }
 }
 
-impl Sifted {
+impl Scanned {
     /// Fails if the first entry does not decode. A later one that does not is left out, and fails when it is wanted.
     fn of(
         entries: impl IntoIterator<Item = (u64, Bytes)>,
         text: &SearchText,
     ) -> Result<Self, String> {
-        let (mut sifted, mut window) = (Self::default(), Vec::new());
+        let (mut scanned, mut window) = (Self::default(), Vec::new());
         for (index, payload) in entries {
             if text.may_be_in(&payload, &mut window) {
                 let bodies = match decode_bodies(payload) {
                     Ok(bodies) => bodies,
-                    Err(error) if sifted.indexes.is_empty() => return Err(error.to_string()),
+                    Err(error) if scanned.indexes.is_empty() => return Err(error.to_string()),
                     Err(_) => continue,
                 };
                 for (place, item, stored) in bodies.iter() {
                     if is_match(text, stored, &mut window) {
                         let position = Position { index, place };
-                        sifted.matches.push(BodyRef { position, item });
+                        scanned.matches.push(BodyRef { position, item });
                     }
                 }
             }
-            sifted.indexes.push(index);
+            scanned.indexes.push(index);
         }
-        Ok(sifted)
+        Ok(scanned)
     }
 }
 

@@ -32,7 +32,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// Throttles the delivery of backlogs while messages are being published.
 #[derive(Default)]
-pub(crate) struct Pace(Mutex<Rates>);
+pub(crate) struct BacklogThrottle(Mutex<Rates>);
 
 #[derive(Default)]
 struct Rates {
@@ -57,7 +57,7 @@ impl Cost {
     }
 }
 
-impl Pace {
+impl BacklogThrottle {
     /// An entry was applied. Each node hears of all publishes, and all confirms wait for its cores.
     pub(crate) fn applied(&self, commands: &[Command], lease_now: LeaseTime, now: Instant) {
         let publishes = commands.iter().filter_map(Command::publish);
@@ -124,14 +124,15 @@ mod tests {
 
     /// The read rate of each backlog in MB/s, if the setting is 10 and a reader could take 500.
     fn speeds<const QUEUES: usize>(published_bytes_per_ms: u64) -> [u64; QUEUES] {
-        let (pace, start) = (Pace::default(), Instant::now());
+        let (throttle, start) = (BacklogThrottle::default(), Instant::now());
         let mut readers = [(start, 0); QUEUES];
         for ms in 0..50_000 {
             let now = start + Duration::from_millis(ms);
-            pace.published(published_bytes_per_ms, LeaseTime(ms), now);
+            throttle.published(published_bytes_per_ms, LeaseTime(ms), now);
             for (queue, (due, batches)) in (0..).zip(&mut readers) {
                 if *due <= now {
-                    let pause = pace.pause(QueueId(queue), Cost(500_000), Some(10_000_000), now);
+                    let pause =
+                        throttle.pause(QueueId(queue), Cost(500_000), Some(10_000_000), now);
                     (*due, *batches) = (pause.unwrap_or(now), *batches + 1);
                 }
             }
@@ -141,13 +142,13 @@ mod tests {
 
     /// The times at which a reader gets a batch by default, beside publishes. It could take one each millisecond.
     fn reads(batch_bytes: u64, lease_times: std::ops::Range<u64>) -> Vec<u64> {
-        let (pace, mut now) = (Pace::default(), Instant::now());
+        let (throttle, mut now) = (BacklogThrottle::default(), Instant::now());
         let (mut due, mut reads) = (None, Vec::new());
         for ms in lease_times {
             now += Duration::from_millis(1);
-            pace.published(1_500, LeaseTime(ms), now);
+            throttle.published(1_500, LeaseTime(ms), now);
             if due.is_none_or(|due| due <= now) {
-                due = pace.pause(QueueId(1), Cost(batch_bytes), None, now);
+                due = throttle.pause(QueueId(1), Cost(batch_bytes), None, now);
                 reads.push(ms);
             }
         }

@@ -11,13 +11,13 @@ use crate::consuming::Deliverer;
 use crate::consuming::deliver::Delivery;
 
 /// A stream, which is open until this is dropped.
-pub(crate) struct EnteredStream {
+pub(crate) struct StreamGuard {
     deliverer: Arc<Deliverer>,
     key: StreamKey,
 }
 
 /// A call of `Receive`, which goes on until this is dropped.
-pub(crate) struct EnteredCall<'a> {
+pub(crate) struct CallGuard<'a> {
     deliverer: &'a Deliverer,
     queue: QueueId,
     /// `None` if the roster had no place for its program.
@@ -45,7 +45,7 @@ impl Deliverer {
     }
 }
 
-impl EnteredStream {
+impl StreamGuard {
     /// Enters a consumer whose session is attached.
     pub(crate) fn new(
         deliverer: &Arc<Deliverer>,
@@ -65,14 +65,14 @@ impl EnteredStream {
     }
 }
 
-impl Drop for EnteredStream {
+impl Drop for StreamGuard {
     fn drop(&mut self) {
         let now = self.deliverer.log.wall_now();
         self.deliverer.roster().stream_ended(self.key, now);
     }
 }
 
-impl<'a> EnteredCall<'a> {
+impl<'a> CallGuard<'a> {
     /// Enters a call on a queue that exists.
     pub(crate) fn new(deliverer: &'a Deliverer, queue: QueueId, caller: Worker) -> Self {
         let identity = deliverer.roster().call_began(queue, caller);
@@ -98,7 +98,7 @@ impl<'a> EnteredCall<'a> {
     }
 }
 
-impl Drop for EnteredCall<'_> {
+impl Drop for CallGuard<'_> {
     fn drop(&mut self) {
         if let Some(identity) = &self.identity {
             let now = self.deliverer.log.wall_now();

@@ -12,10 +12,10 @@ use tokio::time::{Instant, sleep_until};
 
 use super::forwarding::Forwarding;
 use super::job::Job;
-use super::pace::Pace;
+use super::rate_limiter::RateLimiter;
 use crate::bodies::Bodies;
 use crate::contents::filter::MessageFilter;
-use crate::hub::dead_letter_news::Told;
+use crate::hub::dead_letter_news::PendingNews;
 use crate::log::Log;
 
 /// How many queues are served concurrently: each waits for the disks of the nodes.
@@ -24,15 +24,15 @@ const QUEUES_TOGETHER: usize = 32;
 /// Runs until the replica ends.
 pub(crate) async fn work(log: Arc<Log>, browsed: Arc<Bodies>) {
     let mut leadership = log.leadership.clone();
-    let mut desk = Desk::default();
+    let mut worker = DeadLetterWorker::default();
     loop {
         let lead = *leadership.borrow_and_update();
         // Once an entry of this term is applied, so are all entries of earlier leaders.
         let knows_all = log.hub.applied_term() == lead.term;
         let due = match lead.is_leader && knows_all {
-            true => desk.turn(&log, &browsed).await,
+            true => worker.turn(&log, &browsed).await,
             false => {
-                desk = Desk::default();
+                worker = DeadLetterWorker::default();
                 None
             }
         };
@@ -72,23 +72,23 @@ async fn at(due: Option<Instant>) {
 
 /// What there is to do.
 #[derive(Default)]
-struct Desk {
+struct DeadLetterWorker {
     /// The running jobs; `None` for one that this node cannot work on.
     jobs: BTreeMap<JobId, Option<Job>>,
-    /// The pace of paused jobs that ran here. They resume with it, or each resume would send letters at once.
-    paused: BTreeMap<JobId, Pace>,
+    /// The limiter of paused jobs that ran here. They resume with it, or each resume would send letters at once.
+    paused: BTreeMap<JobId, RateLimiter>,
     /// The queues whose dead letters go to exchanges.
     queues: BTreeMap<QueueId, Forwarding>,
     /// Whether `queues` has been filled with all such queues.
     knows_queues: bool,
 }
 
-impl Desk {
+impl DeadLetterWorker {
     /// Gives a turn to everything that is due, and says when the next thing is.
     async fn turn(&mut self, log: &Log, browsed: &Bodies) -> Option<Instant> {
-        let told = log.hub.letters().take();
+        let pending = log.hub.letters().take();
         self.look_for_jobs(log);
-        self.look_for_queues(log, &told);
+        self.look_for_queues(log, &pending);
         let mut turns = Vec::new();
         for (queue, forwarding) in &mut self.queues {
             if forwarding.is_due(Instant::now()) {
@@ -119,7 +119,7 @@ impl Desk {
         let runs = |id: &JobId| open.get(id) == Some(&JobState::Running);
         for (id, job) in &self.jobs {
             if let Some(job) = job.as_ref().filter(|_| !runs(id)) {
-                self.paused.insert(*id, job.pace());
+                self.paused.insert(*id, job.limiter());
             }
         }
         for id in self.jobs.keys().filter(|id| !runs(id)) {
@@ -135,10 +135,10 @@ impl Desk {
     }
 
     /// Updates the set of queues. There may be very many, and apply waits during the scan, so it runs only when a queue has work.
-    fn look_for_queues(&mut self, log: &Log, told: &Told) {
+    fn look_for_queues(&mut self, log: &Log, pending: &PendingNews) {
         let now = Instant::now();
         let knows_all = mem::replace(&mut self.knows_queues, true);
-        let is_news = told.parked.is_any() || told.ways;
+        let is_news = pending.parked.is_any() || pending.ways;
         if knows_all && !is_news && !self.queues.values().any(|queue| queue.is_due(now)) {
             return;
         }
@@ -146,10 +146,10 @@ impl Desk {
         let forwarding = log.replica.with_state(look);
         self.queues.retain(|queue, _| forwarding.contains(queue));
         for (queue, known) in &mut self.queues {
-            if told.parked.is_in(*queue) {
+            if pending.parked.is_in(*queue) {
                 known.more_came(now);
             }
-            if told.ways {
+            if pending.ways {
                 known.ways_changed(now);
             }
         }
@@ -161,7 +161,7 @@ impl Desk {
 }
 
 /// Prepares a job to run here. `None` if it is gone, or if its filter comes from a newer release.
-fn take_up(log: &Log, id: JobId, pace: Option<Pace>, now: Instant) -> Option<Job> {
+fn take_up(log: &Log, id: JobId, limiter: Option<RateLimiter>, now: Instant) -> Option<Job> {
     let look = |state: &State| {
         let job = state.job(id)?;
         Some((job.filter.clone(), job.rate, job.moved))
@@ -175,9 +175,9 @@ fn take_up(log: &Log, id: JobId, pace: Option<Pace>, now: Instant) -> Option<Job
              cancel the job"
         );
     }
-    let pace = pace.unwrap_or_else(|| match moved {
-        0 => Pace::new(rate, now),
-        _ => Pace::taken_over(rate, now),
+    let limiter = limiter.unwrap_or_else(|| match moved {
+        0 => RateLimiter::new(rate, now),
+        _ => RateLimiter::taken_over(rate, now),
     });
-    Some(Job::new(id, filter?, pace, now))
+    Some(Job::new(id, filter?, limiter, now))
 }

@@ -9,18 +9,18 @@ use ticketrail_proto::error::Problem;
 
 use super::authorized::AuthorizedBroker;
 use crate::access::resource::Resource;
-use crate::log::sight::name_of;
+use crate::log::visibility::name_of;
 
 /// The rights that a caller needs in one namespace, in the order in which missing ones are reported.
 #[derive(Debug)]
-pub(crate) struct Wants {
+pub(crate) struct RequiredRights {
     namespace: String,
-    all: Vec<Want>,
+    all: Vec<Requirement>,
 }
 
 /// A name is that of a queue or an exchange, or the joined name of a group.
 #[derive(Debug)]
-enum Want {
+enum Requirement {
     On(Right, String),
     /// Either right suffices. If the caller has neither, the error names the first.
     Either((Right, String), (Right, String)),
@@ -28,15 +28,15 @@ enum Want {
     Admin,
 }
 
-impl Wants {
+impl RequiredRights {
     /// One right on one name.
     pub(crate) fn on(right: Right, namespace: &str, name: &str) -> Self {
-        Self::of(namespace, Want::On(right, name.to_owned()))
+        Self::of(namespace, Requirement::On(right, name.to_owned()))
     }
 
     /// Adds another required right.
     pub(crate) fn and(mut self, right: Right, name: &str) -> Self {
-        self.all.push(Want::On(right, name.to_owned()));
+        self.all.push(Requirement::On(right, name.to_owned()));
         self
     }
 
@@ -56,10 +56,10 @@ impl Wants {
             .and(Right::Consume, &binding.exchange)
     }
 
-    fn of(namespace: &str, want: Want) -> Self {
+    fn of(namespace: &str, requirement: Requirement) -> Self {
         Self {
             namespace: namespace.to_owned(),
-            all: vec![want],
+            all: vec![requirement],
         }
     }
 
@@ -68,17 +68,21 @@ impl Wants {
         let Some(target) = target else {
             return self;
         };
-        let mut wants = self.and(Right::Publish, target);
+        let mut rights = self.and(Right::Publish, target);
         let reading = |right| (right, source.to_owned());
-        wants
-            .all
-            .push(Want::Either(reading(Right::Consume), reading(Right::Peek)));
-        wants
+        rights.all.push(Requirement::Either(
+            reading(Right::Consume),
+            reading(Right::Peek),
+        ));
+        rights
     }
 
     fn on_either_end(right: Right, namespace: &str, binding: &Binding) -> Self {
         let (to, exchange) = (name_of(&binding.to).to_owned(), binding.exchange.clone());
-        Self::of(namespace, Want::Either((right, to), (right, exchange)))
+        Self::of(
+            namespace,
+            Requirement::Either((right, to), (right, exchange)),
+        )
     }
 
     fn to_create_queue(namespace: &str, name: &str, target: Option<&DeadLetter>) -> Self {
@@ -95,17 +99,17 @@ impl Wants {
             return Self::on(Right::Pause, namespace, name);
         }
         let target = update.changes.dead_letter.as_ref().and_then(Option::as_ref);
-        let wants = Self::to_create_queue(namespace, name, target);
+        let rights = Self::to_create_queue(namespace, name, target);
         match update.changes.paused {
-            Some(_) => wants.and(Right::Pause, name),
-            None => wants,
+            Some(_) => rights.and(Right::Pause, name),
+            None => rights,
         }
     }
 
     /// The rights to change the labels of something that exists.
     pub(crate) fn to_label(namespace: &str, subject: &Labelled) -> Self {
         match subject {
-            Labelled::Namespace => Self::of(namespace, Want::Everywhere(Right::Operate)),
+            Labelled::Namespace => Self::of(namespace, Requirement::Everywhere(Right::Operate)),
             Labelled::Queue(name) | Labelled::Exchange(name) => {
                 Self::on(Right::Operate, namespace, name)
             }
@@ -118,39 +122,50 @@ impl Wants {
 
 impl AuthorizedBroker {
     /// What a command needs. One that has no line here is for administrators.
-    pub(crate) fn wants_of(&self, command: &Command) -> Wants {
-        let operate = |namespace: &str, name: &str| Wants::on(Right::Operate, namespace, name);
+    pub(crate) fn rights_for(&self, command: &Command) -> RequiredRights {
+        let operate =
+            |namespace: &str, name: &str| RequiredRights::on(Right::Operate, namespace, name);
         match command {
-            Command::CreateQueue(c) => {
-                Wants::to_create_queue(&c.namespace, &c.queue, c.settings.dead_letter.as_ref())
-            }
+            Command::CreateQueue(c) => RequiredRights::to_create_queue(
+                &c.namespace,
+                &c.queue,
+                c.settings.dead_letter.as_ref(),
+            ),
             Command::CreateGroup(c) => {
                 let name = join_group(&c.stream, &c.group);
-                Wants::to_create_queue(&c.namespace, &name, c.settings.dead_letter.as_ref())
+                RequiredRights::to_create_queue(
+                    &c.namespace,
+                    &name,
+                    c.settings.dead_letter.as_ref(),
+                )
             }
-            Command::UpdateQueue(c) => Wants::to_update(c),
-            Command::DeleteQueue(c) => Wants::to_manage(&c.namespace, &c.queue),
+            Command::UpdateQueue(c) => RequiredRights::to_update(c),
+            Command::DeleteQueue(c) => RequiredRights::to_manage(&c.namespace, &c.queue),
             Command::CreateExchange(c) => {
                 let alternate = c.settings.alternate_exchange.as_deref();
-                Wants::to_set_exchange(&c.namespace, &c.exchange, alternate)
+                RequiredRights::to_set_exchange(&c.namespace, &c.exchange, alternate)
             }
-            Command::UpdateExchange(c) => {
-                Wants::to_set_exchange(&c.namespace, &c.exchange, c.alternate_exchange.as_deref())
+            Command::UpdateExchange(c) => RequiredRights::to_set_exchange(
+                &c.namespace,
+                &c.exchange,
+                c.alternate_exchange.as_deref(),
+            ),
+            Command::DeleteExchange(c) => {
+                RequiredRights::on(Right::Configure, &c.namespace, &c.exchange)
             }
-            Command::DeleteExchange(c) => Wants::on(Right::Configure, &c.namespace, &c.exchange),
-            Command::CreateBinding(c) => self.wants_to_bind(c),
+            Command::CreateBinding(c) => self.rights_to_bind(c),
             Command::DeleteBinding(c) if self.owns(&c.namespace, &c.binding.to) => {
-                Wants::on(Right::Watch, &c.namespace, &c.binding.exchange)
+                RequiredRights::on(Right::Watch, &c.namespace, &c.binding.exchange)
             }
             Command::DeleteBinding(c) => {
-                Wants::on_either_end(Right::Configure, &c.namespace, &c.binding)
+                RequiredRights::on_either_end(Right::Configure, &c.namespace, &c.binding)
             }
             // The right to create something includes setting its first labels.
-            Command::CreateLabelled(c) => self.wants_of(&plain_command(c.creation.clone())),
-            Command::UpdateLabels(c) => Wants::to_label(&c.namespace, &c.subject),
+            Command::CreateLabelled(c) => self.rights_for(&plain_command(c.creation.clone())),
+            Command::UpdateLabels(c) => RequiredRights::to_label(&c.namespace, &c.subject),
             Command::PurgeQueue(c) => operate(&c.namespace, &c.queue),
             Command::SeekGroup(c) => operate(&c.namespace, &c.name),
-            Command::EndLeases(c) => Wants::on(Right::Pause, &c.namespace, &c.queue),
+            Command::EndLeases(c) => RequiredRights::on(Right::Pause, &c.namespace, &c.queue),
             Command::RemoveMessages(c) => {
                 operate(&c.namespace, &c.queue).sending(&c.queue, c.to_queue.as_deref())
             }
@@ -159,33 +174,34 @@ impl AuthorizedBroker {
                     JobTask::Redrive { to } => to.as_ref().map(target_name),
                     JobTask::Delete | JobTask::Undo { .. } => None,
                 };
-                Wants::on(right_for_job(&c.task), &c.namespace, &c.queue).sending(&c.queue, target)
+                RequiredRights::on(right_for_job(&c.task), &c.namespace, &c.queue)
+                    .sending(&c.queue, target)
             }
-            _ => Wants::of("", Want::Admin),
+            _ => RequiredRights::of("", Requirement::Admin),
         }
     }
 
     /// Whether the caller has all of them, as far as this node knows. Nothing is noted.
-    pub(crate) fn has(&self, wants: &Wants) -> bool {
-        let (caller, namespace) = (self.caller(), wants.namespace.as_str());
+    pub(crate) fn has(&self, rights: &RequiredRights) -> bool {
+        let (caller, namespace) = (self.caller(), rights.namespace.as_str());
         let may = |right: Right, name: &str| caller.may(right, Resource::queue(namespace, name));
-        wants.all.iter().all(|want| match want {
-            Want::On(right, name) => may(*right, name),
-            Want::Either(one, other) => may(one.0, &one.1) || may(other.0, &other.1),
-            Want::Everywhere(right) => caller.may_everywhere(*right, namespace),
-            Want::Admin => caller.is_admin(),
+        rights.all.iter().all(|requirement| match requirement {
+            Requirement::On(right, name) => may(*right, name),
+            Requirement::Either(one, other) => may(one.0, &one.1) || may(other.0, &other.1),
+            Requirement::Everywhere(right) => caller.may_everywhere(*right, namespace),
+            Requirement::Admin => caller.is_admin(),
         })
     }
 
     /// Refuses a caller who lacks one of them.
-    pub(crate) async fn require_all(&self, wants: &Wants) -> Result<(), Problem> {
-        let (caller, namespace) = (self.caller(), wants.namespace.as_str());
-        for want in &wants.all {
-            match want {
-                Want::On(right, name) => self.require(*right, namespace, name).await?,
-                Want::Either(one, other) => {
-                    let has = |want: &(Right, String)| {
-                        caller.may(want.0, Resource::queue(namespace, &want.1))
+    pub(crate) async fn require_all(&self, rights: &RequiredRights) -> Result<(), Problem> {
+        let (caller, namespace) = (self.caller(), rights.namespace.as_str());
+        for requirement in &rights.all {
+            match requirement {
+                Requirement::On(right, name) => self.require(*right, namespace, name).await?,
+                Requirement::Either(one, other) => {
+                    let has = |requirement: &(Right, String)| {
+                        caller.may(requirement.0, Resource::queue(namespace, &requirement.1))
                     };
                     let (right, name) = if !has(one) && has(other) { other } else { one };
                     let required = self.require(*right, namespace, name).await;
@@ -194,19 +210,21 @@ impl AuthorizedBroker {
                         required?;
                     }
                 }
-                Want::Everywhere(right) => caller.require_everywhere(*right, namespace).await?,
-                Want::Admin => caller.require_admin().await?,
+                Requirement::Everywhere(right) => {
+                    caller.require_everywhere(*right, namespace).await?
+                }
+                Requirement::Admin => caller.require_admin().await?,
             }
         }
         Ok(())
     }
 
     /// No permission can name an exclusive queue whose name the broker chose. Its user binds it by his right on the exchange alone.
-    fn wants_to_bind(&self, create: &CreateBinding) -> Wants {
+    fn rights_to_bind(&self, create: &CreateBinding) -> RequiredRights {
         let (namespace, binding) = (&create.namespace, &create.binding);
         match self.owns(namespace, &binding.to) {
-            true => Wants::on(Right::Consume, namespace, &binding.exchange),
-            false => Wants::to_bind(namespace, binding),
+            true => RequiredRights::on(Right::Consume, namespace, &binding.exchange),
+            false => RequiredRights::to_bind(namespace, binding),
         }
     }
 
