@@ -8,8 +8,8 @@
 //! `apply` is total. A command that cannot be done is a [`Rejection`], a value, and changes
 //! nothing; a panic here would take every replica down, again at every replay.
 //!
-//! A folder uses only folders that stand before it in this table, and never calls a method that a later folder adds to a type.
-//! The test `walls` reads the table. The folder `stories` has the tests that tell stories.
+//! A folder uses only folders that stand before it in this table, and never calls a method that a later folder adds to a type. The test
+//! `architecture` reads the table. The folder `stories` has scenario tests.
 //!
 //! | folder | subject |
 //! | --- | --- |

@@ -1,6 +1,6 @@
 //! `AdmitNode`.
 
-use super::{Answer, check};
+use super::{Answer, check, check_cap};
 use crate::command::AdmitNode;
 use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
@@ -17,11 +17,8 @@ impl State {
                 node,
                 retired: known.retired,
             }),
-            None if self.nodes.len() >= limits::NODES_MAX => Err(Rejection::TooMany {
-                what: "nodes",
-                limit: limits::NODES_MAX as u64,
-            }),
             None => {
+                check_cap("nodes", self.nodes.len(), limits::NODES_MAX)?;
                 let retired = false;
                 self.nodes.insert(node, NodeRow { disk, retired });
                 Ok(Outcome::Done)

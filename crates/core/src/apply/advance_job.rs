@@ -32,7 +32,7 @@ struct Step {
 pub(super) struct RouteHops(usize);
 
 /// What became of a letter.
-enum Done {
+enum LetterOutcome {
     Moved,
     /// The letter is missing, is leased, or has nowhere to go.
     Left,
@@ -69,15 +69,15 @@ impl State {
         let (mut moved, mut left, mut waits) = (0, 0, None);
         for letter in &command.letters {
             match self.do_letter(&mut step, letter) {
-                Done::Moved => moved += 1,
-                Done::Left => left += 1,
-                Done::Waits(name) => {
+                LetterOutcome::Moved => moved += 1,
+                LetterOutcome::Left => left += 1,
+                LetterOutcome::Waits(name) => {
                     waits = Some((place_of(letter), name));
                     break;
                 }
             }
         }
-        self.look_at_parking(step.queue);
+        self.recheck_parked(step.queue);
         let now = self.context.wall_now;
         if let Some(job) = self.jobs.get_mut(&id) {
             job.moved = job.moved.saturating_add(moved);
@@ -98,7 +98,7 @@ impl State {
         Ok(Outcome::Moved { moved, left })
     }
 
-    fn do_letter(&mut self, step: &mut Step, letter: &Letter) -> Done {
+    fn do_letter(&mut self, step: &mut Step, letter: &Letter) -> LetterOutcome {
         let at = letter.at;
         if let JobTask::Undo { job } = step.task {
             return self.take_back(step, job, at);
@@ -108,36 +108,34 @@ impl State {
         let Some((queue, state)) =
             queue.and_then(|queue| Some((queue, queue.letter(&self.context.messages, &at)?)))
         else {
-            return Done::Left;
+            return LetterOutcome::Left;
         };
         let to = match &step.task {
             JobTask::Redrive { to } => to,
             JobTask::Delete | JobTask::Undo { .. } => {
                 self.delete_message(at);
-                return Done::Moved;
+                return LetterOutcome::Moved;
             }
         };
         let targets = match (to, state) {
             (None, LetterState::Parked(row)) => {
                 if !queue.takes_back(&self.context.messages, at.offset) {
-                    return Done::Waits((*queue.name).into());
+                    return LetterOutcome::Waits((*queue.name).into());
                 }
                 let expiry = self.context.messages[queue.source]
                     .stream_expiries()
                     .get(at.offset);
                 if expiry.is_some_and(|expiry| expiry <= self.context.wall_now) {
-                    return Done::Left;
+                    return LetterOutcome::Left;
                 }
                 self.retry_parked(at, row, step.job);
-                return Done::Moved;
+                return LetterOutcome::Moved;
             }
             (None, LetterState::Moved) => {
                 let history = queue.history(&self.context.messages, at.offset);
                 let last = history.and_then(|history| history.deaths.last());
-                let source = last.and_then(|death| {
-                    let source = self.find_queue(&step.namespace, &death.queue);
-                    source.ok()
-                });
+                let source =
+                    last.and_then(|death| self.find_queue(&step.namespace, &death.queue).ok());
                 match source.map(|source| self.way_back(at, source)) {
                     Some(Ok(_)) | None => source.into_iter().collect(),
                     Some(Err(done)) => return done,
@@ -146,37 +144,37 @@ impl State {
             (Some(to), _) => match self.letter_route(&step.namespace, to, letter, &mut step.routes)
             {
                 Route::To(queues) => queues,
-                Route::Later => return Done::Waits(String::new()),
+                Route::Later => return LetterOutcome::Waits(String::new()),
             },
         };
         if targets.is_empty() {
-            return Done::Left;
+            return LetterOutcome::Left;
         }
         if let Some(full) = self.first_full(&targets, queue.id) {
-            return Done::Waits(full);
+            return LetterOutcome::Waits(full);
         }
         let death = match state {
             LetterState::Parked(row) => Some((row.reason, row.at)),
             LetterState::Moved => None,
         };
         self.send_letter(at, &targets, death, Move::Redrive(step.job));
-        Done::Moved
+        LetterOutcome::Moved
     }
 
     /// The offset that a letter gets in the queue that it is sent back to, or why it cannot go to that group.
-    fn way_back(&self, at: MessageAt, to: QueueId) -> Result<Offset, Done> {
+    fn way_back(&self, at: MessageAt, to: QueueId) -> Result<Offset, LetterOutcome> {
         let store = &self.context.messages;
         let (Some(from), Some(to)) = (self.queues.get(&at.queue), self.queues.get(&to)) else {
-            return Err(Done::Left);
+            return Err(LetterOutcome::Left);
         };
         if !to.is_group() {
             return Ok(store[to.source].next_offset);
         }
         if to.group.seeking().is_some() {
-            return Err(Done::Waits(String::new()));
+            return Err(LetterOutcome::Waits(String::new()));
         }
         to.old_place(from, at.offset, &self.context)
-            .ok_or(Done::Left)
+            .ok_or(LetterOutcome::Left)
     }
 
     /// Takes a letter out of its queue and puts it into others.
@@ -193,7 +191,7 @@ impl State {
         self.move_message(at.queue, at.offset, targets, death, by);
     }
 
-    /// The name of the first queue that takes no letter of another one.
+    /// The name of the first target that has no capacity for a letter from the queue `from`.
     pub(super) fn first_full(&self, targets: &[QueueId], from: QueueId) -> Option<String> {
         let queues = targets.iter().filter_map(|id| self.queues.get(id));
         let mut full = queues.filter(|queue| !queue.takes_letter(&self.context.messages, from));
@@ -279,7 +277,7 @@ impl State {
     }
 
     /// Takes back a message that a job sent, unless it has been delivered since.
-    fn take_back(&mut self, step: &Step, job: JobId, at: MessageAt) -> Done {
+    fn take_back(&mut self, step: &Step, job: JobId, at: MessageAt) -> LetterOutcome {
         let queue = self.queues.get(&at.queue);
         let sent = queue.filter(|queue| {
             let message = queue.message(&self.context.messages, at.offset);
@@ -293,25 +291,25 @@ impl State {
                 && queue.uncut(&self.context.messages, at.offset) == at.offset
         });
         if sent.is_none() || !self.queues.contains_key(&step.queue) {
-            return Done::Left;
+            return LetterOutcome::Left;
         }
         let mut offset = at.offset;
         if at.queue != step.queue {
             if let Some(full) = self.first_full(&[step.queue], at.queue) {
-                return Done::Waits(full);
+                return LetterOutcome::Waits(full);
             }
             offset = match self.way_back(at, step.queue) {
                 Ok(offset) => offset,
                 Err(done) => return done,
             };
             self.send_letter(at, &[step.queue], None, Move::Undo);
-            // It may have been parked there, too.
-            self.look_at_parking(at.queue);
+            // The message may have been parked in the queue that it has just left.
+            self.recheck_parked(at.queue);
         } else {
             self.note_move_in_place(at, Move::Undo);
         }
         let Some((queue, context)) = self.change(step.queue) else {
-            return Done::Moved;
+            return LetterOutcome::Moved;
         };
         let mut history = queue.take_history(&mut context.messages, offset);
         history.redriven_by = None;
@@ -329,7 +327,7 @@ impl State {
             queue.park(offset, ParkedRow { reason, at }, context);
             self.wait_for_target(step.queue);
         }
-        Done::Moved
+        LetterOutcome::Moved
     }
 }
 

@@ -3,7 +3,7 @@
 use alloc::borrow::Cow;
 
 use super::set_prefetch::check_prefetch_bytes;
-use super::{Answer, check, check_name};
+use super::{Answer, check, check_cap, check_name};
 use crate::command::AttachConsumer;
 use crate::context::session::Session;
 use crate::context::timer::Timer;
@@ -82,13 +82,8 @@ impl State {
     }
 
     fn check_session_count(&self) -> Result<(), Rejection> {
-        if self.context.sessions.len() < limits::SESSIONS_MAX {
-            return Ok(());
-        }
-        Err(Rejection::TooMany {
-            what: "sessions",
-            limit: limits::SESSIONS_MAX as u64,
-        })
+        let count = self.context.sessions.len();
+        check_cap("sessions", count, limits::SESSIONS_MAX)
     }
 
     fn add_session(&mut self, queue: QueueId, command: &AttachConsumer) -> Answer {

@@ -42,11 +42,7 @@ impl State {
 
     /// The queues of a namespace in which messages wait for their time.
     fn queues_with_delays(&self, namespace: &str) -> Result<Vec<QueueId>, Rejection> {
-        let Some(space) = self.namespaces.get(namespace) else {
-            return Err(Rejection::NamespaceNotFound {
-                namespace: namespace.into(),
-            });
-        };
+        let space = self.find_namespace(namespace)?;
         let has_delays = |id: &QueueId| {
             let queue = self.queues.get(id);
             let queue = queue.filter(|queue| &*queue.namespace == namespace);

@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use super::{Answer, check};
+use super::{Answer, check, check_cap};
 use crate::command::CreateBinding;
 use crate::data::exchange::{Binding, BindingRule, ExchangeType, HeaderMatch};
 use crate::data::id::ExchangeId;
@@ -23,14 +23,10 @@ impl State {
             }
         }
         if let RouteTarget::Exchange(to) = binding.to {
-            self.check_way(id, to)?;
+            self.check_no_cycle(id, to)?;
         }
-        if self.binding_count >= limits::BINDINGS_MAX as u64 {
-            return Err(Rejection::TooMany {
-                what: "bindings",
-                limit: limits::BINDINGS_MAX as u64,
-            });
-        }
+        let count = self.binding_count as usize;
+        check_cap("bindings", count, limits::BINDINGS_MAX)?;
         self.check_route_quota(&command.namespace)?;
         let to = binding.to;
         if let Some(exchange) = self.exchanges.get_mut(&id) {
@@ -44,14 +40,11 @@ impl State {
     /// Whether a binding is there.
     #[must_use]
     pub fn has_binding(&self, namespace: &str, binding: &Binding) -> bool {
-        let id = self.find_exchange(namespace, &binding.exchange).ok();
-        let exchange = id.and_then(|id| self.exchanges.get(&id));
-        let both = exchange.zip(self.binding_row(namespace, binding).ok());
-        both.is_some_and(|(exchange, binding)| exchange.find(&binding).is_some())
+        self.find_binding(namespace, binding).is_ok()
     }
 
     /// A message that an exchange sends to another one must not come back to it.
-    pub(super) fn check_way(&self, from: ExchangeId, to: ExchangeId) -> Result<(), Rejection> {
+    pub(super) fn check_no_cycle(&self, from: ExchangeId, to: ExchangeId) -> Result<(), Rejection> {
         let Some(way_back) = self.edges.way(to, from) else {
             return Ok(());
         };

@@ -1,6 +1,6 @@
 //! `CreateExchange`.
 
-use super::{Answer, check_name};
+use super::{Answer, check_cap, check_name};
 use crate::command::CreateExchange;
 use crate::data::exchange::ExchangeSettings;
 use crate::data::id::ExchangeId;
@@ -24,12 +24,7 @@ impl State {
             Err(rejection) => return Err(rejection),
         }
         let alternate = self.find_alternate(namespace, settings.alternate_exchange.as_deref())?;
-        if self.exchanges.len() >= limits::EXCHANGES_MAX {
-            return Err(Rejection::TooMany {
-                what: "exchanges",
-                limit: limits::EXCHANGES_MAX as u64,
-            });
-        }
+        check_cap("exchanges", self.exchanges.len(), limits::EXCHANGES_MAX)?;
         self.check_route_quota(namespace)?;
         let id = self.next_exchange;
         self.next_exchange = ExchangeId(id.0.saturating_add(1));

@@ -1,9 +1,9 @@
 //! `CreateNamespace`.
 
-use super::{Answer, check_name};
+use super::{Answer, check_cap, check_name};
 use crate::command::CreateNamespace;
 use crate::data::limits;
-use crate::data::outcome::{Outcome, Rejection};
+use crate::data::outcome::Outcome;
 use crate::data::row::NamespaceRow;
 use crate::state::State;
 use crate::state::namespace::Namespace;
@@ -14,12 +14,7 @@ impl State {
         if self.has_namespace(&command.namespace) {
             return Ok(Outcome::Done);
         }
-        if self.namespaces.len() >= limits::NAMESPACES_MAX {
-            return Err(Rejection::TooMany {
-                what: "namespaces",
-                limit: limits::NAMESPACES_MAX as u64,
-            });
-        }
+        check_cap("namespaces", self.namespaces.len(), limits::NAMESPACES_MAX)?;
         let made = Namespace {
             row: NamespaceRow {
                 created_at: self.creation_time(),

@@ -2,7 +2,7 @@
 
 use alloc::boxed::Box;
 
-use super::{Answer, check_name};
+use super::{Answer, check_cap, check_name};
 use crate::command::CreateQueue;
 use crate::data::id::{QueueId, SessionId};
 use crate::data::limits;
@@ -61,13 +61,8 @@ impl State {
 
     /// Whether there may be one queue more, in the cluster and in this namespace.
     pub(super) fn check_queue_count(&self, namespace: &str) -> Result<(), Rejection> {
-        if self.queues.len() < limits::QUEUES_MAX {
-            return self.check_queue_quota(namespace);
-        }
-        Err(Rejection::TooMany {
-            what: "queues",
-            limit: limits::QUEUES_MAX as u64,
-        })
+        check_cap("queues", self.queues.len(), limits::QUEUES_MAX)?;
+        self.check_queue_quota(namespace)
     }
 
     pub(super) fn add_queue(

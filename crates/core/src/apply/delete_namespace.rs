@@ -18,11 +18,7 @@ impl State {
             "namespace",
             "not be `default`, which is always there",
         )?;
-        let Some(namespace) = self.namespaces.get(name) else {
-            return Err(Rejection::NamespaceNotFound {
-                namespace: name.clone(),
-            });
-        };
+        let namespace = self.find_namespace(name)?;
         let queues = namespace.queues.len() as u64;
         let exchanges = namespace.exchanges.len() as u64;
         if queues + exchanges > 0 {

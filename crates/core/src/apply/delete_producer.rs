@@ -7,11 +7,7 @@ use crate::state::State;
 
 impl State {
     pub(super) fn delete_producer(&mut self, command: &DeleteProducer) -> Answer {
-        let Some(namespace) = self.namespaces.get(&command.namespace) else {
-            return Err(Rejection::NamespaceNotFound {
-                namespace: command.namespace.clone(),
-            });
-        };
+        let namespace = self.find_namespace(&command.namespace)?;
         let Some(id) = namespace.producer_names.get(&command.name).copied() else {
             return Err(Rejection::ProducerNotFound {
                 name: command.name.clone(),

@@ -147,7 +147,8 @@ impl State {
         effort
     }
 
-    /// Neighbours are stored together, granted in turns, and push others out one by one. Keys and deduplication ids are noted one by one.
+    /// The effort to add `count` messages to these queues. Evictions, keys and deduplication ids cost one step per message; otherwise each
+    /// consumer's turn costs one.
     fn effort_to_put(&self, queues: &[QueueId], count: u32, one_by_one: bool) -> u64 {
         let (count, quantum) = (u64::from(count), u64::from(limits::ROUND_ROBIN_QUANTUM));
         let queues = queues.iter().filter_map(|id| self.queues.get(id));
@@ -205,7 +206,7 @@ impl State {
 
     fn effort_to_find_cycle(&self, namespace: &str, exchange: &str) -> u64 {
         let id = self.find_exchange(namespace, exchange);
-        id.map_or(0, |id| self.edges.looks_for_way(id, COUNTED_MAX) as u64)
+        id.map_or(0, |id| self.edges.path_search_cost(id, COUNTED_MAX) as u64)
     }
 
     fn held_count(&self, id: SessionId) -> u64 {

@@ -44,11 +44,7 @@ impl State {
                 queue.group.note_lapse(holder, &lease, context);
             }
             queue.take_back(next.first, &lease, 0, context);
-            if let Some(holder) = lease.session
-                && let Some(owner) = context.sessions.get(&holder).map(|s| s.row.owner)
-            {
-                self.tell_lost(holder, owner, id, next.first, next.count);
-            }
+            self.tell_holder_lost(id, next.first, &lease);
             (at, ended) = (next.end(), ended + next.with_recalled());
         }
         ended
@@ -56,7 +52,7 @@ impl State {
 }
 
 impl Queue {
-    /// Neighbouring leases of a holder, or of everybody, in the order of the queue: all, or more than one command ends.
+    /// The lease ranges of one holder or of all, in queue order. The list stops once it has more than one command can end.
     fn held_by(&self, holder: Option<&Holder>, context: &ApplyContext) -> Vec<(Offset, u32)> {
         let group = &self.group;
         let most = limits::LEASES_ENDED_MAX + 1;

@@ -42,7 +42,7 @@ impl State {
         let Route::To(mut targets) = route else {
             return false;
         };
-        // Every group would get it again.
+        // A group's letter must not return to its own stream, where every group would get it again.
         let own_stream = queue.group.cursor_row().map(|cursor| cursor.stream);
         targets.retain(|target| Some(*target) != own_stream);
         if targets.is_empty() {
@@ -66,7 +66,7 @@ impl State {
             self.send_letter(at, &targets, death, Move::DeadLetter);
         }
         self.context.tell_given_up(at.queue, 1, row.reason, fate);
-        self.look_at_parking(at.queue);
+        self.recheck_parked(at.queue);
         true
     }
 }

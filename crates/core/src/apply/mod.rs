@@ -66,10 +66,7 @@ impl State {
         command: &Command,
         headers: &dyn MessageHeaders,
     ) -> Answer {
-        if let Command::Bootstrap(bootstrap) = command {
-            return self.bootstrap(bootstrap);
-        }
-        if self.bootstrap.is_none() {
+        if self.bootstrap.is_none() && !matches!(command, Command::Bootstrap(_)) {
             return Err(Rejection::NotBootstrapped);
         }
         match command {
@@ -145,6 +142,15 @@ fn check(good: bool, field: &'static str, must: &'static str) -> Result<(), Reje
         return Ok(());
     }
     Err(Rejection::InvalidField { field, must })
+}
+
+/// `TooMany` if `count` has reached the cap `max`, so that nothing can be added.
+fn check_cap(what: &'static str, count: usize, max: usize) -> Result<(), Rejection> {
+    if count < max {
+        return Ok(());
+    }
+    let limit = max as u64;
+    Err(Rejection::TooMany { what, limit })
 }
 
 /// Checks the exchange name and routing key of a dead-letter target, but not that the target exists.

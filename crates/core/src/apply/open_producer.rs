@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use super::{Answer, check, check_name};
+use super::{Answer, check, check_cap, check_name};
 use crate::command::{OpenProducer, ProducerPast};
 use crate::data::id::{ProducerId, UserId};
 use crate::data::limits;
@@ -17,11 +17,7 @@ impl State {
         if let Some(name) = &command.name {
             check_name("name", name)?;
         }
-        let Some(namespace) = self.namespaces.get(&command.namespace) else {
-            return Err(Rejection::NamespaceNotFound {
-                namespace: command.namespace.clone(),
-            });
-        };
+        let namespace = self.find_namespace(&command.namespace)?;
         let name = command.name.as_ref();
         let named = name.and_then(|name| namespace.producer_names.get(name));
         let named = named.copied();
@@ -37,18 +33,9 @@ impl State {
             check(same, "fresh_id", "not be another producer's id")?;
             return Ok(opened(command.fresh_id, 1, there.row.last_sequence));
         }
-        let caps = [
-            ("producers", self.working_producers(), limits::PRODUCERS_MAX),
-            (
-                "producer names",
-                command.name.as_ref().map_or(0, |_| self.named_producers),
-                limits::PRODUCER_NAMES_MAX,
-            ),
-        ];
-        if let Some((what, _, max)) = caps.into_iter().find(|(_, there, max)| there >= max) {
-            let limit = max as u64;
-            return Err(Rejection::TooMany { what, limit });
-        }
+        check_cap("producers", self.working_producers(), limits::PRODUCERS_MAX)?;
+        let names = name.map_or(0, |_| self.named_producers);
+        check_cap("producer names", names, limits::PRODUCER_NAMES_MAX)?;
         self.add_producer(command);
         Ok(opened(command.fresh_id, 1, 0))
     }

@@ -37,7 +37,7 @@ impl State {
         let (messages, all) = queue.purge(below, wanted, context);
         queue.counters.purged = queue.counters.purged.saturating_add(messages);
         let rest = PurgeRest { queue: id, below };
-        self.look_at_parking(id);
+        self.recheck_parked(id);
         Ok(Outcome::Purged {
             messages: messages.saturating_add(kept),
             rest: (!all).then_some(rest),

@@ -49,7 +49,7 @@ impl State {
             self.remove_message(at, target)
         });
         let outcomes = outcomes.collect();
-        self.look_at_parking(queue);
+        self.recheck_parked(queue);
         Ok(Outcome::Removed { outcomes })
     }
 

@@ -3,7 +3,7 @@
 use alloc::collections::BTreeMap;
 
 use super::users::{is_line, unchanged};
-use super::{Answer, check};
+use super::{Answer, check, check_cap};
 use crate::command::{AddSecret, EndSecret};
 use crate::data::id::UserId;
 use crate::data::limits;
@@ -65,11 +65,8 @@ impl State {
         let is_session = |secret: &Secret| secret.session_of.is_some();
         let is_exempt = self.has(CREDENTIAL_CHANGES) && (replaces || is_session(new));
         let counted = user.secrets.iter().filter(|it| !is_session(it));
-        if !is_exempt && counted.count() >= limits::SECRETS_MAX {
-            return Err(Rejection::TooMany {
-                what: "secrets",
-                limit: limits::SECRETS_MAX as u64,
-            });
+        if !is_exempt {
+            check_cap("secrets", counted.count(), limits::SECRETS_MAX)?;
         }
         let is_alike = |it: &Secret| it.kind == new.kind && is_session(it) == is_session(new);
         if user.secrets.iter().filter(|it| is_alike(it)).count() >= 2 * limits::SECRETS_MAX

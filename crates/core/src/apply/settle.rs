@@ -42,20 +42,20 @@ impl State {
         }
         // This comes last, because the sessions' lapses identify who sent the late settlements.
         for id in by.session.into_iter().chain(by.heard_of) {
-            self.hear_of(id);
+            self.note_alive(id);
         }
         let fates = self.context.fates.take();
         Ok(Outcome::Settled { exceptions, fates })
     }
 
     /// Records a sign of life from a consumer: it is working, even if it let leases lapse.
-    fn hear_of(&mut self, id: SessionId) {
+    fn note_alive(&mut self, id: SessionId) {
         let session = self.context.sessions.get(&id);
         let has_lapsed = session.filter(|session| session.row.lapse.is_some());
         if let Some(queue) = has_lapsed.map(|session| session.row.queue)
             && let Some((queue, context)) = self.change(queue)
         {
-            queue.group.hear_of(id, context);
+            queue.group.note_alive(id, context);
         }
     }
 
@@ -90,7 +90,7 @@ impl State {
             };
             let stop = match queue.group.current_lease(at, claimed) {
                 Some((first, lease)) => {
-                    let (first, mut stop) = (first, end.min(first.plus(u64::from(lease.count))));
+                    let mut stop = end.min(first.plus(u64::from(lease.count)));
                     if !matches!(range.kind, SettleKind::Ack | SettleKind::Extend { .. }) {
                         let next = self.recall_for(range.queue, at, stop, None);
                         stop = next.map_or(stop, |next| next.end());

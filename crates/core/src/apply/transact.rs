@@ -29,11 +29,7 @@ impl State {
         let must = "wait until the cluster is upgraded";
         check(self.has(TRANSACTIONS), "transaction", must)?;
         check_shape(command)?;
-        let Some(namespace) = self.namespaces.get(&command.namespace) else {
-            return Err(Rejection::NamespaceNotFound {
-                namespace: command.namespace.clone(),
-            });
-        };
+        let namespace = self.find_namespace(&command.namespace)?;
         if let Some(request) = command.request
             && let Some(accepted) = self.known_transaction(request, namespace.row.created_at)?
         {
@@ -104,7 +100,7 @@ impl State {
         if settle.ranges.is_empty() {
             return;
         }
-        // A nack or a release of what an earlier one has recalled finds no lease, and needs none.
+        // A nack or release may fail because an earlier settlement recalled its lease. The message is back in the queue either way.
         let is_harmless = |exception: &SettleException| {
             let range = settle.ranges.get(exception.range as usize);
             !range.is_some_and(|range| matches!(range.kind, SettleKind::Ack | SettleKind::Reject))

@@ -17,7 +17,7 @@ impl State {
         }
         // The edge to its current alternate exchange must not count.
         self.edges.remove_alternate(id, before);
-        let checked = alternate.map_or(Ok(()), |alternate| self.check_way(id, alternate));
+        let checked = alternate.map_or(Ok(()), |alternate| self.check_no_cycle(id, alternate));
         if checked.is_err() {
             self.edges.add_alternate(id, before);
         }

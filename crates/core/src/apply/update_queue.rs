@@ -75,8 +75,8 @@ impl State {
         if other_target {
             self.wait_for_target(id);
         }
-        // What waits for capacity here may have it now.
-        self.see_to_limit(id);
+        // A raised limit may have made room for waiting dead letters.
+        self.recheck_limit(id);
         Ok(Outcome::Queue {
             id,
             revision,

@@ -3,7 +3,7 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use super::{Answer, check};
+use super::{Answer, check, check_cap};
 use crate::command::{CreateUser, DeleteUser, UpdateUser};
 use crate::data::id::UserId;
 use crate::data::limits;
@@ -37,12 +37,7 @@ impl State {
         if let Some(secret) = &command.secret {
             user.secrets.push(self.secret_for(&user, secret)?);
         }
-        if self.users.count() >= limits::USERS_MAX {
-            return Err(Rejection::TooMany {
-                what: "users",
-                limit: limits::USERS_MAX as u64,
-            });
-        }
+        check_cap("users", self.users.count(), limits::USERS_MAX)?;
         self.users.last_id = user.id;
         self.put_user(user)
     }

@@ -125,7 +125,7 @@ impl Restoring {
     /// If it does not fit its key or was there before; then there is no state.
     pub fn row(&mut self, key: RowKey, row: Row) -> Result<(), RestoreError> {
         let told = key.clone();
-        if self.sort_in(key, row) {
+        if self.add_row(key, row) {
             return Ok(());
         }
         Err(RestoreError {
@@ -133,8 +133,8 @@ impl Restoring {
         })
     }
 
-    /// Takes a row in. False if it does not fit its key or was there before.
-    fn sort_in(&mut self, key: RowKey, row: Row) -> bool {
+    /// Returns false if the row does not fit its key, or is a duplicate.
+    fn add_row(&mut self, key: RowKey, row: Row) -> bool {
         let (queue, part) = match (key, row) {
             (RowKey::Meta, Row::Meta(row)) => return self.meta.replace(row).is_none(),
             (RowKey::Namespace(name), Row::Namespace(row)) => {
@@ -264,8 +264,7 @@ impl Restoring {
             if id >= state.next_queue || !index_queue(state, id) {
                 return Err(error("a queue has no namespace, or not its name alone"));
             }
-            put_allowance(state, id);
-            put_ending(state, id);
+            put_timers(state, id);
         }
         for id in state.producers.keys().copied().collect::<Vec<_>>() {
             if !index_producer(state, id) {
@@ -425,30 +424,20 @@ fn index_producer(state: &mut State, id: ProducerId) -> bool {
         true => state.resting_producers = state.resting_producers.saturating_add(1),
         false => drop(state.producer_uses.insert((row.used_at, id))),
     }
-    if row.name.is_some() {
-        state.named_producers = state.named_producers.saturating_add(1);
-    }
-    match &row.name {
-        Some(name) => {
-            let names = &mut namespace.producer_names;
-            names.insert(name.clone(), id).is_none()
-        }
-        None => true,
-    }
+    let Some(name) = &row.name else {
+        return true;
+    };
+    state.named_producers = state.named_producers.saturating_add(1);
+    namespace.producer_names.insert(name.clone(), id).is_none()
 }
 
-/// Restores the timer of a queue whose allowance was empty when it was stored.
-fn put_allowance(state: &mut State, id: QueueId) {
+/// Restores the timer of a queue's rate limit, and the time at which an idle queue is deleted.
+fn put_timers(state: &mut State, id: QueueId) {
     let queue = state.queues.get(&id);
     let allowance = queue.and_then(|queue| queue.group.allowance.as_deref());
     if let Some(until) = allowance.and_then(|allowance| allowance.until) {
         state.context.timers.insert((until, Timer::Allowance(id)));
     }
-}
-
-/// Restores the end time of a queue that ends by itself.
-fn put_ending(state: &mut State, id: QueueId) {
-    let queue = state.queues.get(&id);
     if let Some(unused_at) = queue.and_then(|queue| queue.unused_at()) {
         state.context.ends.insert((unused_at, id));
     }

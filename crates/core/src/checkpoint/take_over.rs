@@ -12,14 +12,13 @@ use crate::data::{digest, limits};
 use crate::state::State;
 
 impl State {
-    /// Makes this state, which was another cluster's, the first one of `cluster_id`. Nobody whom it
-    /// knows is there any more: node ids are free again, sessions end, and what was leased goes back
-    /// as a failed delivery, in the order in which the leases would have ended (receipts of the other
-    /// cluster are refused by this one, so nobody could settle it). Queues, messages in every other
-    /// state, dead letters with their history, producers with what they stored and both clocks stay. Jobs wait until somebody
-    /// resumes them: what they send or delete may be what the backup is restored for.
-    /// Message ids go on far beyond those that the other cluster may give out after the backup.
-    /// `hash_seed` must be random, so that each restore gives other answers to [`State::stream_id`].
+    /// Turns the state from another cluster's backup into the first state of `cluster_id`. Queues, messages, producers and clocks stay.
+    ///
+    /// * Node ids are free again, and sessions end.
+    /// * Leases fail in the order of their deadlines, since this cluster refuses the old receipts.
+    /// * Jobs are paused: they might move or delete the very messages that the backup is restored for.
+    /// * Message ids skip far ahead of those that the other cluster may still give out.
+    /// * `hash_seed` must be random, so that each restore changes [`State::stream_id`].
     ///
     /// # Errors
     /// [`Halt`] where the state belongs to no cluster, or is broken; it must not be used then.

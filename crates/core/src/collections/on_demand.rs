@@ -22,7 +22,7 @@ impl<T: 'static> Empty for BTreeSet<T> {
 pub(crate) struct OnDemand<T>(Option<Box<T>>);
 
 impl<T> OnDemand<T> {
-    /// For changes that an empty one does not need: `DerefMut` would allocate it.
+    /// The collection, if it is allocated. Unlike `DerefMut`, this never allocates.
     pub(crate) fn existing_mut(&mut self) -> Option<&mut T> {
         self.0.as_deref_mut()
     }

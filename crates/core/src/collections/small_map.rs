@@ -143,10 +143,7 @@ impl<K: Ord, V> SmallMap<K, V> {
         match self {
             Self::None => None,
             Self::One(own, _) if own != key => None,
-            Self::One(..) => match core::mem::take(self) {
-                Self::One(_, value) => Some(value),
-                _ => None,
-            },
+            Self::One(..) => self.pop_first().map(|(_, value)| value),
             Self::Many(tree) => tree.remove(key),
         }
     }

@@ -75,7 +75,7 @@ impl<K: Ord + Clone, V> Tracked<K, V> {
         self.map()?.get(key)
     }
 
-    /// For changes to what is derived and not part of the row.
+    /// Like `get_mut`, but does not mark the key as changed. For fields that are not stored.
     pub(crate) fn get_unmarked<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
@@ -100,24 +100,20 @@ impl<K: Ord + Clone, V> Tracked<K, V> {
         Some(value)
     }
 
-    /// First entry of the whole map.
     pub(crate) fn first(&self) -> Option<(&K, &V)> {
         self.map()?.first()
     }
 
-    /// First entry of the range.
     pub(crate) fn first_in(&self, range: impl RangeBounds<K>) -> Option<(&K, &V)> {
         self.map()?.range(range).next()
     }
 
-    /// Entries of the range.
     pub(crate) fn range(&self, range: impl RangeBounds<K>) -> impl Iterator<Item = (&K, &V)> {
         self.map().into_iter().flat_map(move |map| {
             map.range((range.start_bound().cloned(), range.end_bound().cloned()))
         })
     }
 
-    /// Last entry of the range.
     pub(crate) fn last_in(&self, range: impl RangeBounds<K>) -> Option<(&K, &V)> {
         self.map()?.range(range).next_back()
     }

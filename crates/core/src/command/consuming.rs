@@ -7,14 +7,14 @@ use core::net::SocketAddr;
 use crate::data::failure::shortened;
 use crate::data::id::{Fence, Offset, Owner, QueueId, SessionId, UserId};
 
-/// Leases up to `max_messages` ready messages at once, in order, to nobody's session; from version 2 on, no more
-/// than [`crate::data::limits::RECEIVE_BYTES_MAX`], where the messages of a [`super::PublishRun`] share its bytes evenly. An `attempt`
-/// that was answered with messages within [`crate::data::limits::ATTEMPT_MEMORY_MS`] is answered with
-/// those of them whose leases are still held under the same fence (with their present deadlines)
-/// and leases nothing new; an answer without messages is not remembered. `lease_ms` 0 shows
-/// messages and leases nothing (delivery count as if granted, fence 0), and is not remembered: a
-/// repeated attempt shows what is ready then. It shows them by their priorities and offsets, whether they are granted alone or not.
-/// A paused queue returns nothing, nor does one with a single active consumer while others have its messages. Answer: `Received`.
+/// Leases up to `max_messages` ready messages, in order, without a session. Answer: `Received`.
+///
+/// * From version 2 on they have at most [`crate::limits::RECEIVE_BYTES_MAX`]. The messages of a run share its bytes evenly.
+/// * An `attempt` that got messages is remembered for [`crate::limits::ATTEMPT_MEMORY_MS`]. A repeat leases nothing new: it returns the
+///   leases that still have the same fence, with their present deadlines.
+/// * `lease_ms` 0 only shows messages, by priority and offset, including those that are granted alone. They have fence 0 and the delivery
+///   count of a real grant. The attempt is not remembered.
+/// * A paused queue returns nothing. Nor does a queue with a single active consumer while others have its messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Receive {
     /// The queue's namespace.
@@ -36,13 +36,14 @@ pub struct Receive {
     pub key_prefetch: u32,
 }
 
-/// Attaches a consumer to a queue, or, for a session that is known, moves it to `owner` with its
-/// leases and applies this command's values; `QueueIsExclusive` if the queue belongs to another session, even an ended one,
-/// `InvalidField` if a known session is on another queue, `SessionNotFound` if a later connection of the same process has it already.
-/// Answer: `Attached` with what it holds; [`crate::Event::SessionMoved`] if the owner is another
-/// one now. From now on the queue hands it ready messages while it holds fewer than `prefetch`, in
-/// turn with the queue's other consumers. Bounds are checked in the order of the fields, before the queue is looked for.
-/// Directly after the bounds: `SessionNotFound` if the session is known and belongs to another user.
+/// Attaches a consumer to a queue, which from now on hands it messages in turn while it holds fewer than `prefetch`. A known session moves
+/// to `owner` with its leases, and gets this command's values. Answer: `Attached` with the session's leases, and
+/// [`crate::Event::SessionMoved`] if the owner changed. Bounds are checked first, in the order of the fields. Then:
+///
+/// * `SessionNotFound` if the session belongs to another user. The queue is looked up after this check.
+/// * `QueueIsExclusive` if the queue belongs to another session, even an ended one.
+/// * `InvalidField` if the session is on another queue.
+/// * `SessionNotFound` if a later connection of the same process has the session already.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AttachConsumer {
     /// The queue's namespace.
@@ -142,17 +143,18 @@ impl Settle {
     }
 }
 
-/// Neighbouring leases with the same fate: `k`-th is `first_offset + k` with `first_fence + k`.
-/// Queue gone or offset never used: `NotFound`. Lease current: done, and the leases that its session got later are renewed. Lease
-/// over and the message not granted again since: an ack and a reject are done, a nack and a release change
-/// nothing and are OK, an extension is `LeaseLost` (in version 1 all are). Granted again, but the last time to
-/// the very consumer that settles it now under an older fence: an ack and a reject are done, too, and its newer
-/// lease ends. Settled for good (ack, reject, or an ordinary give-up through this very fence's nack) under this
-/// fence within [`crate::data::limits::SETTLED_MEMORY_MS`]: `AlreadySettled`; any other fence of a message that
-/// exists or is still remembered: `LeaseLost`; no longer remembered: `NotFound`. A message is `NotFound` at once if it
-/// left without a settle: given up by expiry, purged. A parked message was settled by what parked
-/// it. Memory is kept in steps of [`crate::data::limits::SETTLED_BUCKET_MS`] and lasts from the end of
-/// the step, so never less than promised. Range or kind out of bounds: `Invalid`.
+/// Consecutive leases that are settled alike: the `k`-th has `first_offset + k` and `first_fence + k`.
+///
+/// * A current lease is settled, and the leases that its session got later are renewed.
+/// * If the lease is over and the message was not granted again, an ack or reject still counts. A nack or release is OK and changes
+///   nothing, and an extension is `LeaseLost`. In version 1 all are `LeaseLost`.
+/// * If the message was last granted to the same consumer again, an ack or reject under the older fence counts, and ends the newer lease.
+/// * `AlreadySettled`: this fence was acked, rejected, or nacked so that the message was given up. A parked message was settled by what
+///   parked it. This is remembered for [`crate::limits::SETTLED_MEMORY_MS`] from the end of its [`crate::limits::SETTLED_BUCKET_MS`].
+/// * `LeaseLost`: any other fence of a message that exists or is remembered.
+/// * `NotFound`: the queue is gone, the offset was never used, or the message is forgotten. A message that expired or was purged is
+///   forgotten at once.
+/// * `Invalid`: the range or the kind is out of bounds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SettleRange {
     /// The queue's incarnation.
@@ -187,8 +189,7 @@ pub enum SettleKind {
         /// The delay until the message is ready, 0..=[`crate::data::limits::DELAY_MS_MAX`]; in version 1 it is ready at once.
         delay_ms: u64,
     },
-    /// The lease ends `lease_ms` from now instead, sooner or later than it did; but never before the end that
-    /// a settlement of something older renewed it to.
+    /// Sets the lease to end `lease_ms` from now, which may be sooner than before. It does not shorten a [`crate::row::Renewal`].
     Extend {
         /// 1..=[`crate::data::limits::LEASE_MS_MAX`].
         lease_ms: u64,

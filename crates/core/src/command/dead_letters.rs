@@ -64,9 +64,9 @@ pub struct StartJob {
 /// `from`, else `JobElsewhere`: this step was already done. A letter is skipped if it is gone, is leased, or has nowhere to go.
 /// A letter whose target has no capacity ends the step, and the job resumes at that letter. Answer: `Moved`.
 ///
-/// * Redriven letters go to the end of the queue that gave them up last, or to where the job says, and keep their history; what is parked and has no
-///   other place to go is ready again in its old one, as if it had never been granted, with a history. They count as new for everything else. In a
-///   queue that gives up the oldest messages to keep its limit it waits for capacity, or it would be the first to go.
+/// * Redriven letters keep their history, and otherwise count as new. They go to the end of the job's target, or else of the queue that
+///   gave them up last. A parked letter without a target becomes ready in its old place. If its queue evicts the oldest messages to keep a
+///   limit, the letter waits for capacity, since it would be evicted first.
 /// * Deleted ones are gone.
 /// * An undo takes those back that the other job moved and that were never granted since: to the end of its queue, or parked as they were. They have their
 ///   [`crate::Failures`] again, which a redrive takes away.

@@ -18,10 +18,14 @@ pub enum StreamPosition {
 
 /// Makes a consumer group of a stream. Answer: `Queue`.
 ///
-/// It checks, in this order: the names `stream` and `group`; the settings, of which `kind`, `max_age_ms`, `message_ttl_ms`, `max_messages`,
-/// `max_bytes` and `overflow` must "not be set on a group", then their bounds, then that `settings.dead_letter` is not the group's own
-/// stream; `NamespaceNotFound`, `QueueNotFound`, `NotAStream`. A group that exists is answered as by [`crate::command::CreateQueue`], and
-/// `start` is not looked at. Then `PositionOutOfRange`, and `TooMany` queues.
+/// The checks, in order:
+///
+/// * The names `stream` and `group`.
+/// * The settings. `kind`, `max_age_ms`, `message_ttl_ms`, `max_messages`, `max_bytes` and `overflow` must "not be set on a group". Then
+///   come the bounds, and then `settings.dead_letter` must not be the group's own stream.
+/// * `NamespaceNotFound`, `QueueNotFound`, `NotAStream`.
+/// * An existing group is answered as by [`crate::command::CreateQueue`], and `start` is ignored.
+/// * `PositionOutOfRange`, then `TooMany` queues.
 ///
 /// # A group is a queue
 ///
@@ -51,13 +55,13 @@ pub enum StreamPosition {
 /// * **A cut** takes what is ready, delayed or parked before anything more is granted. It counts as `cut`, without event or trace. A leased
 ///   message stays, and can be extended and acknowledged. If its lease ends in any other way it is traced as usual and counts as `cut`: it
 ///   is neither put back nor given up. Where it would have been given up it is remembered as settled.
-/// * **A cut by age** happens when an entry begins, in up to [`crate::limits::AGED_STREAMS_PER_ENTRY_MAX`] streams. One that is left over is
-///   cut out of turn when a consumer's turn has come in one of its groups, and by a `Receive` from one of them that is not refused.
-/// * **A message's own time to live** is looked at only when the message is about to be granted. When a consumer's turn has come, or a
-///   `Receive` with a lease finds something ready that it may have, the expired messages at the front are passed over first, both those that
-///   are granted alone and the others. If there were any, whose turn it is is decided anew; a `Receive` that then finds nothing is not
-///   remembered. Before each further grant of the turn or `Receive`, while a message of credit is left, those of its kind are passed over.
-///   They count as `expired`, without event, trace or dead letter. A `Receive` without a lease leaves them out and changes nothing.
+/// * **A cut by age** happens when an entry begins, in up to [`crate::limits::AGED_STREAMS_PER_ENTRY_MAX`] streams. Any further stream is
+///   cut as soon as one of its groups begins a consumer's turn or accepts a `Receive`.
+/// * **A message's own time to live** is checked only just before a grant. Expired messages at the front are skipped before a consumer's
+///   turn, and before a leasing `Receive` that finds messages it may have. This covers ordinary messages and those that are granted alone.
+///   If any were skipped, the turn is assigned anew, and a `Receive` that now finds nothing is not remembered. While credit is left, each
+///   further grant first skips expired messages of its own kind. Skipped messages count as `expired`, without event, trace or dead letter.
+///   A `Receive` without a lease leaves them out and changes nothing.
 /// * **Dead letters** are copies. The death names the group, has its stream's name as the key, and has the message's offset. An exchange
 ///   does not lead one to the group's own stream. Sent back by a redrive or an undo, the letter is ready at that offset with its history,
 ///   for this group alone, and counts as `redriven_in`. It is left where it is if the stream does not keep this message there, if the

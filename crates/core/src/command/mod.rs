@@ -7,14 +7,12 @@
 //!
 //! Precisely:
 //!
-//! * Every leased or delayed message is a timer of its own, so is every session in its grace, and every
-//!   consumer that is kept free. Due at the same time: leases by queue and offset, then delays by queue
-//!   and offset, then sessions, then consumers that are kept free, by queue.
-//!   A session's timer counts each message that it takes back (one if there is none); a session that
-//!   holds more than the count allows goes on with the next entry. One that said goodbye counts them, too, but gives all back at once.
-//!   After them, as far as the count allows, messages become ready that were published with a delay, by their time, queue and
-//!   offset. Then parked dead letters move whose target is there and takes them (or, in version 1, is
-//!   no longer set: they are dropped), by source queue and offset.
+//! * Each of these has a timer: a leased message, a delayed message, a session in its grace, and a consumer that is kept free. Timers that
+//!   are due together fire in that order: messages by queue and offset, consumers that are kept free by queue.
+//! * A session's timer counts against the entry's limit once for each message that it takes back, and at least once. If the limit is
+//!   reached, the next entry continues. A session that said goodbye is counted in the same way, but returns all messages at once.
+//! * What the timers leave of that limit goes first to messages whose publish delay is over, by time, queue and offset. Then parked dead
+//!   letters move if their target exists and accepts them, by source queue and offset. Version 1 drops them if no target is set.
 //! * From version 2 on, a ready message whose time is over *expires* before anybody is granted anything: at the beginning of an entry, and
 //!   each time before queues hand out. The oldest time comes first, then queue and offset, up to
 //!   [`crate::data::limits::EXPIRED_PER_ENTRY_MAX`] in an entry; a queue that has more of them grants nothing until they are gone. A message
@@ -24,45 +22,43 @@
 //!   [`crate::data::settings::Overflow`]. In id order, while a queue holds too much and more than one message is ready, it gives up
 //!   its first message of the lowest priority; all queues together up to [`crate::data::limits::SHED_PER_ENTRY_MAX`] in an entry.
 //!   Then queues hand out again, and so on until none holds too much. All messages count except parked ones.
-//! * A queue with a limit has capacity for a dead letter, also for one that somebody sends, while it holds less: however large that letter is. So none
-//!   waits behind one that is larger than what is free.
-//! * A queue with a `rate` has a token bucket of deliveries. It refills at that rate in lease time, up to what
-//!   [`crate::data::limits::RATE_BURST_MS`] bring, but at least one; a new one is full, and so is that of a rate that was just changed. A grant takes one,
-//!   and without one nobody is granted anything. If anything is ready then, a timer fires when there is one again: the last of those that are due at
-//!   the same time, by queue.
+//! * A queue that is below its limit accepts a dead letter of any size, also a redriven one. So a large letter never blocks smaller ones.
+//! * A queue with a `rate` has a token bucket, and each granted message takes a token. The bucket refills at that rate in lease time. It
+//!   holds the tokens of [`crate::limits::RATE_BURST_MS`], but at least one. It starts full, also after a change of the rate. If it is
+//!   empty while messages are ready, a timer fires when the next token is there. Among timers that are due together these fire last, by
+//!   queue.
 //! * Touched queues hand out in the order of their ids. A queue has its consumers in a line:
 //!   those that are connected and hold less than their prefetch. Whoever becomes able to take
 //!   messages goes to its end. The first in line gets up to [`crate::data::limits::ROUND_ROBIN_QUANTUM`]
 //!   messages, and goes to the end if it can take more; a consumer that is alone in line gets all in one go.
-//! * From version 4 on, such turns come in rounds, which end with the hand-out. A round has a turn for each in line, but no more turns than
-//!   the entry can grant messages. A turn has at most the messages that can be granted, divided by the turns that are left, rounded up. Those
-//!   are the ready ones that wait for no key, as far as the rate allows. In a group, a turn that begins with a key has one message, and is no part of a round.
+//! * From version 4 on, turns come in rounds, which end with the hand-out. A round has one turn for each consumer in line, but no more
+//!   turns than the entry can grant messages. A turn gets at most the grantable messages divided by the turns left, rounded up. Grantable
+//!   messages are ready, wait for no key, and are within the rate. In a group, a turn whose first message has a key gets only that message,
+//!   and is not part of a round.
 //! * From version 2 on, a consumer that let leases lapse has credit for one message, and gets it only while nobody else is
 //!   connected and holds less than its prefetch. To the others it is as if it were not in line.
-//! * From version 2 on, messages that may have broken their consumers are granted alone. They and the others
-//!   take alternate turns. Such a message goes to the first consumer in line that holds nothing. If there is none, the
-//!   first in line is kept free: it stays there and gets nothing, until it holds nothing or leaves the line,
-//!   no such message is ready, the queue is paused, or [`crate::data::limits::KEPT_FREE_MS_MAX`] are over. After
-//!   that time, and in the [`crate::data::limits::KEPT_FREE_PAUSE_MS`] that follow, nobody is kept free, and such a message goes
-//!   to the first in line beside what it holds. Whenever a consumer is not kept free any more, the next turn
-//!   goes to these messages. A consumer that holds one gets nothing more until that is settled or extended, and is not in line.
-//! * From version 4 on, a delivery that ended with a nack does not count towards being granted alone. If the last delivery of a message
-//!   that was not granted alone ends without an answer, it is not used up, unless the queue allows only one. From then on its
-//!   earlier nacks count, too, so the next delivery is alone. They also count after 255 deliveries without an answer.
-//! * From version 2 on, the next message is the first one of the highest priority that is ready; before, all have
-//!   [`crate::data::limits::PRIORITY_DEFAULT`]. Where messages that are granted alone and others are ready, the higher priority is
-//!   next, and only equal priorities alternate: after a turn of the others those that are granted alone are next, if one
-//!   was ready then. A `Receive` is such a turn, too. A turn of the others ends before a message where one that is granted alone is
-//!   next by these rules; unless it was next already when the turn began, and nobody could take it. A consumer that is kept free still
-//!   gets others if they have a higher priority than those that are granted alone and nobody else in line can take them. Then it is
-//!   kept free no longer, as if its time were over.
+//! * From version 2 on, a message that may have crashed its consumers is *granted alone*: to the first consumer in line that holds nothing.
+//!   That consumer is out of the line until it settles or extends the lease. These messages and ordinary ones take alternate turns.
+//! * If every consumer holds something, the first in line is *kept free*: it keeps its place and gets nothing. This ends when it holds
+//!   nothing or leaves the line, when no ready message is to be granted alone, when the queue is paused, or after
+//!   [`crate::limits::KEPT_FREE_MS_MAX`]. The next turn then goes to the messages that are granted alone.
+//! * After that timeout no consumer is kept free for [`crate::limits::KEPT_FREE_PAUSE_MS`]. Meanwhile a message that should be granted
+//!   alone goes to the first consumer in line, in addition to what that consumer holds.
+//! * From version 4 on, a nacked delivery does not count towards being granted alone. If a message's last delivery was not alone and ends
+//!   without an answer, that delivery is not counted, unless the queue allows only one. The message's earlier nacks count from then on, so
+//!   its next delivery is alone. Nacks also count after 255 deliveries without an answer.
+//! * From version 2 on, the next message is the first ready one of the highest priority. In version 1 all have the default priority.
+//! * Priority also decides between ordinary messages and those that are granted alone. At equal priority, an ordinary turn or `Receive` is
+//!   followed by a message that is granted alone, if one was ready then. An ordinary turn ends early when a message that is granted alone
+//!   becomes next. It does not if that message was next already when the turn began, and no consumer could take it.
+//! * A consumer that is kept free still gets ordinary messages if they outrank those that are granted alone, and no other consumer in line
+//!   can take them. It then stops being kept free, as after the timeout.
 //! * From version 2 on, the line is ordered by consumer priority, the highest first, and a consumer that goes to its end stands
 //!   behind its equals. Consumers that let leases lapse are ordered likewise among themselves. A consumer gets all in one go if no
 //!   other in line has the same or a higher priority.
-//! * A consumer with `prefetch_bytes` gets no message that would make what it holds larger than that, unless it holds
-//!   nothing; its turn ends before such a message. If such a message is next when its turn would begin, it leaves the line and the turn
-//!   is that of the next one. Until a lease of it ends or its prefetch is set it is as if it held all of its prefetch, then it goes to
-//!   the end of the line. The messages of a [`PublishRun`] share its bytes evenly.
+//! * A consumer's turn ends before a message that would exceed its `prefetch_bytes`, unless the consumer holds nothing. If not even the
+//!   first message fits, the consumer leaves the line and counts as full. It rejoins at the end when one of its leases ends or its prefetch
+//!   is set. The messages of a [`PublishRun`] share its bytes evenly.
 //! * A queue with `single_active_consumer` grants to one consumer at a time, the *active* one, as if nobody else were in line. Where
 //!   there is none, the first in line becomes active at once, also while the queue is paused; consumers that let leases lapse come
 //!   last. It stays active until its session ends, the setting is switched off, or one of its leases lapses while others are in line:
@@ -71,21 +67,21 @@
 //!   nor kept free. A `Receive` gets nothing while there is an active one or anything is in flight.
 //! * From version 3 on, a queue hands its consumers up to [`crate::data::limits::HANDED_OUT_PER_ENTRY_MAX`] messages in an entry: the turn ends
 //!   there, and no other begins. The next entry is due at once, and the queue hands out when that begins.
-//! * From version 3 on, up to [`crate::data::limits::EXPIRED_BESIDES_MAX`] more messages expire in an entry, in queues in which fewer than
-//!   [`crate::data::limits::EXPIRED_SHARE`] have. Queues over their limits give up no more than [`crate::data::limits::SHED_BEYOND_PUBLISHED_MAX`], and
-//!   one for each copy that the answers of the entry have accepted so far.
+//! * From version 3 on, up to [`crate::limits::EXPIRED_BESIDES_MAX`] more messages expire in an entry, in queues that have had fewer than
+//!   [`crate::limits::EXPIRED_SHARE`] expiries in it. Queues over their limits give up at most [`crate::limits::SHED_BEYOND_PUBLISHED_MAX`]
+//!   messages, plus one for each copy of a message that the entry has accepted so far.
 //! * A grant holds neighbours from one publish (or one dead letter) with equal delivery counts.
-//! * A queue with an `idle_expiry_ms` ends when it has been unused for that long. It is used by a `CreateQueue` that
-//!   finds it, an `UpdateQueue` that changes that time, a `Receive`, an `AttachConsumer`, the end of a session or a lease on it, and a message that is published
-//!   to it on the default exchange. If it has a session, or a message is in flight, when its time has come, it is used then. Else it is deleted. A queue
-//!   that was made for one session ([`AttachConsumer::exclusive`]) ends when that does, and nothing is a use of it any more. Queues end after all else
-//!   that happens by itself in an entry, as far as its count allows, by their time and id; each counts the messages that are removed (one if there is
-//!   none). If there is more in it than one `PurgeQueue` removes, that much is removed, and the next entry goes on: a use meanwhile
-//!   keeps the rest. From version 3 on its bindings count as its messages do, and many of them go last, in parts as by `DeleteQueue`.
-//! * Last, [`crate::Event::Ready`] for each queue in which something became ready in this entry, or whose pause ended, if anything is
-//!   ready and the queue is not paused; by id. With `single_active_consumer` also where a lease or the active one ended or the setting was
-//!   switched off, with a `rate` also where its timer fired or it was changed, and where a message expired, and only where a `Receive` would get something.
-//!   In the same order, for each stream in which a message got its offset in this entry, whatever its groups do.
+//! * A queue with an `idle_expiry_ms` is deleted when it has been unused for that long. These are *uses*: a `CreateQueue` that finds it, an
+//!   `UpdateQueue` that changes that time, a `Receive`, an `AttachConsumer`, the end of a session or lease, and a publish to it on the
+//!   default exchange. So is having a session or a lease when the time runs out. An exclusive queue ([`AttachConsumer::exclusive`]) is
+//!   deleted when its session ends, regardless of use.
+//! * These deletions are the last timers of an entry, ordered by time and id. Each counts against the entry's limit once per removed
+//!   message, and at least once. An entry removes at most as much as one `PurgeQueue`, and the next entry continues; a use in between saves
+//!   the rest. From version 3 on bindings count like messages. They are removed last, in parts as by `DeleteQueue`.
+//! * Last comes [`crate::Event::Ready`], by queue id, for each queue from which a `Receive` would get messages and which had a cause in
+//!   this entry. The causes: a message became ready or expired; a pause ended; the timer of the `rate` fired, or the rate changed;
+//!   `single_active_consumer` was switched off, or is on and a lease or the active consumer ended. A stream has the event, in the same
+//!   order, whenever a message got its offset in this entry.
 //!
 //! # Streams
 //!

@@ -16,8 +16,8 @@ use crate::data::limits::DELAY_MS_MAX;
 /// *opened* an epoch of a named producer answers with that epoch again and raises nothing; the
 /// last [`crate::data::limits::PRODUCER_OPENERS_MAX`] are known. Answer: `Producer`.
 ///
-/// A producer that was not used for [`crate::data::limits::PRODUCER_IDLE_MS`] of wall time is forgotten. From version 2 on that is so only without a name: with
-/// one it rests. It keeps only its epoch, its last sequence and *landmarks*: the digests of its first and its last
+/// A producer that was not used for [`crate::data::limits::PRODUCER_IDLE_MS`] of wall time is forgotten. From version 2 on a named producer
+/// *rests* instead. It keeps only its epoch, its last sequence and *landmarks*: the digests of its first and its last
 /// [`crate::data::limits::PRODUCER_LANDMARKS`] messages. It goes on when it is used again.
 ///
 /// A producer belongs to the user who opened its newest epoch. A known name is `ProducerOfOtherUser` if its owner is another user, who still exists and
@@ -68,12 +68,10 @@ pub struct DeleteProducer {
 /// as often as something leads there, where those of a run count once unless a headers exchange looked at them. One that has no hops left
 /// is `TooManyCopies`, and so are all behind it that go to an exchange.
 ///
-/// `atomic`: one refusal refuses all, and the answer names each refused message; duplicates count
-/// as accepted; what is not wrong in itself is `BatchRefused`, and a message behind one that is
-/// only unroutable is not called out of sequence for that. Otherwise each message stands alone. A
-/// refused message consumes no sequence and no id. Answer: `Published`. Zero or too many messages:
-/// `InvalidField`. No namespace: `NamespaceNotFound`. A publish of which anything is accepted
-/// counts as use of its producer.
+/// `atomic`: one refusal refuses all, and the answer names each refused message; duplicates count as accepted; valid messages get
+/// `BatchRefused`. An unroutable message does not put the later ones out of sequence. Without `atomic` each message stands alone. A refused
+/// message consumes no sequence and no id. Answer: `Published`. Zero or too many messages: `InvalidField`. No namespace:
+/// `NamespaceNotFound`. A publish of which anything is accepted counts as use of its producer.
 ///
 /// From version 2 on, a message that would make one of its queues hold more than its limit, with all before it that are accepted, is refused in all
 /// of them: `QueueFull`. A queue that gives up old messages instead refuses only in two cases: the message has a delay and nothing is
@@ -150,12 +148,6 @@ impl Publish {
     pub fn key(&self, item: u32) -> Option<KeyHash> {
         self.keys.get(item as usize).copied().flatten()
     }
-
-    /// The deduplication id of a message, if it has one.
-    #[must_use]
-    pub fn deduplication_id(&self, item: u32) -> Option<DeduplicationHash> {
-        self.deduplication_ids.get(item as usize).copied().flatten()
-    }
 }
 
 /// The message whose place a publish takes.
@@ -163,8 +155,8 @@ impl Publish {
 pub enum Taken {
     /// A dead letter. If it is not there any more, or somebody holds it: `DeadLetterNotFound`.
     Letter(MessageAt),
-    /// Any message that is ready, delayed or parked, else `MessageNotFound`. Its own queue takes what replaces it also beyond a limit, if it holds
-    /// no more of what that limit counts than before. From version 3 on.
+    /// Any message that is ready, delayed or parked, else `MessageNotFound`. A queue that is over a limit still accepts the replacement,
+    /// unless that takes it further over the limit. From version 3 on.
     Message(MessageAt),
 }
 
@@ -190,14 +182,15 @@ pub struct PublishRequest {
 /// An idempotent producer's claim: message `k` of the publish has sequence `first_sequence + k`
 /// and digest `digests[k]` (as many digests as messages, else `InvalidField`).
 ///
-/// Order of checks per message: producer of that namespace unknown and sequence not 1:
-/// `UnknownProducer` — unknown and sequence 1 too, since ids are handed out by `OpenProducer` and a
-/// forgotten one is not new; older epoch: `ProducerFenced`, also for a user who has lost the name; the producer of another user:
-/// `UnknownProducer`; epoch never opened: `InvalidField`;
-/// sequence 0: `InvalidField`; next in sequence: accept; seen before and same digest: accepted as
-/// duplicate with the first id; seen before and other digest: `SequenceReused`; seen before but no
-/// longer remembered: duplicate without id (0), or `SequenceReused` if it is a landmark with another digest; a gap: `OutOfSequence` with the expected sequence.
-/// A new epoch goes on with the sequence where the old one stood.
+/// The checks for each message, in order. A new epoch continues the sequence of the old one.
+///
+/// * The namespace has no such producer: `UnknownProducer`. That holds for sequence 1, too, since only `OpenProducer` hands out ids.
+/// * An older epoch: `ProducerFenced`, also for a user who has lost the name.
+/// * The producer of another user: `UnknownProducer`.
+/// * An epoch that was never opened, or sequence 0: `InvalidField`.
+/// * The next sequence is accepted. A gap is `OutOfSequence`.
+/// * A remembered sequence is a duplicate with its first id, or `SequenceReused` if the digest differs.
+/// * A forgotten sequence is a duplicate with id 0, or `SequenceReused` if it is a landmark with another digest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProducerSequence {
     /// The producer.

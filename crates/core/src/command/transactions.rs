@@ -13,13 +13,13 @@ use crate::command::{Publish, PublishRequest, Settle};
 /// 3. A `request` that is known: `Transacted` with the first answer and `duplicate`, or `RequestReused` for another digest. One that is not,
 ///    while [`crate::data::limits::TRANSACTIONS_MAX`] are known: `TooMany` `requests`.
 /// 4. `InvalidField` `settle.ranges` if one names a queue of another namespace.
-/// 5. Each settlement, as if those before it that are right were done. It is right if its lease is current. An ack or a reject is right, too,
-///    if that lease was the message's last and a [`Settle`] would count it late; but not if the lease is remembered as settled, and not for a
-///    parked message, unless that is an ack and the message was not parked as rejected. A nack or release whose lease was current, and was ended
-///    by an earlier settlement of its key here, is right and does nothing. Any other is wrong, with the status that an extension would get.
-/// 6. The messages, as in an atomic [`Publish`], against what the settlements that are right leave: capacity, keys, and ids that are remembered
-///    until done. But where it matters how many messages are ready, these are those that were before and that no right settlement names.
-///    The keys that dead letters of the settlements bring to a queue are not counted.
+/// 5. Each settlement, as if the valid ones before it were done. A settlement of a current lease is valid. A late ack or reject is valid if
+///    its lease was the message's last, is not remembered as settled, and a [`Settle`] would count it. For a parked message only a late ack
+///    is valid, and only if the message was not rejected. A nack or release is valid and does nothing if an earlier settlement of its key
+///    in this transaction recalled its lease. Any other settlement is refused, with the status that an extension would get.
+/// 6. The messages, as in an atomic [`Publish`]. Capacity, keys and until-done ids are taken as the valid settlements will leave them, with
+///    two exceptions. Only messages that were ready before, and that no valid settlement names, count as ready. The keys that dead letters
+///    of the settlements bring to a queue are not counted.
 ///
 /// If anything is wrong in 5 or 6: `TransactionRefused`, which names all of that, and nothing is remembered. Else the settlements are done as
 /// by a `Settle`, then the messages are stored, and only then queues hand out. Answer: `Transacted`.

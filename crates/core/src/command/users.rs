@@ -162,13 +162,13 @@ pub struct DeleteUser {
 /// Only the messages of a `Publish` or a `Transact` are judged. Dead letters, redrives, moves and corrections in a group never are, though they
 /// count afterwards: the use may be over the limit.
 ///
-/// * A command has *room* for `max_bytes` less the use when it begins, or for 0 if the use is higher. To that is added what it frees in work
-///   queues: the bytes of the message that it `takes`, and those of the messages that its right settlements ack. Nothing is added for what a
-///   queue will give up or a stream will cut.
+/// * A command has *room* for `max_bytes` less the use when it begins, or for 0 if the use is higher. To that is added what it frees in
+///   work queues: the bytes of the message that it `takes`, and those of the messages that its valid settlements ack. Nothing is added for
+///   what a queue will give up or a stream will cut.
 /// * Messages take their bytes of the room once for each queue or stream that stores them. Neighbours share their bytes as for a queue's limit.
-/// * The room is one more limit, judged with those of the queues and after them. So of neighbours as many are accepted as fit everywhere, and the
-///   others are `QuotaFull` only if the room takes fewer of them than their queues do. `never_fits` is as in `QueueFull`: what must find room at
-///   once, with all its copies, is more than `max_bytes`.
+/// * The room is checked after the limits of the queues. Of consecutive messages, as many are accepted as fit both. The rest are
+///   `QuotaFull` only if the room is the tighter limit. `never_fits` says that the messages which must be stored together exceed
+///   `max_bytes`, counting all copies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SetQuota {
     /// The namespace.

@@ -34,7 +34,7 @@ impl Session {
         self.row.grace_until.is_none()
     }
 
-    /// How many more messages it may hold. It gets none of them while it holds one that was granted alone.
+    /// How many more messages the session may hold. The credit is not used while it holds a message that was granted alone.
     pub(crate) fn credit(&self) -> u64 {
         if !self.connected() {
             return 0;

@@ -58,6 +58,10 @@ impl Fold {
         self.0 = word(self.0, value);
     }
 
+    fn words<const N: usize>(&mut self, values: [u64; N]) {
+        self.0 = values.into_iter().fold(self.0, word);
+    }
+
     fn wide(&mut self, value: u128) {
         self.word(value as u64);
         self.word((value >> 64) as u64);
@@ -131,12 +135,7 @@ impl Fold {
                 id,
                 revision,
                 created,
-            } => {
-                self.word(2);
-                self.word(id.0);
-                self.word(*revision);
-                self.word(u64::from(*created));
-            }
+            } => self.words([2, id.0, *revision, u64::from(*created)]),
             Outcome::Deleted { messages, bindings } => {
                 self.word(3);
                 self.word(*messages);
@@ -145,14 +144,8 @@ impl Fold {
                     self.word(*bindings);
                 }
             }
-            Outcome::Declared { created } => {
-                self.word(11);
-                self.word(u64::from(*created));
-            }
-            Outcome::Unbound { bindings } => {
-                self.word(12);
-                self.word(*bindings);
-            }
+            Outcome::Declared { created } => self.words([11, u64::from(*created)]),
+            Outcome::Unbound { bindings } => self.words([12, *bindings]),
             Outcome::Purged { messages, rest } => {
                 self.word(4);
                 self.word(*messages);
@@ -162,40 +155,21 @@ impl Fold {
                     self.word(rest.below.0);
                 }
             }
-            Outcome::PartlyDeleted { messages, bindings } => {
-                self.word(16);
-                self.word(*messages);
-                self.word(*bindings);
-            }
+            Outcome::PartlyDeleted { messages, bindings } => self.words([16, *messages, *bindings]),
             Outcome::PositionMoved {
                 offset,
                 previous,
                 replayed,
                 skipped,
-            } => {
-                self.word(18);
-                self.word(offset.0);
-                self.word(previous.0);
-                self.word(*replayed);
-                self.word(*skipped);
-            }
-            Outcome::Job { id } => {
-                self.word(10);
-                self.word(id.0);
-            }
-            Outcome::Moved { moved, left } => {
-                self.word(13);
-                self.word(*moved);
-                self.word(*left);
-            }
+            } => self.words([18, offset.0, previous.0, *replayed, *skipped]),
+            Outcome::Job { id } => self.words([10, id.0]),
+            Outcome::Moved { moved, left } => self.words([13, *moved, *left]),
             Outcome::Cancelled { missing } => {
                 self.word(14);
                 self.each(missing, |fold, id| fold.word(id.0));
             }
             Outcome::LeasesEnded { messages, more } => {
-                self.word(15);
-                self.word(*messages);
-                self.word(u64::from(*more));
+                self.words([15, *messages, u64::from(*more)])
             }
             Outcome::Removed { outcomes } => {
                 self.word(17);
@@ -257,10 +231,7 @@ impl Fold {
                 self.each(settlements, Self::exception);
                 self.each(items, Self::refused);
             }
-            Outcome::TlsPolicySet { changed } => {
-                self.word(21);
-                self.word(u64::from(*changed));
-            }
+            Outcome::TlsPolicySet { changed } => self.words([21, u64::from(*changed)]),
             Outcome::UserChanged { user, changed } => {
                 self.word(22);
                 self.user(user);
@@ -318,10 +289,7 @@ impl Fold {
         match rejection {
             Rejection::NotBootstrapped => self.word(0),
             Rejection::AlreadyBootstrapped => self.word(1),
-            Rejection::VersionTooLow { current } => {
-                self.word(2);
-                self.word(u64::from(*current));
-            }
+            Rejection::VersionTooLow { current } => self.words([2, u64::from(*current)]),
             Rejection::InvalidField { field, must } => {
                 self.word(3);
                 self.text(field);
@@ -352,14 +320,8 @@ impl Fold {
                 self.word(8);
                 self.each(differs, |fold, name| fold.text(name));
             }
-            Rejection::QueueNotEmpty { messages } => {
-                self.word(9);
-                self.word(*messages);
-            }
-            Rejection::RevisionMismatch { current } => {
-                self.word(10);
-                self.word(*current);
-            }
+            Rejection::QueueNotEmpty { messages } => self.words([9, *messages]),
+            Rejection::RevisionMismatch { current } => self.words([10, *current]),
             Rejection::Unroutable {
                 exchange,
                 routing_key,
@@ -371,18 +333,11 @@ impl Fold {
                 }
             }
             Rejection::ProducerFenced { current_epoch } => {
-                self.word(12);
-                self.word(u64::from(*current_epoch));
+                self.words([12, u64::from(*current_epoch)])
             }
             Rejection::UnknownProducer => self.word(13),
-            Rejection::SequenceReused { sequence } => {
-                self.word(14);
-                self.word(*sequence);
-            }
-            Rejection::OutOfSequence { expected } => {
-                self.word(15);
-                self.word(*expected);
-            }
+            Rejection::SequenceReused { sequence } => self.words([14, *sequence]),
+            Rejection::OutOfSequence { expected } => self.words([15, *expected]),
             Rejection::BatchRefused => self.word(16),
             Rejection::TooMany { what, limit } => {
                 self.word(17);
@@ -391,9 +346,7 @@ impl Fold {
             }
             Rejection::SessionNotFound => self.word(18),
             Rejection::NodeIdUsed { node, retired } => {
-                self.word(19);
-                self.word(node.0);
-                self.word(u64::from(*retired));
+                self.words([19, node.0, u64::from(*retired)])
             }
             Rejection::ExchangeNotFound {
                 namespace,
@@ -417,10 +370,7 @@ impl Fold {
                 self.word(24);
                 self.each(through, |fold, name| fold.text(name));
             }
-            Rejection::TooManyCopies { limit } => {
-                self.word(25);
-                self.word(*limit);
-            }
+            Rejection::TooManyCopies { limit } => self.words([25, *limit]),
             Rejection::QueueFull { queue, never_fits } => {
                 self.word(26);
                 self.text(queue);
@@ -432,14 +382,8 @@ impl Fold {
                 self.word(*there);
             }
             Rejection::DeadLetterNotFound => self.word(28),
-            Rejection::JobNotFound { job } => {
-                self.word(29);
-                self.word(job.0);
-            }
-            Rejection::JobEnded { job } => {
-                self.word(30);
-                self.word(job.0);
-            }
+            Rejection::JobNotFound { job } => self.words([29, job.0]),
+            Rejection::JobEnded { job } => self.words([30, job.0]),
             Rejection::JobElsewhere => self.word(31),
             Rejection::ProducerExists {
                 name,
@@ -476,11 +420,7 @@ impl Fold {
             Rejection::PositionOutOfRange {
                 first_offset,
                 end_offset,
-            } => {
-                self.word(40);
-                self.word(first_offset.0);
-                self.word(end_offset.0);
-            }
+            } => self.words([40, first_offset.0, end_offset.0]),
             Rejection::TooManyKeys { queue, limit } => {
                 self.word(41);
                 self.text(queue);
@@ -590,14 +530,8 @@ impl Fold {
                 self.wide(session.0);
                 self.owner(*from);
             }
-            Event::Ready { queue } => {
-                self.word(4);
-                self.word(queue.0);
-            }
-            Event::PositionMoved { queue } => {
-                self.word(8);
-                self.word(queue.0);
-            }
+            Event::Ready { queue } => self.words([4, queue.0]),
+            Event::PositionMoved { queue } => self.words([8, queue.0]),
             Event::GivenUp {
                 queue,
                 count,

@@ -39,7 +39,7 @@ pub struct Death {
 }
 
 impl History {
-    /// Notes that a queue gave it up. `in_order` from version 2 on.
+    /// Records a death. With `in_order` (from version 2 on), a repeated death moves its line to the end.
     pub(crate) fn add(
         &mut self,
         (id, queue): (QueueId, &str),
@@ -92,7 +92,7 @@ impl History {
         Some(told)
     }
 
-    /// Whether it is a dead letter in the queue of this name: somebody may have sent it back there.
+    /// Whether the message counts as a dead letter in this queue. It does not if it was redriven to the queue that gave it up last.
     pub(crate) fn is_dead_in(&self, queue: &str) -> bool {
         let last = self.deaths.last();
         last.is_some_and(|death| self.redriven_by.is_none() || death.queue != queue)

@@ -132,9 +132,9 @@ pub const CANCELLED_ANYWHERE_MAX: usize = 20;
 pub const LEASES_ENDED_MAX: usize = 1_000;
 /// Default number of deliveries before a message is given up, in a queue with a dead-letter target.
 pub const MAX_DELIVERIES_DEFAULT: u32 = 10;
-/// Deliveries after which a message is granted alone, where it is never given up.
+/// Unanswered deliveries after which a message is granted alone, in a queue without a limit of deliveries.
 pub const SHARED_DELIVERIES_DEFAULT: u32 = 4;
-/// A renewal lasts longer than it must, by the lease divided by this number, so that most settlements renew nothing.
+/// A renewal gets a slack of the lease duration divided by this number, so that most settlements need not renew again.
 pub const RENEWAL_PART: u64 = 16;
 /// How many consumers in line are searched for one that holds nothing.
 pub const IDLE_SOUGHT_MAX: usize = 64;

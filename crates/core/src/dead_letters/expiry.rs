@@ -30,7 +30,7 @@ impl State {
     fn expire_message(&mut self, id: QueueId, offset: Offset) {
         if let Some((queue, context)) = self.change(id) {
             queue.take_out(offset, 1, context);
-            // Others may have waited for just that.
+            // A `Receive` gets nothing while expired messages are left, so one may be waiting.
             queue.group.became_ready = true;
         }
         self.give_up(id, offset, 1, None, DeathReason::Expired);

@@ -185,9 +185,9 @@ impl State {
         }
     }
 
-    /// Moves a message that is in no state now to the end of other queues, or of its own, at once: it is never in
-    /// both and never in none. It keeps its priority, its key, its history, and of its failures what `by` leaves. A stream keeps what leaves one
-    /// of its groups, so that is a copy. In a group it comes to its old place, of which the caller has made sure.
+    /// Moves a message, which the caller has taken out of its state, to the end of each target in one step. It keeps its priority, key and
+    /// history; `by` decides about its failures. A message that leaves a group stays in the stream. One that enters a group returns to its
+    /// old offset, which the caller has checked.
     pub(crate) fn move_message(
         &mut self,
         id: QueueId,
@@ -263,7 +263,7 @@ impl State {
         (!matches!(disposal, Disposal::Park)).then_some((offset, row, disposal))
     }
 
-    /// Lets the first parked message of a queue go. False if none of them can.
+    /// Moves or drops the first parked message of a queue. Returns false if it must stay.
     pub(crate) fn unpark_one(&mut self, id: QueueId) -> bool {
         let Some((offset, row, disposal)) = self.next_unparked(id) else {
             self.unparking.remove(&id);
@@ -280,11 +280,11 @@ impl State {
             }
             Disposal::Drop | Disposal::Park => self.remove_given_up(id, offset, row.reason),
         }
-        self.look_at_parking(id);
+        self.recheck_parked(id);
         true
     }
 
-    /// Finds out anew what the parked messages of a queue wait for.
+    /// Registers what a queue's parked messages need next: to move now, to be forwarded to an exchange, or to wait for their target.
     pub(crate) fn wait_for_target(&mut self, id: QueueId) {
         let Some(queue) = self.queues.get(&id) else {
             return;
@@ -306,19 +306,14 @@ impl State {
         };
         if let Some(namespace) = self.namespaces.get_unmarked(&*queue.namespace) {
             match namespace.waiting.get_mut(name) {
-                Some(waiting) => {
-                    waiting.insert(id);
-                }
-                None => {
-                    let waiting = [id].into_iter().collect();
-                    namespace.waiting.insert(name.into(), waiting);
-                }
+                Some(waiting) => drop(waiting.insert(id)),
+                None => drop(namespace.waiting.insert(name.into(), [id].into())),
             }
         }
     }
 
     /// Called after parked messages left a queue: another one may be the first now, or none.
-    pub(crate) fn look_at_parking(&mut self, id: QueueId) {
+    pub(crate) fn recheck_parked(&mut self, id: QueueId) {
         let queue = self.queues.get(&id);
         match queue.is_some_and(|queue| queue.group.parked.unheld.is_empty()) {
             true => self.stop_waiting(id),
@@ -326,7 +321,7 @@ impl State {
         }
     }
 
-    /// The parked messages of a queue wait for nothing any more.
+    /// Undoes `wait_for_target`.
     pub(crate) fn stop_waiting(&mut self, id: QueueId) {
         let was_called = self.unparking.remove(&id);
         self.forwarding.remove(&id);
@@ -347,13 +342,13 @@ impl State {
             }
         }
         if let Some(target) = namespace.route(name).filter(|_| was_called) {
-            self.call_next(target);
+            self.wake_next_source(target);
         }
     }
 
     /// If `target` accepts dead letters, wakes the first queue that waits for it. Only one, since many may wait for room for one letter.
     /// The next is woken when the target has got a letter and accepts more, or when the woken queue has no letters left.
-    pub(crate) fn call_next(&mut self, target: QueueId) {
+    pub(crate) fn wake_next_source(&mut self, target: QueueId) {
         if let Some(queue) = self.queues.get(&target)
             && let Some(namespace) = self.namespaces.get_unmarked(&*queue.namespace)
             && let Some(waiting) = namespace.waiting.get_mut(&*queue.name)
@@ -424,7 +419,8 @@ impl Queue {
         }
     }
 
-    /// Whether a message was in a queue before, or in so many that some are forgotten, and no consumer gave it up since: it might go round for ever.
+    /// Whether moving a message to `target` could loop for ever. That is so if, since a consumer last gave it up, it has been in `target`
+    /// or in too many queues to tell.
     pub(crate) fn goes_round(&self, store: &MessageStore, offset: Offset, target: QueueId) -> bool {
         let history = store[self.source].deaths.get(&offset);
         let has_been_there = |history: &History| {

@@ -79,7 +79,7 @@ impl State {
         let (queue, context) = self.change(at.queue)?;
         let place = queue.keep_place(at.offset, &mut context.messages);
         self.delete_message(at);
-        self.look_at_parking(at.queue);
+        self.recheck_parked(at.queue);
         Some((at.queue, place?))
     }
 

@@ -22,9 +22,9 @@ impl State {
     }
 
     /// A queue with a limit changed: it may hold too much, or have capacity for dead letters that wait for that.
-    pub(crate) fn see_to_limit(&mut self, id: QueueId) {
+    pub(crate) fn recheck_limit(&mut self, id: QueueId) {
         self.note_overfull(id);
-        self.call_next(id);
+        self.wake_next_source(id);
     }
 
     /// Raises this entry's overflow budget by the number of messages published, so that queues keep up with publishes.

@@ -1,5 +1,5 @@
-//! What `DeleteQueue`, `DeleteExchange` and `DeleteNamespace` do where there is too much for one command. Each function here answers none
-//! where the rest can go at once. Rows are noted as gone part by part, or the last command would have to list them all.
+//! What `DeleteQueue`, `DeleteExchange` and `DeleteNamespace` do where there is too much for one command. Each function returns `None` if
+//! the rest is small enough to delete at once. Rows are noted as gone part by part, or the last command would have to list them all.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -112,11 +112,7 @@ impl State {
             }
             queue.forget(first, u64::from(count), context);
             queue.counters.purged = queue.counters.purged.saturating_add(u64::from(count));
-            if let Some(holder) = lease.session
-                && let Some(owner) = context.sessions.get(&holder).map(|s| s.row.owner)
-            {
-                self.tell_lost(holder, owner, id, first, count);
-            }
+            self.tell_holder_lost(id, first, &lease);
             left -= count;
         }
         Some(deleted(PART, 0))

@@ -4,9 +4,8 @@ use crate::data::id::{QueueId, WallTime};
 use crate::state::State;
 
 impl State {
-    /// Lets the queues that the present command or timer touched hand out what is ready, in the
-    /// order of their ids: after what has expired is gone, and again where a queue gave up what was too much.
-    /// The groups that their streams wake or sweep are among them.
+    /// Lets the queues that the current command or timer changed serve their consumers, by id. Expired messages are removed first. It
+    /// repeats while queues evict messages, or streams wake or sweep their groups.
     pub(crate) fn hand_out(&mut self) {
         self.expire_due();
         self.serve_readers();
@@ -33,7 +32,7 @@ impl State {
             if queue.is_group() {
                 self.list_group(id);
             } else if queue.settings.has_limit() {
-                self.see_to_limit(id);
+                self.recheck_limit(id);
             }
             if is_done {
                 break;
@@ -58,7 +57,7 @@ impl State {
         if let Some((stream, context)) = self.change(id) {
             stream.retain(context);
         }
-        // The cut has put the stream's next time in its place, but at the very end of time nothing is cut.
+        // The cut normally replaces this item. If the time has saturated, nothing is cut, and the item would stay due for ever.
         self.context.messages.aging.remove(&(due, id));
     }
 }

@@ -1,5 +1,5 @@
-//! Settlements that come after their lease ended, while nobody else got the message since: what a slow worker did
-//! counts, and is not done again. It may have the message again itself, when its job takes longer than a lease.
+//! Settlements that arrive after their lease has ended. They count unless another consumer has got the message since, so that a slow
+//! worker's job is not repeated. That includes a worker to which the message was redelivered meanwhile.
 
 use crate::command::SettleKind;
 use crate::context::ApplyContext;
@@ -106,14 +106,13 @@ impl State {
         let group = &mut queue.group;
         group.remember_given_up(at, count, first_fence, context);
         if is_parked {
-            self.look_at_parking(id);
+            self.recheck_parked(id);
         }
         Some(count)
     }
 
-    /// Ends leases that their holder does not need, since it is done with the messages under older ones. It is told, for it may
-    /// not have begun them anew. The messages are ready for this moment, of whatever priority, as if the older leases had been the
-    /// last.
+    /// Ends the newer leases of a consumer that has settled the same messages under older ones, and tells it not to start them again. The
+    /// messages are ready only until the caller removes them, so their priority does not matter.
     fn end_newer_leases(&mut self, id: QueueId, at: Offset, count: u64, claimed: u64) {
         let Some((queue, context)) = self.change(id) else {
             return;
@@ -132,11 +131,7 @@ impl State {
         queue.remember_lease(at, count, last, context);
         let ready = &mut queue.group.ready;
         ready.put(at, count, PRIORITY_DEFAULT, false);
-        if let Some(holder) = lease.session
-            && let Some(owner) = context.sessions.get(&holder).map(|s| s.row.owner)
-        {
-            self.tell_lost(holder, owner, id, at, messages);
-        }
+        self.tell_holder_lost(id, at, &lease);
     }
 
     /// Gives up messages that are in no state.
@@ -158,7 +153,7 @@ impl State {
 }
 
 impl Queue {
-    /// What to say of messages `at..end` whose settlement does not count: the status of the first, and the end of those that share it.
+    /// The status for a stale settlement of `at..end`: that of the first message, and the end of the messages that share it.
     pub(crate) fn status_of_stale(
         &self,
         at: Offset,

@@ -117,7 +117,7 @@ impl SettlementPreview {
         }
     }
 
-    /// None for a queue without a limit.
+    /// The predicted contents of a queue; `None` if it has no limit.
     fn held_by(&mut self, state: &State, id: QueueId) -> Option<&mut Held> {
         let queue = state.queues.get(&id).filter(|_| state.has_limit(id))?;
         let now = || queue.held(&state.context.messages);

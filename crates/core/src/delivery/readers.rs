@@ -84,7 +84,7 @@ impl State {
         queue.go_on_seeking(context);
         queue.sweep(context);
         if (queue.group.parked.len(), queue.group.parked.held_len()) != parked {
-            self.look_at_parking(id);
+            self.recheck_parked(id);
         }
     }
 
@@ -96,11 +96,7 @@ impl State {
         context.sweep_left -= u64::from(count);
         let lease = queue.end_leases(first, first, count, context)?;
         queue.put_back_for_seek(first, count.into(), context);
-        if let Some(holder) = lease.session
-            && let Some(owner) = context.sessions.get(&holder).map(|s| s.row.owner)
-        {
-            self.tell_lost(holder, owner, id, first, count);
-        }
+        self.tell_holder_lost(id, first, &lease);
         Some(())
     }
 }

@@ -1,4 +1,4 @@
-//! When a message of a key comes back, those that its holder got behind it come back, too: rule 10 of `group/keys.rs`.
+//! When a keyed message returns to its queue, the later leased messages of its key return, too: rule 10 of `group/keys.rs`.
 
 use crate::data::id::{Offset, Owner, QueueId, saturating_u32};
 use crate::state::State;

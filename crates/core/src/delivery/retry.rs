@@ -8,9 +8,8 @@ use crate::queue::retry::LastLease;
 use crate::state::State;
 
 impl State {
-    /// A delivery of these messages failed: they are given up if it was their last one, or else
-    /// put back, to be ready after `delay_ms` or the queue's backoff. They are in no state now.
-    /// True if they were given up, which after a nack holds for all of them or for none.
+    /// Handles the failure of an ended lease range. Messages with deliveries left are retried after `delay_ms` or the queue's backoff, and
+    /// the others are given up. Returns whether any was given up; after a nack that is all or none.
     pub(crate) fn fail(
         &mut self,
         id: QueueId,

@@ -7,6 +7,7 @@ use crate::data::event::{Event, SessionEnd};
 use crate::data::failure::FailureKind;
 use crate::data::id::{Offset, Owner, QueueId, SessionId, saturating_u32};
 use crate::data::limits;
+use crate::data::row::LeaseRow;
 use crate::data::version::SHORT_ENTRIES;
 use crate::queue::failures::Cause;
 use crate::state::State;
@@ -42,6 +43,15 @@ impl State {
             first_offset,
             count,
         });
+    }
+
+    /// Tells the session that held a lease range, if any, that the range has ended. `first` is its first offset.
+    pub(crate) fn tell_holder_lost(&mut self, queue: QueueId, first: Offset, lease: &LeaseRow) {
+        if let Some(holder) = lease.session
+            && let Some(session) = self.context.sessions.get(&holder)
+        {
+            self.tell_lost(holder, session.row.owner, queue, first, lease.count);
+        }
     }
 
     /// A session's connection is gone: it gets nothing more, and its grace begins.
@@ -120,7 +130,8 @@ impl State {
         session.is_some_and(|session| session.held > limits::DELETED_PER_COMMAND_MAX as u64)
     }
 
-    /// Lets such a session get nothing more, and give back a part without penalty. It keeps `kept`, at which one of its ranges begins.
+    /// Stops deliveries to a session that holds too much to end at once, and releases a part of its leases. The message `kept` stays
+    /// leased; it must be the first of a lease range.
     pub(crate) fn give_back_part(&mut self, id: SessionId, kept: Option<Offset>) {
         let Some(session) = self.context.sessions.get(&id) else {
             return;

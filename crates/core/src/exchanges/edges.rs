@@ -67,7 +67,7 @@ impl Edges {
     }
 
     /// How many edges the search for a [`Edges::way`] to an exchange may look at, counted up to `max`.
-    pub(crate) fn looks_for_way(&self, to: ExchangeId, max: usize) -> usize {
+    pub(crate) fn path_search_cost(&self, to: ExchangeId, max: usize) -> usize {
         if self.sources(to).next().is_none() {
             return 0;
         }

@@ -39,11 +39,7 @@ impl BindingIndex {
         match self {
             Self::Direct(keys) => match keys.get_mut(rule.key.as_str()) {
                 Some(numbers) => drop(numbers.insert(number, ())),
-                None => {
-                    let mut numbers = Numbers::default();
-                    numbers.insert(number, ());
-                    keys.insert(rule.key.as_str().into(), numbers);
-                }
+                None => drop(keys.insert(rule.key.as_str().into(), Numbers::One(number, ()))),
             },
             Self::Fanout => {}
             Self::Topic(patterns) => patterns.add(&rule.key, number),

@@ -40,18 +40,6 @@ pub(crate) struct Routed {
     pub(crate) hops: usize,
 }
 
-impl Exchange {
-    /// Visits the numbers of the bindings that match a message, each once, until the callback stops it.
-    fn each_match(
-        &self,
-        key: &str,
-        headers: &mut LazyHeaders<'_>,
-        tell: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> ControlFlow<()> {
-        self.index.each(&self.bindings, key, headers, tell)
-    }
-}
-
 /// The queues that a message reaches from an exchange; none if it passes more than `hops_max` exchanges and queues, and then no
 /// more are looked at. `note` is called for each edge: with an exchange, and its binding's number or `None` for the edge to
 /// its alternate exchange.
@@ -79,10 +67,11 @@ pub(crate) fn route(
             continue;
         };
         let mut is_taken = false;
-        let told = exchange.each_match(key, headers, &mut |number| {
+        let (index, bindings) = (&exchange.index, &exchange.bindings);
+        let told = index.each(bindings, key, headers, &mut |number| {
             is_taken = true;
             note(at, Some(number));
-            match exchange.bindings.get(&number).map(|binding| binding.to) {
+            match bindings.get(&number).map(|binding| binding.to) {
                 Some(RouteTarget::Queue(queue)) => queues.push(queue),
                 Some(RouteTarget::Exchange(next)) if seen.insert(next) => open.push(next),
                 _ => {}

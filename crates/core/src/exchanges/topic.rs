@@ -46,16 +46,10 @@ pub(crate) fn wrong_pattern(pattern: &str) -> Option<&'static str> {
         return Some("be a pattern such as `orders.*` or `#`, which takes everything");
     }
     let mut words = pattern.split('.');
-    let is_bad = |word: &str| {
-        word.is_empty() || (word.len() > 1 && word.contains([ONE_WORD, ANY_WORDS].map(first_char)))
-    };
+    let is_bad = |word: &str| word.is_empty() || (word.len() > 1 && word.contains(['*', '#']));
     words
         .any(is_bad)
         .then_some("be words with dots between them, where `*` and `#` stand for whole words: `orders.*`, not `order*`")
-}
-
-fn first_char(word: &str) -> char {
-    word.chars().next().unwrap_or_default()
 }
 
 /// The words of a key. An empty one has none.
@@ -68,7 +62,7 @@ impl PatternTree {
     pub(super) fn add(&mut self, pattern: &str, number: u64) {
         let mut at = ROOT;
         for word in words(pattern) {
-            at = self.child_made(at, word);
+            at = self.child_or_insert(at, word);
         }
         if let Some(node) = self.nodes.get_mut(at) {
             node.ends.insert(number, ());
@@ -76,7 +70,7 @@ impl PatternTree {
     }
 
     /// The child of `from` for a word, created if it is missing.
-    fn child_made(&mut self, from: usize, word: &str) -> usize {
+    fn child_or_insert(&mut self, from: usize, word: &str) -> usize {
         if let Some(there) = self.child(from, word) {
             return there;
         }
@@ -85,13 +79,10 @@ impl PatternTree {
             takes_more: is_any,
             ..Node::default()
         };
-        let at = match self.unused.pop() {
-            Some(at) => at,
-            None => {
-                self.nodes.push(Node::default());
-                self.nodes.len() - 1
-            }
-        };
+        let at = self.unused.pop().unwrap_or_else(|| {
+            self.nodes.push(Node::default());
+            self.nodes.len() - 1
+        });
         if let Some(node) = self.nodes.get_mut(at) {
             *node = made;
         }

@@ -1,7 +1,7 @@
 //! Which messages of each key wait aside. It follows from the rows, and is not stored.
 //!
-//! A group cannot refuse a message, so all of a stream may wait here: when it has few keys, or when all of them are stuck. So the ranges
-//! of a key are packed, and each takes a few bytes. That is less than the stream takes for its key.
+//! A group cannot refuse messages, so a whole stream may wait here if it has few keys or all are stuck. So the ranges are packed into a few
+//! bytes each, which is less than the stream needs to store their keys.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;

@@ -78,13 +78,10 @@ impl ConsumerGroup {
         for range in &attempt.leases {
             let end = range.first_offset.plus(u64::from(range.count));
             let mut at = range.first_offset;
-            while let Some((first, _)) = self.leased_at_or_after(at) {
-                if first >= end {
-                    break;
-                }
-                let Some(lease) = self.leases.get(&first) else {
-                    break;
-                };
+            while let Some((first, _)) = self.leased_at_or_after(at)
+                && first < end
+                && let Some(lease) = self.leases.get(&first)
+            {
                 if fence_minus_offset(lease.first_fence, first)
                     == fence_minus_offset(range.first_fence, range.first_offset)
                 {

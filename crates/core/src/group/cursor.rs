@@ -20,7 +20,7 @@ pub(crate) struct Cursor {
     pub(crate) listed: ReaderIndexEntry,
 }
 
-/// What a stream must do for a group. It follows from the rows.
+/// When a stream must wake or sweep a group. It is derived from the rows, and not stored.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct ReaderIndexEntry {
     /// A consumer has credit: wake the group when the stream's end is beyond this offset.
@@ -48,6 +48,12 @@ impl ConsumerGroup {
         self.cursor.as_ref().map(|cursor| cursor.row)
     }
 
+    /// The messages that were corrected for this group, by offset.
+    pub(crate) fn corrections(&self) -> impl Iterator<Item = (&Offset, &Run)> {
+        let cursor = self.cursor.iter();
+        cursor.flat_map(|cursor| cursor.corrections.iter())
+    }
+
     /// The target of an unfinished seek.
     pub(crate) fn seeking(&self) -> Option<Offset> {
         self.cursor.as_ref()?.row.seeking
@@ -59,14 +65,14 @@ impl ConsumerGroup {
         cursor.map_or(Fence(0), |cursor| cursor.row.first_fence)
     }
 
-    /// Messages before `end` have left the ready ones: those of the tail move the position.
+    /// Advances the position of a stream's group to `end`, unless it is further already.
     pub(crate) fn pass(&mut self, end: Offset) {
         if let Some(cursor) = &mut self.cursor {
             cursor.row.position = cursor.row.position.max(end);
         }
     }
 
-    /// Its first exceptions at or after an offset: neighbours in the same state.
+    /// The first range of unfinished messages in one state from `at` up to the group's position.
     pub(crate) fn exception_at_or_after(&self, at: Offset) -> Option<(Offset, u64)> {
         let position = self.cursor.as_ref()?.row.position;
         let (first, count) = self.state_range(at)?;
@@ -88,17 +94,16 @@ impl ConsumerGroup {
         found.into_iter().flatten().min()
     }
 
-    /// How far `first..end` can be forgotten with the work that is `left`, which is above 0 and is lowered. Messages that were never
-    /// delivered go in one step, however many they are.
-    pub(crate) fn afford(&self, first: Offset, end: Offset, left: &mut u64) -> Offset {
+    /// Charges the budget `left`, which must be above 0, for forgetting `first..end`. Returns the end of the part that it covers. Any
+    /// number of messages that were never delivered cost one step.
+    pub(crate) fn charge_sweep(&self, first: Offset, end: Offset, left: &mut u64) -> Offset {
         let known = self.first_known(first).filter(|known| *known < end);
         let stop = known.map_or(end, |known| end.min(known.plus(*left)));
         *left = left.saturating_sub(known.map_or(1, |known| stop.0 - known.0));
         stop
     }
 
-    /// How many messages below an offset are ready, leased or wait for a retry. From the position on that follows from kept counts.
-    /// Before it, the ranges below the offset are added up.
+    /// How many messages below an offset are ready, leased or wait for a retry. Only an offset before the position needs a scan.
     pub(crate) fn pending_below(&self, end: Offset) -> u64 {
         if let Some(cursor) = self.cursor_row().filter(|cursor| cursor.position <= end) {
             let rest_of_tail = cursor.seen_end.0.saturating_sub(end.0);

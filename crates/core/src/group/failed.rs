@@ -81,7 +81,7 @@ impl Failed {
     ) {
         let mut at = first;
         while at < end {
-            let (old, stop) = self.alike(at, end);
+            let (old, stop) = self.records.alike(at, end);
             let (new, count) = (change(old), stop.0 - at.0);
             if new != old {
                 // Hold the new reason before releasing the old one: they may be the same, and these may be its only messages.
@@ -102,7 +102,7 @@ impl Failed {
     pub(crate) fn count_in(&self, first: Offset, end: Offset) -> u64 {
         let (mut at, mut count) = (first, 0);
         while at < end {
-            let (record, stop) = self.alike(at, end);
+            let (record, stop) = self.records.alike(at, end);
             count += record.map_or(0, |_| stop.0 - at.0);
             at = stop;
         }
@@ -124,15 +124,6 @@ impl Failed {
             }
             reasons.hold(span.value.reason, span.count)
         })
-    }
-
-    /// The record of the message at `at`, and the end (at most `end`) of the neighbours that share it.
-    pub(crate) fn alike(&self, at: Offset, end: Offset) -> (Option<Record>, Offset) {
-        match self.records.at_or_after(at) {
-            Some((first, span)) if first == at => (Some(span.value), at.plus(span.count).min(end)),
-            Some((first, _)) => (None, first.min(end)),
-            None => (None, end),
-        }
     }
 
     fn remove(&mut self, first: Offset, end: Offset, record: Record) {

@@ -8,32 +8,33 @@
 //!    or by a move or a redrive. It is the head if the key was free. It never displaces a head or a follower.
 //! 3. A message *leaves* its line when it leaves the queue, or is parked and not held. The next one in the line is the head then. So a key
 //!    stays busy while its head is ready, leased, held, or waits for a retry.
-//! 4. A ready message that is in a line and not its head waits *aside*. No turn and no `Receive` sees it, so a key ranks by its head. In all
-//!    else it is ready: it is counted and shown, also by a `Receive` without a lease, and it expires, is purged, moved, deleted and given up
-//!    for a limit. A queue that has ready messages, all of them aside, is not receivable: no `Receive` gets or is shown anything. A step
-//!    of a purge ends with the first neighbours that have a key.
-//! 5. A ready message that becomes the head counts as having become ready. It is granted alone if its deliveries say so now.
+//! 4. A ready message that is in a line but is not its head waits *aside*. Turns and `Receive` skip it, so the head alone decides when a
+//!    key is served. Otherwise it is an ordinary ready message: it is counted and shown, and can expire or be purged, moved, deleted or
+//!    evicted. If all ready messages wait aside, a `Receive` returns nothing, even without a lease. A step of a purge ends after the first
+//!    consecutive messages that have a key.
+//! 5. A ready message that becomes the head counts as having become ready. Whether it is granted alone is decided then.
 //!
 //! # Holding
 //!
 //! 6. With [`crate::OnKeyFailure::Hold`], a head or follower that is given up for a reject or for its last delivery is parked and *held*,
-//!    whatever the dead-letter target and `on_reject` say. So is one that an undo parks again for such a reason. It stays in its line. It
-//!    never goes to the dead-letter target by itself, and other parked messages go as if it were not there. It does not keep an idle queue.
+//!    whatever the dead-letter target and `on_reject` say. The same applies when an undo parks it again. A held message stays in its line.
+//!    It never goes to the dead-letter target by itself, and other parked messages go as if it were not there. It does not prevent the
+//!    deletion of an idle queue.
 //! 7. A held message that is redriven in its queue is ready, in its place in the line. If a publish takes it out of a work queue, the first
 //!    message of that publish that is ready there with the same key gets its place in the line.
 //!
 //! # Several of a key at once
 //!
-//! 8. The leased messages of a line are always its first ones, and have one holder. A line is *open* for a holder with a `key_prefetch` of
-//!    N if it has 1 to N - 1 of them, and the next message of the line is ready, would not be granted alone, and has not expired. No line
-//!    is open while the queue has [`crate::data::limits::LEASED_FOLLOWERS_MAX`] leased followers.
-//! 9. That message is granted only with credit that is left when all else was handed out, and is a follower from then on.
-//!    - When a queue has handed out, and is not paused or otherwise stopped: the consumers that are in line and not kept free, by their
-//!      ids. Each gets all that it can of its open lines, by the offsets of their heads. The first message for which its credit, its bytes
-//!      or the rate do not suffice ends its share. It keeps its place in line, unless it has no credit left.
-//!    - When a `Receive` has got all else: the same, for the lines whose heads it has got, in the order in which it got them.
+//! 8. The leased messages of a line are always its first ones, and have one holder. A line is *open* for that holder while it holds fewer
+//!    of them than its `key_prefetch`, and the next message is ready, unexpired and not to be granted alone. No line is open while the
+//!    queue has [`crate::data::limits::LEASED_FOLLOWERS_MAX`] leased followers.
+//! 9. The next message of an open line is granted only from credit that is left after all other grants. It becomes a follower.
+//!    - After the hand-out of a queue that is not paused or otherwise stopped, the waiting consumers that are not kept free are served by
+//!      id. Each gets messages from its open lines, by the offsets of their heads, until its credit, its bytes or the rate run out. It
+//!      keeps its place among the waiting consumers while it has credit.
+//!    - After its other grants, a `Receive` gets messages from the lines whose heads it just got, in that order.
 //!
-//!    A session keeps the `key_prefetch` of its first attach. With one above 1, a later attach tells what it holds by fence.
+//! A session keeps the `key_prefetch` of its first attach. If that is above 1, a later attach lists its leases in fence order.
 //! 10. Just before a lease ends otherwise than by an ack, a seek or the queue's deletion, the leases behind it in its line are *recalled*, in
 //!     the order of the line: released without a delay, not counted, and told as lost. Commands and timers end leases one by one, so what was
 //!     recalled is not leased any more when its turn comes. Recalled leases count as ended by that command or timer, but are no lapses.
@@ -42,9 +43,9 @@
 //!
 //! # In a group of a stream
 //!
-//! 12. A message of the tail is in no line. It joins when it is granted, as the head of a free key. If it is next and its key is busy, it
-//!     joins aside and the position passes it. That happens at the moments at which the group passes over expired messages, which is tested
-//!     first. What waits aside in a group expires only when it is the head, and next.
+//! 12. A message of the tail (see `cursor.rs`) is in no line. If its key is free, it becomes the head when it is granted. If it is next and
+//!     its key is busy, it is put aside and the group's position moves past it. This is checked whenever the group skips expired messages,
+//!     after the expiry. A message that waits aside in a group expires only once it is the head and next to be granted.
 //! 13. A cut message leaves its line when it is swept, or when its lease ends. A seek frees all keys at once, and held messages before its
 //!     goal stay as ordinary parked ones.
 
@@ -59,7 +60,7 @@ use crate::group::aside::Aside;
 /// The lines of a queue's keys. Only `places` is stored; all else follows from it, the keys of the messages, and their states.
 #[derive(Default)]
 pub(crate) struct Keys {
-    /// The followers of all lines. Offset plus value, modulo 2^64, ascends within a line: it is the fence of the first grant.
+    /// The order of followers. Offset plus value, modulo 2^64, is the fence of a follower's first grant, which ascends within a line.
     pub(crate) places: Spans<u64>,
     lines: BTreeMap<KeyHash, Line>,
     /// The followers of each line that has any.
@@ -70,9 +71,9 @@ pub(crate) struct Keys {
     aside: Aside,
     /// The keys whose heads are held.
     pub(crate) held: BTreeSet<KeyHash>,
-    /// The leased heads of all lines that are open for a consumer, and perhaps of others.
+    /// The holder and head of each open line. It may also contain lines that are no longer open.
     pub(crate) open: BTreeSet<(SessionId, Offset)>,
-    /// All consumers in line that have such lines, and perhaps others.
+    /// The consumers that have credit and an open line. It may also contain consumers that no longer do.
     pub(crate) to_serve: BTreeSet<SessionId>,
 }
 
@@ -144,7 +145,7 @@ impl Keys {
         };
     }
 
-    /// The leases of `first..end` have ended.
+    /// Updates the count of leased followers and the open lines, after the leases of `first..end` have ended.
     pub(crate) fn note_ended(&mut self, holder: Option<SessionId>, first: Offset, end: Offset) {
         let mut from = first;
         while let Some((at, span)) = self.places.at_or_after(from).filter(|(at, _)| *at < end) {
@@ -217,7 +218,7 @@ impl Keys {
         true
     }
 
-    /// Notes that `first..end` wait aside no more. False if they did not; what is true of the first one is true of all.
+    /// Notes that `first..end` no longer wait aside. Either all of them did, or none; in that case it returns false.
     pub(crate) fn remove_aside(&mut self, key: KeyHash, first: Offset, end: Offset) -> bool {
         if !self.aside.remove(key, first, end) {
             return false;
@@ -249,7 +250,7 @@ impl Keys {
         }
     }
 
-    /// A consumer may have credit again.
+    /// Marks a consumer that may have credit again to be served, if it has an open line.
     pub(crate) fn note_credit(&mut self, id: SessionId) {
         if self.first_open(id, Offset(0)).is_some() {
             self.to_serve.insert(id);

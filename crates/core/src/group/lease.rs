@@ -56,7 +56,10 @@ impl ConsumerGroup {
 
     /// Adds a lease range, or lets the one right before it grow if it is of the same kind.
     fn put_lease(&mut self, first: Offset, lease: LeaseRow, context: &mut ApplyContext) {
-        if self.joins_lease(first, &lease) {
+        if let Some((start, total)) = self.lease_to_join(first, &lease)
+            && let Some(before) = self.leases.get_mut(&start)
+        {
+            before.count = total;
             return;
         }
         let timer = Timer::Lease(self.queue, first);
@@ -68,16 +71,6 @@ impl ConsumerGroup {
             session.leases.insert(first);
         }
         self.leases.insert(first, lease);
-    }
-
-    fn joins_lease(&mut self, first: Offset, next: &LeaseRow) -> bool {
-        let Some((start, total)) = self.lease_to_join(first, next) else {
-            return false;
-        };
-        if let Some(before) = self.leases.get_mut(&start) {
-            before.count = total;
-        }
-        true
     }
 
     /// The start of the range that `next` can be merged into, and their combined count.
@@ -213,7 +206,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// A renewal from a time when the session's leases were longer does not hold for those that it gets from now on.
+    /// Ends a renewal that was made with a longer lease duration, so that new leases do not get it. Existing leases keep its deadline.
     pub(crate) fn end_renewal(
         &mut self,
         id: SessionId,

@@ -18,7 +18,7 @@ const TAKERS: u8 = 0;
 const RESTING: u8 = 1;
 /// Consumers that let leases lapse.
 const LATE: u8 = 2;
-/// The upper bits of a turn say in which of these parts it is.
+/// The bits of a turn from here upwards hold its part of the line: `TAKERS`, `RESTING` or `LATE`.
 const PART_SHIFT: u32 = 62;
 
 /// A consumer's place in line.
@@ -82,7 +82,7 @@ impl ConsumerGroup {
         context: &'a mut ApplyContext,
     ) -> Option<&'a mut Session> {
         if self.kept_free() == Some(id) {
-            self.keep_none_free(context);
+            self.stop_keeping_free(context);
         }
         let session = context.sessions.get_mut(&id)?;
         if let Some(place) = LinePosition::of(&session.row) {
@@ -118,7 +118,7 @@ impl ConsumerGroup {
         found.into_iter().flatten().map(|(_, id)| *id)
     }
 
-    /// How many others, up to `max`, have a turn before the next one of a consumer of this priority, which was just taken out of the line.
+    /// Counts up to `max` waiting consumers that have at least this priority and may get a turn.
     pub(crate) fn rivals(&self, priority: i32, max: u64) -> u64 {
         if self.active.is_some() {
             return 0;

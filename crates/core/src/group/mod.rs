@@ -1,5 +1,6 @@
-//! Who gets the messages of a queue: the consumers that share them. Each message is in exactly one of `ready`,
-//! `leases`, `delayed`, `scheduled` and `parked`. A group knows a message only by its offset.
+//! Who gets the messages of a queue: the consumers that share them. Each message is in exactly one of `ready`, `leases`, `delayed`,
+//! `scheduled` and `parked`. Between two of these it is *in no state*. A group knows a message only by its offset; *neighbours* have
+//! consecutive offsets.
 //!
 //! The methods here move messages; commands (`apply`) and `timers` decide why. `ready` knows which message is next.
 //! `line`, `turns` and `single_active` know whose turn it is. `lease` begins and ends leases. `settled` and `attempts`
@@ -73,9 +74,9 @@ pub(crate) struct ConsumerGroup {
     pub(crate) line: OnDemand<BTreeMap<LinePosition, SessionId>>,
     /// The next turn is that of messages which are granted alone: see `turns`.
     pub(crate) alone_next: bool,
-    /// Boxed, like the next fields, because few queues have them.
+    /// The consumer that is kept free. Boxed, like the next two fields, because few queues have one.
     pub(crate) kept_free: Option<Box<KeptFree>>,
-    /// Deliveries that the queue's rate allows: see `allowance`.
+    /// Deliveries that the queue's rate allows: see `queue/rate.rs`.
     pub(crate) allowance: Option<Box<Allowance>>,
     /// The active consumer, in a queue with a single active consumer.
     pub(crate) active: Option<Box<SessionId>>,
@@ -214,7 +215,7 @@ impl ConsumerGroup {
         self.delayed.remove(first, end);
     }
 
-    /// Forgets what it knows of the deliveries of messages that are in no state any more.
+    /// Forgets the delivery counts, last leases and histories of `first..end`.
     pub(crate) fn forget(&mut self, first: Offset, end: Offset) {
         self.returned.remove(first, end);
         if self.left.len() > 0 {
@@ -257,7 +258,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Visits the messages that are heads or followers if they have a key, and do not wait aside. This includes a group's tail.
+    /// Visits the grantable, leased, retrying and held messages, including a group's tail. A restore finds the heads of keys among them.
     pub(crate) fn each_begun(&self, mut each: impl FnMut(Offset, u64)) {
         for (first, count) in self.ready.grantable() {
             each(first, count);
@@ -306,7 +307,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// The queue may grant again, or has another rate.
+    /// Cancels the timer of the rate limit, because it has fired or the rate has changed.
     pub(crate) fn end_wait_for_allowance(&mut self, context: &mut ApplyContext) {
         let allowance = self.allowance.as_deref_mut();
         if let Some(until) = allowance.and_then(|allowance| allowance.until.take()) {
@@ -319,9 +320,8 @@ impl ConsumerGroup {
     /// The first messages in any state at or after an offset: neighbours in the same state.
     pub(crate) fn state_range(&self, at: Offset) -> Option<(Offset, u64)> {
         let leased = || {
-            let (first, _) = self.leased_at_or_after(at)?;
-            let lease = self.leases.get(&first)?;
-            let end = first.plus(u64::from(lease.count));
+            let (first, count) = self.leased_at_or_after(at)?;
+            let end = first.plus(count);
             let first = first.max(at);
             Some((first, end.0.saturating_sub(first.0)))
         };

@@ -1,9 +1,9 @@
 //! Which messages are ready, and which of them are granted next: those of the highest priority, and of these the first ones in
 //! the queue.
 //!
-//! Most are granted together, as many as a consumer takes. Those that may have broken their consumers are granted
-//! *alone*: one, to a consumer that holds nothing else. Those that wait *aside* for their keys are not granted at all. Nobody else knows the
-//! order, nor how they are kept.
+//! Most are granted together, as many as a consumer takes. Those that may have broken their consumers are granted *alone*: one, to a
+//! consumer that holds nothing else. Those that wait *aside* for their keys are not granted at all. Only this file knows their order and
+//! representation.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;

@@ -31,11 +31,7 @@ impl ConsumerGroup {
         {
             rows.push((RowKey::Deaths(queue, *at), Row::Deaths(history.clone())));
         }
-        for (at, run) in self
-            .cursor
-            .iter()
-            .flat_map(|cursor| cursor.corrections.iter())
-        {
+        for (at, run) in self.corrections() {
             rows.push((RowKey::Runs(queue, *at), correction_row(run)));
         }
         let mut spans = |key: RowKey, row| rows.push((key, Row::Spans(row)));

@@ -65,8 +65,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// What to say of messages `from..end` that are not leased under the claimed fences: the status of
-    /// the first, and the end of those that surely share it.
+    /// The status for a stale settlement of `from..end`: that of the first message, and the end of the messages known to share it.
     pub(crate) fn status_of_stale(
         &self,
         from: Offset,

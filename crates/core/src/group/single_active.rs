@@ -13,7 +13,7 @@ use crate::group::ConsumerGroup;
 
 impl ConsumerGroup {
     /// Makes sure that a consumer is active, if any can take messages.
-    pub(crate) fn see_to_active(&mut self, context: &mut ApplyContext) {
+    pub(crate) fn ensure_active(&mut self, context: &mut ApplyContext) {
         let first = self.in_line().next();
         match (&self.active, first) {
             (None, Some(first)) => self.active = Some(Box::new(first)),
@@ -31,7 +31,7 @@ impl ConsumerGroup {
     }
 
     /// Called when a consumer lets a lease lapse. If it is the active one, another consumer takes over if possible.
-    pub(crate) fn pass_on(&mut self, id: SessionId) {
+    pub(crate) fn replace_active(&mut self, id: SessionId) {
         let other = self.in_line().find(|other| *other != id);
         if let (Some(active), Some(other)) = (self.active.as_deref_mut(), other)
             && *active == id

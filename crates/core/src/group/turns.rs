@@ -3,11 +3,10 @@
 //! Consumers that have credit stand in line. One that let leases lapse stands last, with credit for one message, until it is heard
 //! from again. It gets nothing while another consumer has credit, even if that one gets nothing for now either.
 //!
-//! A message that is granted *alone* goes to a consumer that holds nothing. Where all of them are busy, the first one in
-//! line is kept free for it: it gets nothing else. A job may last for hours, so this ends after a moment. Then that consumer
-//! gets the message beside what it holds, and so does the first in line for a while, without a wait: many such messages cost
-//! little. A consumer that has one gets nothing more until it settles it, or extends it, which shows that it works. Between these
-//! messages and the others the higher priority comes first. At equal priority the two kinds alternate, so that neither starves.
+//! A message that is granted *alone* goes to a consumer that holds nothing. If all consumers are busy, the first in line is *kept free*: it
+//! gets nothing else. Its work may take hours, so that wait has a timeout. For a while after a timeout, these messages go to the first in
+//! line at once, so that many of them do not stall the queue. Their holder gets nothing more until it settles or extends the lease.
+//! Priority decides between these messages and ordinary ones. At equal priority the two kinds alternate, so that neither starves.
 
 use alloc::boxed::Box;
 
@@ -51,8 +50,8 @@ impl ConsumerGroup {
         session.held = session.held.saturating_sub(u64::from(ended.count));
         let counts_bytes = session.row.prefetch_bytes.is_some();
         match session.row.alone {
-            Alone::Waits if session.held == 0 => self.keep_none_free(context),
-            // Nothing was added to the message that is granted alone, so it is the last one.
+            Alone::Waits if session.held == 0 => self.stop_keeping_free(context),
+            // The consumer got nothing after the message that was granted alone, so that message has its last fence.
             Alone::Holds if session.last_fence == ended.last_fence() => {
                 self.end_alone(id, context);
             }
@@ -67,8 +66,8 @@ impl ConsumerGroup {
         self.join_line(id, context);
     }
 
-    /// A consumer extended leases, the last one under this fence. If that is the message that it was granted alone, it works on
-    /// it, and gets others again.
+    /// Called after an extension up to `last_fence`. A consumer that extends a message granted alone has survived it, and gets others
+    /// again.
     pub(crate) fn note_extension(
         &mut self,
         id: SessionId,
@@ -84,7 +83,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// A consumer that got nothing beside a message gets others again.
+    /// Lets a consumer get ordinary messages again after one that was granted alone.
     fn end_alone(&mut self, id: SessionId, context: &mut ApplyContext) {
         if let Some(session) = self.leave_line(id, context) {
             session.row.alone = Alone::No;
@@ -98,7 +97,7 @@ impl ConsumerGroup {
         let (alone, others) = (self.ready.highest(true), self.ready.highest(false));
         if alone.is_none() {
             // The message that a consumer was kept free for is gone.
-            self.keep_none_free(context);
+            self.stop_keeping_free(context);
         } else if self.alone_is_first()
             && let Some(id) = self.next_for_alone(context)
         {
@@ -128,7 +127,7 @@ impl ConsumerGroup {
         context: &mut ApplyContext,
     ) -> Turn {
         if self.kept_free() == Some(id) {
-            self.keep_free_no_longer(context);
+            self.give_up_keeping_free(context);
         }
         if let Some(session) = self.leave_line(id, context)
             && alone
@@ -138,7 +137,6 @@ impl ConsumerGroup {
         self.turn(alone)
     }
 
-    /// What a `Receive` gets.
     pub(crate) fn begin_receive(&mut self) -> Turn {
         self.turn(self.alone_is_first())
     }
@@ -199,7 +197,7 @@ impl ConsumerGroup {
     }
 
     /// Lets the consumer that is kept free take messages again, in its old place in line. The message it was kept free for is next.
-    pub(crate) fn keep_none_free(&mut self, context: &mut ApplyContext) {
+    pub(crate) fn stop_keeping_free(&mut self, context: &mut ApplyContext) {
         let Some(id) = self.kept_free() else {
             return;
         };
@@ -213,11 +211,11 @@ impl ConsumerGroup {
         }
     }
 
-    /// A consumer was kept free for as long as one may be, or gets what has a higher priority, and still holds something. The first in
-    /// line gets the message all the same.
-    pub(crate) fn keep_free_no_longer(&mut self, context: &mut ApplyContext) {
+    /// Stops keeping a consumer free that is still busy, after the timeout or for a message of higher priority. This starts the pause in
+    /// which no consumer is kept free.
+    pub(crate) fn give_up_keeping_free(&mut self, context: &mut ApplyContext) {
         let before = self.kept_free.as_deref().copied();
-        self.keep_none_free(context);
+        self.stop_keeping_free(context);
         self.kept_free = before.map(|before| {
             Box::new(KeptFree {
                 consumer: None,
@@ -226,7 +224,7 @@ impl ConsumerGroup {
         });
     }
 
-    /// A consumer let neighbouring leases end.
+    /// Records that a consumer let a lease range expire, and moves it to the last part of the line.
     pub(crate) fn note_lapse(
         &mut self,
         id: SessionId,
@@ -250,11 +248,11 @@ impl ConsumerGroup {
         }
         self.lapsed.insert(last, (id, lapse));
         self.join_line(id, context);
-        self.pass_on(id);
+        self.replace_active(id);
     }
 
     /// Notes that a consumer settled or extended a lease: it is working, even if it let others lapse.
-    pub(crate) fn hear_of(&mut self, id: SessionId, context: &mut ApplyContext) {
+    pub(crate) fn note_alive(&mut self, id: SessionId, context: &mut ApplyContext) {
         let session = context.sessions.get(&id);
         let Some(lapse) = session.and_then(|session| session.row.lapse) else {
             return;

@@ -4,7 +4,6 @@ use alloc::vec::Vec;
 
 use super::Messages;
 use super::store::{MessageStore, Source};
-use crate::collections::spans::Spans;
 use crate::data::id::Offset;
 use crate::data::limits;
 use crate::data::row::RowKey;
@@ -72,9 +71,9 @@ impl MessageStore {
         };
         let mut at = first;
         while at < end {
-            let (holders, stop) = held_alike(&stream.held, at, end);
+            let (holders, stop) = stream.held.alike(at, end);
             stream.held.remove(at, stop);
-            let more = holders.saturating_add(1);
+            let more = holders.unwrap_or(0).saturating_add(1);
             stream.held.insert(at, stop.0 - at.0, more);
             at = stop;
         }
@@ -94,8 +93,8 @@ impl MessageStore {
         while at < end {
             let stream = self[source].stream.as_deref_mut();
             let stream = stream.ok_or("a message is let go without its stream")?;
-            let (holders, stop) = held_alike(&stream.held, at, end);
-            let fewer = holders.checked_sub(1);
+            let (holders, stop) = stream.held.alike(at, end);
+            let fewer = holders.unwrap_or(0).checked_sub(1);
             let fewer = fewer.ok_or("a message is let go that nobody held")?;
             stream.held.remove(at, stop);
             let passed = stop.min(stream.freed_below);
@@ -130,12 +129,12 @@ impl MessageStore {
             if at >= end || budget.is_spent() {
                 return Ok(at == first_kept);
             }
-            let (holders, stop) = held_alike(&stream.held, at, end);
+            let (holders, stop) = stream.held.alike(at, end);
             let stop = budget.take(messages, at, stop);
             if stop == at {
                 return Err("a cut message has no run");
             }
-            if holders == 0 {
+            if holders.is_none() {
                 self.forget(source, at, stop)?;
             }
             if let Some(stream) = self[source].stream.as_deref_mut() {
@@ -177,14 +176,5 @@ impl MessageStore {
         self.freeing.remove(&owner);
         self[source].stored_keys(gone);
         self.close(source);
-    }
-}
-
-/// How many groups hold the message at `at`, and the end (at most `end`) of the neighbours with the same count.
-fn held_alike(held: &Spans<u32>, at: Offset, end: Offset) -> (u32, Offset) {
-    match held.at_or_after(at) {
-        Some((first, span)) if first == at => (span.value, end.min(at.plus(span.count))),
-        Some((first, _)) => (0, end.min(first)),
-        None => (0, end),
     }
 }

@@ -45,12 +45,8 @@ impl LiveCounts {
         let bytes_before = |at: u64| share(part.bytes, at.saturating_sub(first), part.messages);
         let mut at = first;
         while at < end {
-            let (copies, stop) = match self.copies.at_or_after(Offset(at)) {
-                Some((found, span)) if found.0 == at => (span.value, found.plus(span.count).0),
-                Some((found, _)) => (0, found.0),
-                None => (0, end),
-            };
-            let stop = stop.min(end);
+            let (copies, Offset(stop)) = self.copies.alike(Offset(at), Offset(end));
+            let copies = copies.unwrap_or(0);
             let changed = change(copies);
             if copies > 0 {
                 self.copies.remove(Offset(at), Offset(stop));

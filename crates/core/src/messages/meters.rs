@@ -38,7 +38,7 @@ impl Meters {
         meter.map_or(0, |meter| self.bytes[meter.0 as usize])
     }
 
-    /// Messages that weighed `before` weigh `after` now.
+    /// Updates a meter for messages whose total size has changed from `before` to `after` bytes.
     #[inline]
     pub(super) fn change(&mut self, meter: Option<Meter>, before: u128, after: u128) {
         if let Some(bytes) = meter.and_then(|meter| self.bytes.get_mut(meter.0 as usize)) {

@@ -89,11 +89,8 @@ impl Messages {
         let k = at.0.saturating_sub(first.0);
         let bytes = RunSeries::one(run);
         Some(Message {
-            id: MessageId(run.first_message_id.0.saturating_add(k)),
-            body: BodyRef {
-                position: run.body.position,
-                item: run.body.item.saturating_add(saturating_u32(k)),
-            },
+            id: run.id_at(k),
+            body: run.body_at(k),
             published_at: run.published_at,
             bytes: bytes.bytes_before(k.saturating_add(1)) - bytes.bytes_before(k),
             shared: run.shared,
@@ -135,12 +132,8 @@ impl Messages {
         let end = first.plus(count);
         let mut at = first;
         while at < end {
-            let (priority, stop) = match self.priorities.at_or_after(at) {
-                Some((found, span)) if found == at => (span.value, at.plus(span.count)),
-                Some((found, _)) => (PRIORITY_DEFAULT, found),
-                None => (PRIORITY_DEFAULT, end),
-            };
-            let stop = stop.min(end);
+            let (priority, stop) = self.priorities.alike(at, end);
+            let priority = priority.unwrap_or(PRIORITY_DEFAULT);
             each(priority, at, stop.0.saturating_sub(at.0));
             at = stop;
         }

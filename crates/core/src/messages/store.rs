@@ -118,26 +118,23 @@ impl MessageStore {
 
     /// Sets an expiry time for neighbours that have none.
     pub(crate) fn set_expiry(&mut self, source: Source, first: Offset, count: u64, at: WallTime) {
-        let Messages {
-            owner, expiries, ..
-        } = &mut *self.slots[source.slot()];
-        expiries.insert(first, count, at, *owner, &mut self.expiries);
+        let messages = &mut *self.slots[source.slot()];
+        let (owner, times) = (messages.owner, &mut self.expiries);
+        messages.expiries.insert(first, count, at, owner, times);
     }
 
     /// The messages `first..end` do not expire any more.
     pub(crate) fn remove_expiry(&mut self, source: Source, first: Offset, end: Offset) {
-        let Messages {
-            owner, expiries, ..
-        } = &mut *self.slots[source.slot()];
-        expiries.remove(first, end, *owner, &mut self.expiries);
+        let messages = &mut *self.slots[source.slot()];
+        let (owner, times) = (messages.owner, &mut self.expiries);
+        messages.expiries.remove(first, end, owner, times);
     }
 
     /// Loads a stored row of expiry times. Returns false if it is invalid.
     pub(crate) fn load_expiries(&mut self, source: Source, at: Offset, row: &[StoredSpan]) -> bool {
-        let Messages {
-            owner, expiries, ..
-        } = &mut *self.slots[source.slot()];
-        expiries.load(at, row, *owner, &mut self.expiries)
+        let messages = &mut *self.slots[source.slot()];
+        let (owner, times) = (messages.owner, &mut self.expiries);
+        messages.expiries.load(at, row, owner, times)
     }
 
     /// The messages `first..end` may expire again. Their time may have ended while they could not.
@@ -148,10 +145,9 @@ impl MessageStore {
         end: Offset,
         now: WallTime,
     ) {
-        let Messages {
-            owner, expiries, ..
-        } = &mut *self.slots[source.slot()];
-        expiries.look_again(first, end, now, *owner, &mut self.expiries);
+        let messages = &mut *self.slots[source.slot()];
+        let (owner, times) = (messages.owner, &mut self.expiries);
+        messages.expiries.look_again(first, end, now, owner, times);
     }
 
     /// The message that expired first, among those that may. `next` finds the first of these at or after an offset.
@@ -161,10 +157,9 @@ impl MessageStore {
         now: WallTime,
         next: impl Fn(Offset) -> Option<Offset>,
     ) -> Option<(WallTime, Offset)> {
-        let Messages {
-            owner, expiries, ..
-        } = &mut *self.slots[source.slot()];
-        expiries.first_due(now, next, *owner, &mut self.expiries)
+        let messages = &mut *self.slots[source.slot()];
+        let (owner, times) = (messages.owner, &mut self.expiries);
+        messages.expiries.first_due(now, next, owner, times)
     }
 }
 

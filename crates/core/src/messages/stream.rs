@@ -1,4 +1,4 @@
-//! The kept messages of a stream: where they begin, what they weigh, and which one has a time.
+//! The kept messages of a stream: their first offset, their total size, and the search by time.
 //!
 //! A cut only moves `first_offset`, so it takes no longer for a million messages than for a thousand. `freeing` removes them afterwards.
 
@@ -41,7 +41,7 @@ pub(crate) struct Stream {
     bytes_before_first: u128,
     /// Bytes before the end.
     bytes_before_end: u128,
-    /// Some kept messages, ascending. They differ between nodes, and no answer depends on them.
+    /// A sparse index of the kept messages, ascending. It differs between nodes, and no answer depends on it.
     marks: VecDeque<Mark>,
     runs_since_mark: u32,
 }

@@ -11,6 +11,7 @@ mod workers;
 
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::ops::Bound::{Excluded, Included, Unbounded};
 
 use crate::command::MessageAt;
 use crate::data::exchange::{Binding, ExchangeSettings};
@@ -95,7 +96,6 @@ impl State {
         namespace: &str,
         after: Option<&'a str>,
     ) -> impl Iterator<Item = (&'a String, &'a QueueId)> {
-        use core::ops::Bound::{Excluded, Unbounded};
         let from = after.map_or(Unbounded, Excluded);
         let space = self.namespaces.get(namespace).into_iter();
         space.flat_map(move |space| space.queues.range::<str, _>((from, Unbounded)))
@@ -104,7 +104,6 @@ impl State {
     /// Queues and groups of all namespaces in the order in which they were made, those after `after` if given:
     /// an order that nothing but a deletion changes.
     pub fn queues_in_order(&self, after: Option<QueueId>) -> impl Iterator<Item = QueueView<'_>> {
-        use core::ops::Bound::{Excluded, Unbounded};
         let from = after.map_or(Unbounded, Excluded);
         let queues = self.queues.range((from, Unbounded));
         queues.map(|(_, queue)| queue.view(&self.context))
@@ -144,7 +143,6 @@ impl State {
         namespace: &str,
         after: Option<&'a str>,
     ) -> impl Iterator<Item = ExchangeView<'a>> {
-        use core::ops::Bound::{Excluded, Unbounded};
         let from = after.map_or(Unbounded, Excluded);
         let space = self.namespaces.get(namespace).into_iter();
         let named = space.flat_map(move |space| space.exchanges.range::<str, _>((from, Unbounded)));
@@ -214,7 +212,7 @@ impl State {
         from: Offset,
         limit: usize,
     ) -> Vec<Peeked> {
-        let in_age = from.max(self.first_in_age(queue));
+        let in_age = from.max(self.first_within_max_age(queue));
         let (Some(queue), context) = (self.queues.get(&queue), &self.context) else {
             return Vec::new();
         };
@@ -251,7 +249,7 @@ impl State {
         limit: usize,
         looks_max: usize,
     ) -> (Vec<Peeked>, Option<Offset>) {
-        let from = from.max(self.first_in_age(queue));
+        let from = from.max(self.first_within_max_age(queue));
         let queue = self.queues.get(&queue);
         queue.map_or((Vec::new(), None), |queue| {
             queue.dead_letters(from, limit, looks_max, &self.context)
@@ -376,7 +374,6 @@ impl State {
         prefix: &'a str,
         after: Option<&'a str>,
     ) -> impl Iterator<Item = NamedProducer<'a>> {
-        use core::ops::Bound::{Excluded, Included, Unbounded};
         let after = after.filter(|after| *after >= prefix);
         let from = after.map_or(Included(prefix), Excluded);
         let space = self.namespaces.get(namespace).into_iter();

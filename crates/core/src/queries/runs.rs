@@ -34,7 +34,7 @@ impl State {
             true => messages.kept_range(at),
             false => queue.state_range(&self.context.messages, at),
         };
-        let mut at = from.max(self.first_in_age(queue.id));
+        let mut at = from.max(self.first_within_max_age(queue.id));
         while found.len() < limit
             && let Some((first, count)) = next(at)
             && first < end
@@ -47,11 +47,8 @@ impl State {
                 found.push(MessageRun {
                     first_offset,
                     count: saturating_u32(run_end.0.saturating_sub(first_offset.0)),
-                    first_message_id: MessageId(run.first_message_id.0.saturating_add(skipped)),
-                    body: BodyRef {
-                        position: run.body.position,
-                        item: run.body.item.saturating_add(saturating_u32(skipped)),
-                    },
+                    first_message_id: run.id_at(skipped),
+                    body: run.body_at(skipped),
                 });
                 found.len() < limit
             });

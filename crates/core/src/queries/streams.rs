@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use crate::data::digest::word;
-use crate::data::id::{BodyRef, MessageId, Offset, QueueId, WallTime, saturating_u32};
+use crate::data::id::{Offset, QueueId, WallTime};
 use crate::data::outcome::Rejection;
 use crate::data::view::{MessageState, Peeked};
 use crate::messages::Messages;
@@ -62,11 +62,8 @@ impl Messages {
             let offsets = start.max(from).0..start.plus(run.count.into()).min(end).0;
             peeked.extend(offsets.map(Offset).map(|offset| Peeked {
                 offset,
-                message_id: MessageId(run.first_message_id.0.saturating_add(offset.0 - start.0)),
-                body: BodyRef {
-                    position: run.body.position,
-                    item: (run.body.item).saturating_add(saturating_u32(offset.0 - start.0)),
-                },
+                message_id: run.id_at(offset.0 - start.0),
+                body: run.body_at(offset.0 - start.0),
                 state: MessageState::Kept,
                 delivery_count: 0,
                 deaths: self.history(offset).deaths,

@@ -6,7 +6,7 @@
 //! between queues meanwhile: those are noted while it runs, see
 //! [`State::end_survey`].
 
-use crate::data::id::{BodyRef, MessageId, Offset, QueueId, saturating_u32};
+use crate::data::id::{BodyRef, Offset, QueueId, saturating_u32};
 use crate::data::row::{Run, share};
 use crate::data::view::LiveBodies;
 use crate::messages::Messages;
@@ -125,17 +125,11 @@ impl State {
         let k = from.0.saturating_sub(begins.0);
         let count = saturating_u32(to.0.saturating_sub(from.0)).max(1);
         let (copies, count) = match run.shared {
-            true => {
-                let first = MessageId(run.first_message_id.0.saturating_add(k));
-                self.context.messages.live.copies(first, count)
-            }
+            true => self.context.messages.live.copies(run.id_at(k), count),
             false => (1, count),
         };
         LiveRun {
-            body: BodyRef {
-                position: run.body.position,
-                item: run.body.item.saturating_add(saturating_u32(k)),
-            },
+            body: run.body_at(k),
             count,
             bytes: share(run.bytes, count, run.count),
             copies,

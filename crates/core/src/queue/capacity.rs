@@ -6,7 +6,7 @@ use crate::data::settings::{Overflow, QueueKind, QueueSettings};
 use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 
-/// Messages that take capacity.
+/// A number of messages and their total size.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Load {
     pub(crate) messages: u64,
@@ -85,12 +85,7 @@ impl Queue {
         }
     }
 
-    /// What the queue holds without the message at `at`, which exists and is not leased.
-    pub(crate) fn held_without(&self, store: &MessageStore, at: Offset) -> Held {
-        self.take_from(self.held(store), store, at)
-    }
-
-    /// What is left of `held` without a message that is there, in the state that it is in now.
+    /// Subtracts the message at `at` from `held`, according to the message's current state.
     pub(crate) fn take_from(&self, mut held: Held, store: &MessageStore, at: Offset) -> Held {
         let load = self.load_of(store, at);
         held.all = held.all.minus(load);
@@ -148,8 +143,8 @@ impl Queue {
         }
     }
 
-    /// Whether the queue accepts a dead letter of `from`. One of its own only changes its place. Others are accepted while there is any
-    /// capacity, whatever their size: a waiting letter would block all behind it, and for ever if it is larger than the limit.
+    /// Whether the queue accepts a dead letter of `from`. The queue's own letters need no capacity. Other letters are accepted while there
+    /// is any capacity, whatever their size: a waiting letter would block all behind it, and for ever if it is larger than the limit.
     /// Parked messages take no capacity here, or two queues would wait for each other for ever.
     pub(crate) fn takes_letter(&self, store: &MessageStore, from: QueueId) -> bool {
         self.takes_letter_with(self.held(store), from)
@@ -188,26 +183,13 @@ impl Queue {
         }
         let (holds, before) = (self.held(store).all, &self.settings);
         let bytes = u64::try_from(holds.bytes).unwrap_or(u64::MAX);
-        let limits = [
-            (
-                "settings.max_messages",
-                before.max_messages,
-                wanted.max_messages,
-                holds.messages,
-            ),
-            (
-                "settings.max_bytes",
-                before.max_bytes,
-                wanted.max_bytes,
-                bytes,
-            ),
-        ];
-        let mut limits = limits.into_iter();
-        limits.find_map(|(field, before, wanted, there)| {
-            let is_lower = |max: u64| before.is_none_or(|before| max < before);
-            let is_too_low = wanted.is_some_and(|max| max < there && is_lower(max));
-            is_too_low.then_some(Rejection::LimitTooLow { field, there })
-        })
+        let too_low = |field, max_of: fn(&QueueSettings) -> Option<u64>, there| {
+            let max = max_of(wanted)?;
+            let is_lowered = max_of(before).is_none_or(|before| max < before);
+            (is_lowered && max < there).then_some(Rejection::LimitTooLow { field, there })
+        };
+        too_low("settings.max_messages", |s| s.max_messages, holds.messages)
+            .or_else(|| too_low("settings.max_bytes", |s| s.max_bytes, bytes))
     }
 
     pub(crate) fn load_of(&self, store: &MessageStore, offset: Offset) -> Load {

@@ -38,7 +38,7 @@ impl Queue {
         Some((*at, run))
     }
 
-    /// Makes a message that a group has parked, or is done with, ready at its old place, as the single message of this run. It is as if it had never been granted.
+    /// Replaces a parked or finished message of a group by the single message of `run`, and makes it ready as if it had never been granted.
     pub(crate) fn correct(&mut self, at: Offset, run: Run, context: &mut ApplyContext) {
         let end = at.plus(1);
         self.group.parked.remove(at);
@@ -60,7 +60,7 @@ impl Queue {
         self.make_ready(at, 1, 0, context);
     }
 
-    /// The group is done with `first..end`.
+    /// Drops the corrections of `first..end`, and releases their bodies.
     #[inline]
     pub(super) fn forget_corrections(
         &mut self,
@@ -78,24 +78,14 @@ impl Queue {
 
     /// Releases the bodies of a deleted group's corrections.
     pub(super) fn release_corrections(&self, store: &mut MessageStore) {
-        for run in self
-            .group
-            .cursor
-            .iter()
-            .flat_map(|cursor| cursor.corrections.values())
-        {
+        for (_, run) in self.group.corrections() {
             store.live.sub(&EntryPart::of(run));
         }
     }
 
     /// Counts the bodies of corrections as live, after a restore. Returns false if the group lacks the message of a correction.
     pub(super) fn revive_corrections(&self, store: &mut MessageStore) -> bool {
-        let mut all = self
-            .group
-            .cursor
-            .iter()
-            .flat_map(|cursor| cursor.corrections.iter());
-        all.all(|(at, run)| {
+        self.group.corrections().all(|(at, run)| {
             store.live.add(&EntryPart::of(run));
             self.group.contains(*at)
         })

@@ -14,7 +14,7 @@ pub(crate) struct Credit {
     bytes: Option<Bytes>,
 }
 
-/// The bytes of messages that go together, where they have a bound.
+/// The byte limit of a turn, and how much of it is used.
 struct Bytes {
     held: u128,
     most: u64,

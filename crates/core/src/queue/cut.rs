@@ -1,7 +1,7 @@
-//! What a group of a stream loses unread: what retention has cut, and messages whose own time to live is over.
+//! Removes messages that a consumer group has not finished: those that its stream has cut by retention, and those that have expired.
 //!
-//! `tail` subtracts what was cut of the tail. Exceptions are *swept* here, in bounded steps. A lease outlasts the cut: the stream *holds*
-//! its message until it ends.
+//! `tail.rs` handles cut messages that the group has not reached. This file *sweeps* (removes) the cut ones before the group's position, a
+//! bounded number per entry. A lease outlasts the cut: the stream *holds* the message until the lease ends.
 
 use crate::context::ApplyContext;
 use crate::data::id::{Offset, QueueId, WallTime, saturating_u32};
@@ -9,7 +9,7 @@ use crate::data::limits::{EXPIRIES_PER_ENTRY_MAX, HANDED_OUT_PER_ENTRY_MAX};
 use crate::queue::Queue;
 
 impl Queue {
-    /// Sweeps exceptions that are cut, as far as the entry has work left.
+    /// Removes cut messages before the group's position, within the entry's sweep budget. The stream holds the leased ones instead.
     pub(crate) fn sweep(&mut self, context: &mut ApplyContext) {
         let kept_from = context.messages[self.source].first_offset;
         while context.sweep_left > 0
@@ -31,16 +31,16 @@ impl Queue {
         }
     }
 
-    /// Counts neighbours in one state as cut, and returns how far it got.
+    /// Drops the cut messages `first..end`, which share one state, within the sweep budget. Returns the end of those dropped.
     fn drop_exceptions(
         &mut self,
         first: Offset,
         end: Offset,
         context: &mut ApplyContext,
     ) -> Offset {
-        let end = self.afford(first, end, context);
+        let end = self.charge_sweep(first, end, context);
         let ready = self.group.ready.at_or_after(first);
-        // Nothing was granted while they were first.
+        // Cut messages that were ready have blocked all grants, so waiting receivers must be woken.
         self.group.became_ready |= ready.is_some_and(|(found, _)| found == first);
         let count = end.0 - first.0;
         if self.take_out(first, count, context) != count {
@@ -50,7 +50,8 @@ impl Queue {
         end
     }
 
-    /// Counts the cut messages among these, and returns their number. They are the first ones, and in no state now.
+    /// Forgets and counts the leading messages of a range that the stream has cut, and returns their number. The caller has taken the range
+    /// out of its state.
     pub(crate) fn drop_cut(
         &mut self,
         first: Offset,
@@ -77,7 +78,7 @@ impl Queue {
         }
     }
 
-    /// Its leases on messages that the stream holds for it, each as first offset and end.
+    /// The group's leased ranges that the stream has cut and still holds, each as first offset and end.
     pub(crate) fn leases_of_cut(&self) -> impl Iterator<Item = (Offset, Offset)> {
         let below = self.group.cursor_row();
         let below = below.map_or(Offset(0), |cursor| cursor.cut_below);
@@ -85,7 +86,7 @@ impl Queue {
         leases.map(move |(first, lease)| (*first, first.plus(lease.count.into()).min(below)))
     }
 
-    /// Since when the stream of a group is overdue, and its id: see `timers/retention.rs`. None for another queue.
+    /// If the group's stream is late for a cut by age: when that cut was due, and the stream's id. See `timers/retention.rs`.
     #[inline]
     pub(crate) fn overdue_stream(&self, context: &ApplyContext) -> Option<(WallTime, QueueId)> {
         self.group.cursor.as_ref()?;
@@ -103,7 +104,7 @@ impl Queue {
         cursor.row.seeking.is_some() || first_ready.is_some_and(|(first, _)| first < cut)
     }
 
-    /// How many neighbours of a group's stream, from `first` on, have expired at one time. 0 if that one has not.
+    /// If the stream's message at `first` has expired: how many consecutive messages from there share its expiry time. Otherwise 0.
     pub(crate) fn expired_at(&self, first: Offset, context: &ApplyContext) -> u64 {
         let found = context.messages[self.source]
             .stream_expiries()
@@ -125,7 +126,8 @@ impl Queue {
         max
     }
 
-    /// The first ready neighbours of a group at or after an offset that begin with an unexpired one. Also `None` if they are too far.
+    /// The group's first ready range at or after `from` that begins with an unexpired message. The search gives up after a bounded number
+    /// of expired ranges.
     pub(crate) fn first_unexpired(
         &self,
         from: Offset,
@@ -142,7 +144,7 @@ impl Queue {
         None
     }
 
-    /// Lets a group pass over the next messages, of both kinds, that have expired or whose keys are busy. False if there are none.
+    /// Lets a group skip its next messages that have expired or whose keys are busy. Returns whether there were any.
     pub(crate) fn pass_over_all(&mut self, context: &mut ApplyContext) -> bool {
         self.is_group() && self.pass_over(true, context) | self.pass_over(false, context)
     }
@@ -154,7 +156,8 @@ impl Queue {
             || self.group.ready.len() > self.group.ready.aside_len() && context.sweep_left > 0
     }
 
-    /// Like `pass_over_all`, for one kind of message. If the entry has no work left, the group hands out again in the next one.
+    /// Like `pass_over_all`, but only for ordinary messages or only for those granted `alone`. If the sweep budget runs out, the next entry
+    /// continues.
     pub(crate) fn pass_over(&mut self, alone: bool, context: &mut ApplyContext) -> bool {
         let mut has_found = false;
         while let Some(next) = self.group.ready.next(alone) {
@@ -174,7 +177,7 @@ impl Queue {
                 continue;
             }
             let first = next.first;
-            let end = self.afford(first, first.plus(expired), context);
+            let end = self.charge_sweep(first, first.plus(expired), context);
             let count = end.0 - first.0;
             self.group.ready.take_next(count, alone);
             self.forget(first, count, context);

@@ -25,8 +25,7 @@ impl Queue {
             .first_expired(self.source, context.wall_now, next_ready)
     }
 
-    /// Whether it has messages that should have expired, but this entry has done enough of that: it grants nothing until they are gone.
-    /// The same goes for a group that waits for a seek or a sweep.
+    /// Whether the queue must grant nothing until later entries have finished its expiries, its seek or its sweep.
     pub(crate) fn is_behind(&mut self, context: &mut ApplyContext) -> bool {
         self.waits_for_sweep(context)
             || context.expired_left == 0
@@ -34,7 +33,7 @@ impl Queue {
                 && self.first_expired(context).is_some()
     }
 
-    /// Gives a message that stays or comes here by somebody's decision the time to live of a newly arrived one.
+    /// Restarts the time to live of a redriven message, as if it had just arrived.
     pub(crate) fn renew_expiry(&mut self, at: Offset, context: &mut ApplyContext) {
         context.messages.remove_expiry(self.source, at, at.plus(1));
         if let Some(expires_at) = self.expires_at(None, context.wall_now) {

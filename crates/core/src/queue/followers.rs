@@ -18,7 +18,7 @@ enum AvailableFollowers {
     /// Nothing, until the line changes.
     Nothing,
     /// Nothing, for the next message is granted alone. A change of the settings may end that.
-    Worn,
+    NextIsAlone,
     Next(Followers),
 }
 
@@ -42,7 +42,7 @@ impl Queue {
         }
     }
 
-    /// Hands the consumers in line what they can get of their open lines. False as in [`Queue::hand_out`].
+    /// Hands the consumers in line what they can get of their open lines. Returns false if the group's stream must be cut first.
     #[inline]
     pub(super) fn hand_out_followers(&mut self, context: &mut ApplyContext) -> bool {
         let mut next = self.group.keys.to_serve.first().copied();
@@ -81,7 +81,7 @@ impl Queue {
                     self.group.keys.close(id, head, head.plus(1));
                     continue;
                 }
-                AvailableFollowers::Worn => {
+                AvailableFollowers::NextIsAlone => {
                     from = head.plus(1);
                     continue;
                 }
@@ -133,7 +133,7 @@ impl Queue {
         grants
     }
 
-    /// `head` is leased.
+    /// The messages of the same key that the holder of the leased `head` can get next.
     fn behind(
         &self,
         head: Offset,
@@ -156,7 +156,7 @@ impl Queue {
         let deliveries = self.group.returned.get(first).unwrap_or(0);
         let (alone, end) = self.isolation(first, first.plus(count), deliveries, context);
         if alone {
-            return AvailableFollowers::Worn;
+            return AvailableFollowers::NextIsAlone;
         }
         let count = room.min(end.0 - first.0);
         AvailableFollowers::Next(Followers { key, first, count })
@@ -214,8 +214,8 @@ impl Queue {
         leased.skip(found.map_or(0, |k| k + 1)).copied().collect()
     }
 
-    /// The settler, if its older lease of this message may count, and for how many of `max` neighbours the answer is the same. A consumer
-    /// with several messages of a key may have lost that lease by a recall.
+    /// Returns `settler` if its older lease of the message at `at` may count, and how many of `max` messages share that answer. The lease
+    /// does not count for a keyed message if `key_prefetch` is above 1, since it may have been recalled.
     pub(crate) fn late_settler(
         &self,
         at: Offset,

@@ -10,7 +10,7 @@ use crate::context::ApplyContext;
 use crate::context::session::Session;
 use crate::data::event::Event;
 use crate::data::grant::Grant;
-use crate::data::id::{BodyRef, Fence, LeaseTime, MessageId, Offset, SessionId, saturating_u32};
+use crate::data::id::{Fence, LeaseTime, Offset, SessionId};
 use crate::data::limits;
 use crate::data::row::{AttemptRow, LeaseRow, SessionRow};
 use crate::data::trace::Recipient;
@@ -22,20 +22,19 @@ use crate::queue::Queue;
 use crate::queue::credit::Credit;
 
 impl Queue {
-    /// Hands ready messages to the consumers in line: each in its turn at most a quantum, and
-    /// then to the end of the line if it has credit left. Where nobody else takes any, it has all turns.
-    /// False if it is a group that would grant, but whose stream must be cut first.
+    /// Hands ready messages to the waiting consumers, round robin. A consumer without competitors gets all that it can take in one turn.
+    /// Returns false if this is a group whose stream must be cut before it can grant.
     pub(crate) fn hand_out(&mut self, context: &mut ApplyContext) -> bool {
         self.catch_up(&context.messages);
         let is_single = self.settings.single_active_consumer;
         if is_single {
-            self.group.see_to_active(context);
+            self.group.ensure_active(context);
         }
         if self.settings.paused
             || is_single && self.group.others_hold(context)
             || self.is_behind(context)
         {
-            self.group.keep_none_free(context);
+            self.group.stop_keeping_free(context);
             return true;
         }
         let mut turns_left = 0;
@@ -169,7 +168,7 @@ impl Queue {
         }
     }
 
-    /// Grants those of the first ready messages that go together and that there is credit for. `None` when there are none.
+    /// Grants as many of the next ready messages as fit one grant and the credit. `None` if there are none.
     pub(crate) fn grant_front(
         &mut self,
         credit: &mut Credit,
@@ -221,7 +220,7 @@ impl Queue {
         let group = &self.group;
         let mut count = run_part.count;
         if self.is_group() {
-            count = self.told_together(first, count);
+            count = self.in_one_grant(first, count);
             count = self.with_free_keys(&context.messages, first, count);
             count = self.unexpired(first, count, context);
             context.wake_left = context.wake_left.saturating_sub(1);
@@ -278,7 +277,7 @@ impl Queue {
             _ => self.group.ready.of_priority(priority, from)?,
         };
         let run_part = store[self.source].run_part(first, ready.min(max))?;
-        let count = self.unexpired(first, self.told_together(first, run_part.count), context);
+        let count = self.unexpired(first, self.in_one_grant(first, run_part.count), context);
         let (count, delivered) = self.group.delivered_alike(first, count);
         let lease = LeaseRow {
             count,
@@ -308,11 +307,8 @@ impl Queue {
             first_offset: first,
             count: lease.count,
             first_fence: lease.first_fence,
-            first_message_id: MessageId(run.first_message_id.0.saturating_add(k)),
-            body: BodyRef {
-                position: run.body.position,
-                item: run.body.item.saturating_add(saturating_u32(k)),
-            },
+            first_message_id: run.id_at(k),
+            body: run.body_at(k),
             delivery_count: lease.delivery_count,
             deadline: lease.deadline,
             published_at: run.published_at,
@@ -341,7 +337,7 @@ impl Queue {
                 return;
             };
             let part = LeaseRow {
-                count: self.told_together(at, run_part.count),
+                count: self.in_one_grant(at, run_part.count),
                 first_fence: Fence(lease.first_fence.0.saturating_add(u64::from(told))),
                 ..*lease
             };
@@ -350,7 +346,7 @@ impl Queue {
         }
     }
 
-    /// What a session holds, in queue order; or in the order in which it got it, if it may have several messages of a key.
+    /// A session's leases as grants, in queue order. With a `key_prefetch` above 1 they are in the order in which they were granted.
     pub(crate) fn grants_held(&self, store: &MessageStore, session: &Session) -> Vec<Grant> {
         let mut grants = Vec::new();
         let mut runs = RunReader::new(&store[self.source].runs);

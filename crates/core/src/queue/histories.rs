@@ -62,7 +62,7 @@ impl Queue {
     }
 
     /// How many of `max` neighbours of one run go in one grant: a message with a history or a correction of this group goes by itself.
-    pub(crate) fn told_together(&self, first: Offset, max: u32) -> u32 {
+    pub(crate) fn in_one_grant(&self, first: Offset, max: u32) -> u32 {
         let cursor = self.group.cursor.as_ref();
         let next = cursor.and_then(|cursor| cursor.histories.first_in(first..));
         let corrected = self.next_correction(first).map(|(at, _)| at);

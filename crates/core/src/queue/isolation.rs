@@ -21,7 +21,7 @@ impl Queue {
         if deliveries < shared || !context.has(CAREFUL_DELIVERY) {
             return (false, end);
         }
-        let (record, end) = self.group.failed.alike(first, end);
+        let (record, end) = self.group.failed.records.alike(first, end);
         let unanswered = record.map_or(deliveries, |record| record.unanswered_of(deliveries));
         (unanswered >= shared, end)
     }

@@ -81,7 +81,7 @@ impl Queue {
         self.put_ready(store, at, end, alone);
     }
 
-    /// Lets `first..end` be granted, each among those of its priority.
+    /// Adds `first..end` to the grantable messages, each at its priority.
     pub(super) fn put_ready(
         &mut self,
         store: &MessageStore,
@@ -160,7 +160,7 @@ impl Queue {
         }
     }
 
-    /// Lets the line of a held message wait, though the message is deleted next. None for any other message, and in a group.
+    /// Reserves the place of a held message in its key's line, before a publish replaces it. `None` if it is not held, or in a group.
     pub(crate) fn keep_place(
         &mut self,
         held: Offset,
@@ -220,7 +220,7 @@ impl Queue {
         self.join_lines(part.first, part.end, false, context);
     }
 
-    /// How many of `max` neighbours that are next in a group come before the first one of its tail whose key is busy by then.
+    /// How many of a group's next `max` messages can be granted before one whose key is busy, counting the keys of this grant.
     pub(super) fn with_free_keys(&self, store: &MessageStore, first: Offset, max: u32) -> u32 {
         let (end, mut seen) = (first.plus(max.into()), BTreeSet::new());
         for part in store[self.source].key_parts(first.max(self.before_tail(end)), end) {
@@ -235,7 +235,7 @@ impl Queue {
         max
     }
 
-    /// Neighbours that were next are leased: each one with a key is its head, also if it comes from the tail of a group.
+    /// Records the just leased messages `first..end` as the heads of their keys. Those from a group's tail had no line before.
     pub(super) fn note_heads(&mut self, first: Offset, end: Offset, context: &ApplyContext) {
         for part in context.messages[self.source].key_parts(first, end) {
             self.group.keys.head_or(part.key, part.first);
@@ -243,8 +243,13 @@ impl Queue {
         }
     }
 
-    /// How far `first..end` can be forgotten by a group with the work that the entry has left, which is above 0 and is lowered.
-    pub(super) fn afford(&self, first: Offset, end: Offset, context: &mut ApplyContext) -> Offset {
+    /// Charges the entry's sweep budget, which must be above 0, for forgetting `first..end`. Returns the end of the part that it covers.
+    pub(super) fn charge_sweep(
+        &self,
+        first: Offset,
+        end: Offset,
+        context: &mut ApplyContext,
+    ) -> Offset {
         let (mut end, mut lines) = (end, 0);
         if !self.group.keys.is_empty() {
             for part in context.messages[self.source].key_parts(first, self.before_tail(end)) {
@@ -255,7 +260,7 @@ impl Queue {
                 lines += 1;
             }
         }
-        let end = self.group.afford(first, end, &mut context.sweep_left);
+        let end = self.group.charge_sweep(first, end, &mut context.sweep_left);
         context.sweep_left = context.sweep_left.saturating_sub(lines.saturating_sub(1));
         end
     }

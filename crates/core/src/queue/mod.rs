@@ -41,7 +41,7 @@ use crate::group::ConsumerGroup;
 use crate::messages::store::{MessageStore, Source};
 use crate::queue::ending::Ending;
 
-/// What is special about messages that come to a queue.
+/// The keys, priority and times of messages that are added to a queue.
 pub(crate) struct Arrival<'a> {
     /// One key per message, or empty.
     pub(crate) keys: &'a [Option<KeyHash>],
@@ -71,7 +71,7 @@ pub(crate) struct Queue {
     pub(crate) group: ConsumerGroup,
     /// How it ends by itself, if it does.
     pub(crate) ending: Option<Box<Ending>>,
-    /// Its row was there at the last drain.
+    /// Whether a checkpoint has the queue's row, which a deletion must then remove.
     pub(crate) stored: bool,
 }
 
@@ -146,7 +146,7 @@ impl Queue {
             return self.is_conserved_as_group();
         }
         let c = &self.counters;
-        let doors = [
+        let accounted_for = [
             c.acknowledged,
             c.dead_lettered_out,
             c.expired,
@@ -155,7 +155,9 @@ impl Queue {
             c.moved,
             self.group.messages(),
         ];
-        let left = doors.iter().try_fold(0_u64, |sum, n| sum.checked_add(*n));
+        let left = accounted_for
+            .iter()
+            .try_fold(0_u64, |sum, n| sum.checked_add(*n));
         let came = c.published.checked_add(c.dead_lettered_in);
         let came = came.and_then(|came| came.checked_add(c.redriven_in));
         came == Some(store[self.source].next_offset.0) && came == left
@@ -224,20 +226,19 @@ impl Queue {
         self.note_use(context);
         let source = self.source;
         let bytes = |context: &ApplyContext| context.messages[source].bytes_of(from, count);
-        // With a single active consumer others may have waited for just that.
+        // With a single active consumer, a `Receive` may have waited for these leases to end.
         self.group.became_ready |= self.settings.single_active_consumer;
         let ended = self.group.end_leases(start, from, count, &bytes, context)?;
         let end = from.plus(count.into());
         if let Some(cursor) = self.group.cursor.as_deref() {
-            // The stream may forget what it has cut now, and the keys with it.
+            // Leave the lines first: `let_go` may free the cut messages, and their keys with them.
             self.leave_lines(from, end.min(cursor.row.cut_below), context);
         }
         self.let_go(from, end, context);
         Some(ended)
     }
 
-    /// Removes messages that are in no state any more: the group is done with them. Nobody else reads those of a work queue,
-    /// and a stream keeps its own.
+    /// Forgets finished messages, which the caller has taken out of their state. A work queue also frees them; a group's stream keeps them.
     pub(crate) fn forget(&mut self, first: Offset, count: u64, context: &mut ApplyContext) {
         let end = first.plus(count);
         self.leave_lines(first, end, context);
@@ -288,7 +289,7 @@ impl Queue {
         }
     }
 
-    /// Keeps a message that is in no state now, granted to nobody.
+    /// Parks a message that the caller has taken out of its state.
     pub(crate) fn park(&mut self, offset: Offset, row: ParkedRow, context: &mut ApplyContext) {
         let store = &context.messages;
         let is_held = self.holds(store, offset, row.reason);

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use crate::context::ApplyContext;
-use crate::data::id::{MessageId, Offset};
+use crate::data::id::Offset;
 use crate::data::limits;
 use crate::data::version::WITHDRAWN_IDS;
 use crate::group::ConsumerGroup;
@@ -76,8 +76,7 @@ impl Queue {
         context.messages[self.source]
             .runs
             .each_run_in(first, end, |start, run| {
-                let id =
-                    |at: Offset| MessageId(run.first_message_id.0.saturating_add(at.0 - start.0));
+                let id = |at: Offset| run.id_at(at.0 - start.0);
                 messages.push(id(start.max(first))..id(start.plus(run.count.into()).min(end)));
                 true
             });

@@ -66,7 +66,7 @@ impl Queue {
             return true;
         }
         let left = self.left(rate, now);
-        // A publish does not look at a group that has no consumer, so the timer must be there before.
+        // A publish does not visit a group without consumers, so a group needs the timer before any message is ready.
         let is_wanted = self.group.ready.len() > 0 || self.is_group();
         if let Some(allowance) = self.group.allowance.as_deref_mut()
             && allowance.until.is_none()

@@ -14,10 +14,10 @@ use crate::group::settled::fence_minus_offset;
 use crate::queue::Queue;
 use crate::queue::failures::Delivery;
 
-/// How messages that are not in flight left their last lease; neighbours under one lease range have it in common.
+/// The delivery count and fence of an ended lease. All messages of a lease range share them.
 #[derive(Clone, Copy)]
 pub(crate) struct LastLease {
-    /// How often they were granted, as far as it counts.
+    /// The delivery count, without released deliveries.
     pub(crate) deliveries: u32,
     pub(crate) fence_minus_offset: u64,
 }
@@ -39,7 +39,7 @@ impl LastLease {
 }
 
 impl Queue {
-    /// What the failure of this delivery means for the first of `first..end`, and up to where its neighbours are alike in that.
+    /// Decides whether the failed message at `first` is retried or given up. Also returns the end of the messages with the same answer.
     pub(crate) fn failed_delivery(
         &self,
         first: Offset,
@@ -137,7 +137,7 @@ impl Queue {
         self.group.delay(first, count, due, context);
     }
 
-    /// Puts the messages of a lease range back that was given up unused: ready after a delay or now, and not counted.
+    /// Puts the messages of a released lease range back, to be ready after `delay_ms`. The delivery is not counted.
     pub(crate) fn take_back(
         &mut self,
         first: Offset,
@@ -162,7 +162,7 @@ impl Queue {
         if last.deliveries > 0 {
             self.group.returned.insert(first, count, last.deliveries);
         }
-        // The lease of a follower ends by itself, and must not count late: an earlier message of its key may be done again.
+        // A follower must not be settled late, since an earlier message of its key may be redelivered. Followers come here one at a time.
         if context.has(CAREFUL_DELIVERY) && !self.group.keys.is_follower(first) {
             self.group
                 .left

@@ -1,7 +1,7 @@
 //! Moves a group of a stream. [`crate::command::SeekGroup`] has the rules.
 //!
-//! A seek counts at once: the old leases are void, and nothing is granted. A group may have a million exceptions, so they are cleared away
-//! in bounded steps, and the counts add up after each of them. `delivery/readers.rs` ends the leases first.
+//! A seek takes effect at once: the old leases are void, and nothing is granted. A group may have a million exceptions, so they are cleared
+//! away in bounded steps, and the counts add up after each of them. `delivery/readers.rs` ends the leases first.
 
 use crate::context::ApplyContext;
 use crate::data::id::Offset;
@@ -39,7 +39,7 @@ impl Queue {
         }
     }
 
-    /// Makes messages that are in no state ready, for the rest of a seek to decide. Those that are cut are counted.
+    /// Makes messages ready whose lease, delay or parking a seek has ended; its later steps skip or replay them. Cut messages are dropped.
     pub(crate) fn put_back_for_seek(
         &mut self,
         first: Offset,
@@ -53,7 +53,7 @@ impl Queue {
         }
     }
 
-    /// Goes on with the seek of a group that has no leases, as far as the entry has work left.
+    /// Continues the seek of a group that has no leases left, within the entry's sweep budget.
     pub(crate) fn go_on_seeking(&mut self, context: &mut ApplyContext) {
         while context.sweep_left > 0
             && context.broken.is_none()
@@ -79,7 +79,7 @@ impl Queue {
             return false;
         };
         let end = first.plus(span.count);
-        let end = self.group.afford(first, end, &mut context.sweep_left);
+        let end = self.group.charge_sweep(first, end, &mut context.sweep_left);
         let count = self.group.take_out(first, end.0 - first.0, context);
         self.put_back_for_seek(first, count, context);
         true
@@ -92,7 +92,7 @@ impl Queue {
             return false;
         };
         let end = first.plus(count).min(to);
-        let end = self.group.afford(first, end, &mut context.sweep_left);
+        let end = self.group.charge_sweep(first, end, &mut context.sweep_left);
         self.group.ready.remove(first, end);
         self.group.pass(end);
         let count = end.0 - first.0;
@@ -121,7 +121,7 @@ impl Queue {
         true
     }
 
-    /// Makes the first neighbours from the goal on ready that the group was done with.
+    /// Makes the first range of finished messages at or after the seek's target ready again.
     fn replay_some(&mut self, to: Offset, context: &mut ApplyContext) -> bool {
         let ready = &mut self.group.ready;
         let first = match ready.at_or_after(to) {
@@ -144,15 +144,15 @@ impl Queue {
         let Some(first) = self.group.first_known(to) else {
             return false;
         };
-        // Neighbours that it knows nothing of are not worth a whole entry's work.
+        // Limit the range, so that messages without any record do not use up the entry's budget.
         let stream_end = context.messages[self.source].next_offset;
         let end = first.plus(SPAN_CHUNK).min(stream_end);
-        let end = self.group.afford(first, end, &mut context.sweep_left);
+        let end = self.group.charge_sweep(first, end, &mut context.sweep_left);
         self.forget(first, end.0 - first.0, context);
         true
     }
 
-    /// Forgets of some messages that they were followers, or were held.
+    /// Clears one range of followers, or unholds one parked message. Returns false if neither is left.
     fn forget_some_places(&mut self, context: &mut ApplyContext) -> bool {
         let group = &mut self.group;
         if let Some((first, span)) = group.keys.places.first() {

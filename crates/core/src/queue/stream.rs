@@ -27,7 +27,7 @@ impl Queue {
         self.kept.is_some()
     }
 
-    /// Gives messages their offsets and their time.
+    /// Appends messages to the stream with the current wall time, and applies its retention.
     pub(super) fn keep(
         &mut self,
         kept: Source,
@@ -60,7 +60,7 @@ impl Queue {
         let messages = &mut context.messages[kept];
         let offset = messages.next_offset;
         if !history.deaths.is_empty() {
-            // Nothing leaves a stream from its middle, so an undo must not find it.
+            // A message cannot be removed from the middle of a stream, so an undo must not find this one.
             let history = History {
                 redriven_by: None,
                 ..history.clone()

@@ -1,7 +1,7 @@
-//! A group of a stream catches up with what was published and cut while nobody touched it. `group/cursor.rs` has the words.
+//! A consumer group accounts lazily for what its stream has added and cut: it *catches up* when it next changes. `group/cursor.rs` defines
+//! the terms.
 //!
-//! So an idle group costs a publish and a cut nothing. What it has not booked yet is two subtractions, which every view and every
-//! search adds: nobody can tell when it caught up.
+//! So publishes and cuts do no work for an idle group. Views and searches add the outstanding difference, so the delay cannot be observed.
 
 use crate::context::ApplyContext;
 use crate::data::id::Offset;
@@ -49,7 +49,7 @@ impl Queue {
         !self.is_stream() && !self.is_group()
     }
 
-    /// Books what happened to its tail, if it is a group.
+    /// Updates a group's ready messages and counters for what its stream has added and cut. Does nothing for other queues.
     #[inline]
     pub(crate) fn catch_up(&mut self, store: &MessageStore) {
         let Some(cursor) = self.group.cursor.as_deref_mut() else {
@@ -75,21 +75,21 @@ impl Queue {
         })
     }
 
-    /// Its counters, as if it had caught up.
+    /// The queue's counters, including what `catch_up` would add.
     pub(crate) fn counters_now(&self, store: &MessageStore) -> Counters {
         let mut counters = self.counters;
         self.unbooked(store).add_to(&mut counters);
         counters
     }
 
-    /// How many messages are ready, as if it had caught up.
+    /// The number of ready messages after a `catch_up`.
     pub(crate) fn ready_count(&self, store: &MessageStore) -> u64 {
         let StreamDelta { published, cut } = self.unbooked(store);
         let ready = self.group.ready.len().saturating_add(published);
         ready.saturating_sub(cut)
     }
 
-    /// How many messages it has in any state, as if it had caught up.
+    /// The number of messages in any state after a `catch_up`.
     pub(crate) fn message_count(&self, store: &MessageStore) -> u64 {
         let not_ready = self.group.messages() - self.group.ready.len();
         not_ready.saturating_add(self.ready_count(store))
@@ -103,7 +103,7 @@ impl Queue {
         }
     }
 
-    /// The first ready neighbours at or after an offset, as if it had caught up.
+    /// The first range of ready messages at or after an offset, as `catch_up` would leave it.
     pub(crate) fn ready_at_or_after(
         &self,
         store: &MessageStore,
@@ -117,7 +117,7 @@ impl Queue {
         })
     }
 
-    /// The first neighbours in the same state at or after an offset, as if it had caught up.
+    /// The first range of messages in one state at or after an offset, as `catch_up` would leave it.
     pub(crate) fn state_range(&self, store: &MessageStore, at: Offset) -> Option<(Offset, u64)> {
         let uncut = self.uncut(store, at);
         if uncut > at
@@ -137,7 +137,7 @@ impl Queue {
         found.is_some_and(|(first, _)| first == at)
     }
 
-    /// Its position and lag; none unless it is a group.
+    /// A group's position and lag; `None` for other queues.
     pub(crate) fn group_view(&self, context: &ApplyContext) -> Option<GroupView> {
         let (cursor, group) = (self.group.cursor_row()?, &self.group);
         let store = &context.messages;
@@ -159,7 +159,7 @@ impl Queue {
         })
     }
 
-    /// What its stream must do for it now; none unless it is a group.
+    /// When a group's stream must wake or sweep it; `None` for other queues.
     pub(crate) fn needs(&self) -> Option<ReaderIndexEntry> {
         let (cursor, group) = (self.group.cursor_row()?, &self.group);
         let waits = !group.line.is_empty() && !self.settings.paused;
@@ -171,7 +171,7 @@ impl Queue {
         })
     }
 
-    /// Whether its rows have the tail that its cursor says, within the stream.
+    /// Checks a restored group: all messages from its position to `seen_end` must be ready, and within the stream.
     pub(crate) fn tail_is_ready(&self, store: &MessageStore) -> bool {
         self.group.cursor_row().is_some_and(|cursor| {
             let count = cursor.seen_end.0.checked_sub(cursor.position.0);
@@ -181,7 +181,7 @@ impl Queue {
         })
     }
 
-    /// About how much a group has that is removed piece by piece, by its deletion or a seek. Its tail is one piece.
+    /// Estimates the work to delete or seek a group. Messages that the group has not reached are removed in one step.
     pub(crate) fn effort_to_remove(&self) -> u64 {
         let group = &self.group;
         let others = (group.sessions.len() + group.attempts.len()) as u64;
@@ -198,7 +198,7 @@ impl Queue {
     pub(crate) fn is_conserved_as_group(&self) -> bool {
         let sum = |counts: &[u64]| counts.iter().copied().map(u128::from).sum::<u128>();
         let c = &self.counters;
-        let doors = [
+        let accounted_for = [
             c.acknowledged,
             c.dead_lettered_out,
             c.expired,
@@ -209,6 +209,6 @@ impl Queue {
             c.skipped,
             self.group.messages(),
         ];
-        sum(&[c.published, c.redriven_in, c.replayed]) == sum(&doors)
+        sum(&[c.published, c.redriven_in, c.replayed]) == sum(&accounted_for)
     }
 }

@@ -84,12 +84,9 @@ impl State {
         subject: &Labelled,
     ) -> Result<LabelsOf, Rejection> {
         Ok(match subject {
-            Labelled::Namespace if self.has_namespace(namespace) => {
-                LabelsOf::Namespace(namespace.into())
-            }
             Labelled::Namespace => {
-                let namespace = namespace.into();
-                return Err(Rejection::NamespaceNotFound { namespace });
+                self.find_namespace(namespace)?;
+                LabelsOf::Namespace(namespace.into())
             }
             Labelled::Queue(name) => LabelsOf::Queue(self.find_queue(namespace, name)?),
             Labelled::Exchange(name) => LabelsOf::Exchange(self.find_exchange(namespace, name)?),

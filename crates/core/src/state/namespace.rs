@@ -39,11 +39,7 @@ impl State {
     /// # Errors
     /// `NamespaceNotFound`; `QueueNotFound`; for a group also `NotAStream` and `GroupNotFound`.
     pub fn find_queue(&self, namespace: &str, name: &str) -> Result<QueueId, Rejection> {
-        if let Some(id) = self
-            .namespaces
-            .get(namespace)
-            .and_then(|space| space.find(name))
-        {
+        if let Some(id) = self.find_namespace(namespace)?.find(name) {
             return Ok(id);
         }
         match split_group(name) {
@@ -57,6 +53,13 @@ impl State {
             }
             _ => self.find_target(namespace, name),
         }
+    }
+
+    pub(crate) fn find_namespace(&self, name: &str) -> Result<&Namespace, Rejection> {
+        let missing = || Rejection::NamespaceNotFound {
+            namespace: name.into(),
+        };
+        self.namespaces.get(name).ok_or_else(missing)
     }
 
     /// The work queue or group, which have consumers and dead letters. A stream has neither.
@@ -104,12 +107,7 @@ impl State {
 
     /// Finds a work queue or stream, to which messages can be sent. A group is not a valid target.
     pub(crate) fn find_target(&self, namespace: &str, name: &str) -> Result<QueueId, Rejection> {
-        let Some(space) = self.namespaces.get(namespace) else {
-            return Err(Rejection::NamespaceNotFound {
-                namespace: namespace.into(),
-            });
-        };
-        let id = space.queues.get(name).copied();
+        let id = self.find_namespace(namespace)?.queues.get(name).copied();
         id.ok_or_else(|| Rejection::QueueNotFound {
             namespace: namespace.into(),
             queue: name.into(),
@@ -121,12 +119,7 @@ impl State {
     /// # Errors
     /// `NamespaceNotFound`; `ExchangeNotFound`.
     pub fn find_exchange(&self, namespace: &str, name: &str) -> Result<ExchangeId, Rejection> {
-        let Some(space) = self.namespaces.get(namespace) else {
-            return Err(Rejection::NamespaceNotFound {
-                namespace: namespace.into(),
-            });
-        };
-        let id = space.exchanges.get(name).copied();
+        let id = self.find_namespace(namespace)?.exchanges.get(name).copied();
         id.ok_or_else(|| Rejection::ExchangeNotFound {
             namespace: namespace.into(),
             exchange: name.into(),

@@ -29,7 +29,7 @@ impl State {
         check_count(namespace, "max_queues", quota.max_queues, used.queues)
     }
 
-    /// Whether it may have one more exchange or binding.
+    /// Whether the namespace may have one more exchange or binding.
     pub(crate) fn check_route_quota(&self, namespace: &str) -> Result<(), Rejection> {
         let (quota, used) = self.quota(namespace).unwrap_or_default();
         check_count(namespace, "max_routes", quota.max_routes, used.routes)

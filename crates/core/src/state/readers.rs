@@ -1,4 +1,4 @@
-//! The groups of each stream, by what the stream must do for them. A group that is in none of these indexes costs it nothing.
+//! Indexes of the groups that a stream must wake or sweep. A group that is in no index causes no work.
 //!
 //! All of this follows from the rows, so a restored state does the same work in the same entries. `delivery/readers.rs` does it.
 

@@ -27,7 +27,6 @@ impl Answered for RequestRow {
 }
 
 impl Requests {
-    /// Whether any request is known.
     pub(crate) fn any_known(&self, now: WallTime) -> bool {
         let newest = self.log.newest();
         newest.is_some_and(|newest| !is_over(newest, self.reprieve, now))
@@ -63,7 +62,6 @@ impl Requests {
         Ok(known)
     }
 
-    /// Remembers what a request was answered.
     pub(crate) fn remember(
         &mut self,
         request: PublishRequest,

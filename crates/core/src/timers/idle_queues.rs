@@ -62,7 +62,7 @@ impl State {
                 count: removed,
             });
         }
-        self.look_at_parking(id);
+        self.recheck_parked(id);
         if !is_empty {
             return removed as usize;
         }

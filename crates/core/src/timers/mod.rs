@@ -19,12 +19,9 @@ use crate::queue::failures::Cause;
 use crate::state::{State, producer};
 
 impl State {
-    /// When the next entry is due even without commands: the earliest end of a lease,
-    /// delay, grace, deduplication window or time to live, or of the time that a consumer is kept free or a queue's rate allows nothing;
-    /// [`State::lease_now`] itself while such work is left over, queues hold too much or parked dead
-    /// letters can move. Wall times are converted as if both clocks advanced equally from now on, and may be reported too early.
-    /// Forgetting (settled messages, receive attempts, producers) is done when an entry comes by and never asks for one, so that
-    /// an idle cluster falls silent.
+    /// When the next entry is due even without commands. That is the earliest timer, delay, expiry or end of a deduplication window, or
+    /// [`State::lease_now`] while work is left over. Wall times are converted as if both clocks advanced equally, and may be too early.
+    /// Forgetting settlements, attempts and producers never makes an entry due, so that an idle cluster writes nothing.
     #[must_use]
     pub fn next_deadline(&self) -> Option<LeaseTime> {
         let now = self.context.lease_now;
@@ -64,13 +61,11 @@ impl State {
     /// entries, and nothing else shall wait for that.
     pub(crate) fn fire_due(&mut self) {
         let mut left = limits::EXPIRIES_PER_ENTRY_MAX;
-        while left > 0 && self.context.broken.is_none() {
-            let Some((due, timer)) = self.context.timers.first().copied() else {
-                break;
-            };
-            if due > self.context.lease_now {
-                break;
-            }
+        while left > 0
+            && self.context.broken.is_none()
+            && let Some((due, timer)) = self.context.timers.first().copied()
+            && due <= self.context.lease_now
+        {
             let fired = self.fire(due, timer, left);
             self.hand_out();
             left = left.saturating_sub(fired.max(1));
@@ -118,7 +113,7 @@ impl State {
                 return taken;
             }
             Timer::KeptFree(queue) => match self.change(queue) {
-                Some((queue, context)) => queue.group.keep_free_no_longer(context),
+                Some((queue, context)) => queue.group.give_up_keeping_free(context),
                 None => self
                     .context
                     .halt("a consumer is kept free without its queue"),
@@ -183,11 +178,7 @@ impl State {
         {
             queue.group.note_lapse(holder, &lease, context);
         }
-        if let Some(session) = lease.session
-            && let Some(owner) = context.sessions.get(&session).map(|s| s.row.owner)
-        {
-            self.tell_lost(session, owner, id, first, 1);
-        }
+        self.tell_holder_lost(id, first, &lease);
         let cause = Cause::silent(FailureKind::LeaseExpired);
         self.fail(id, first, &lease, None, cause);
         next.with_recalled()

@@ -27,8 +27,8 @@ impl State {
         }
     }
 
-    /// Where the messages begin that are not past their age, if this is an overdue stream or one of its groups; or else 0.
-    pub(crate) fn first_in_age(&self, id: QueueId) -> Offset {
+    /// For an overdue stream or its group: the first offset that is not past `max_age_ms`. Otherwise 0.
+    pub(crate) fn first_within_max_age(&self, id: QueueId) -> Offset {
         let (store, now) = (&self.context.messages, self.context.wall_now);
         let queue = self.queues.get(&id);
         let overdue = queue.and_then(|queue| {

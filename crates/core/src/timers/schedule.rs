@@ -41,7 +41,7 @@ impl State {
 }
 
 impl Queue {
-    /// The message of this id, if it waits for its time. Those that do came by publishes, so their ids grow with their offsets.
+    /// Finds a delayed message by binary search. Only publishes add delayed messages, so their ids grow with their offsets.
     pub(crate) fn find_scheduled(&self, store: &MessageStore, id: MessageId) -> Option<Offset> {
         let (mut from, mut end) = (Offset(0), store[self.source].next_offset);
         while from < end {

@@ -96,12 +96,8 @@ impl Problem {
             Some(wanted) => format!("a client without a login may not {}", wanted.deed()),
             None => "this cluster needs a login".to_owned(),
         };
-        let problem = match remark {
-            Some(remark) => {
-                not_logged_in("missing", format!("{lacks}, and {remark}; {HOW_TO_LOG_IN}"))
-            }
-            None => not_logged_in("missing", format!("{lacks}; {HOW_TO_LOG_IN}")),
-        };
+        let remark = remark.map_or_else(String::new, |remark| format!(", and {remark}"));
+        let problem = not_logged_in("missing", format!("{lacks}{remark}; {HOW_TO_LOG_IN}"));
         match wanted {
             Some(wanted) => wanted.added_to(problem, ANONYMOUS),
             None => problem,

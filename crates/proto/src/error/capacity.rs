@@ -106,7 +106,7 @@ pub(super) fn too_many_deduplication_ids(
         "the {scope} remembers {limit} deduplication ids, its limit, so the message for queue `{queue}` was refused; that queue remembers \
          each id {how_long}; try again after a pause, {way_out}, or publish with a producer instead of a `deduplication_id`"
     );
-    let problem = Problem::new(Reason::TooManyDeduplicationIds, message)
+    Problem::new(Reason::TooManyDeduplicationIds, message)
         .with("queue", queue)
         .with("limit", limit)
         .with("scope", scope)
@@ -114,11 +114,8 @@ pub(super) fn too_many_deduplication_ids(
             "deduplication ids",
             format!("at most {limit} remembered in a {scope}"),
         )
-        .retry_after(FULL_RETRY);
-    match window_ms {
-        Some(ms) => problem.with("window_ms", ms),
-        None => problem,
-    }
+        .retry_after(FULL_RETRY)
+        .with_optional("window_ms", window_ms)
 }
 
 /// Formats a duration in the largest unit that represents it exactly.

@@ -128,13 +128,10 @@ impl Problem {
         let message = format!(
             "exchange `{exchange}` not found in namespace `{namespace}`{meant}; create it with CreateExchange"
         );
-        let problem = Self::new(Reason::ExchangeNotFound, message)
+        Self::new(Reason::ExchangeNotFound, message)
             .with("namespace", namespace)
-            .with("exchange", exchange);
-        match nearest {
-            Some(name) => problem.with("nearest_exchange", name),
-            None => problem,
-        }
+            .with("exchange", exchange)
+            .with_optional("nearest_exchange", nearest)
     }
 
     /// A message is for a queue that does not exist; `nearest` is the one that may have been meant.
@@ -145,13 +142,10 @@ impl Problem {
             "queue `{routing_key}` not found in namespace `{namespace}`, so the message was refused{meant}; \
              create the queue with CreateQueue"
         );
-        let problem = Self::new(Reason::Unroutable, message)
+        Self::new(Reason::Unroutable, message)
             .with("namespace", namespace)
-            .with("routing_key", routing_key);
-        match nearest {
-            Some(name) => problem.with("nearest_queue", name),
-            None => problem,
-        }
+            .with("routing_key", routing_key)
+            .with_optional("nearest_queue", nearest)
     }
 
     /// An object exists with other settings. `differs` names these settings, and `what` the object.
@@ -218,6 +212,14 @@ impl Problem {
         self
     }
 
+    /// Adds metadata if there is a value.
+    pub(super) fn with_optional(self, key: &str, value: Option<impl fmt::Display>) -> Self {
+        match value {
+            Some(value) => self.with(key, value),
+            None => self,
+        }
+    }
+
     /// Replaces the problem's message.
     pub(super) fn reworded(mut self, message: String) -> Self {
         self.0.message = message;
@@ -245,7 +247,7 @@ impl Problem {
         self
     }
 
-    /// Puts `prefix` (such as `items[3]`) before the field's path and into the sentence.
+    /// Puts `prefix` (such as `items[3]`) before the field's path, also in the error message.
     #[must_use]
     pub fn inside(mut self, prefix: &str) -> Self {
         let facts = &mut *self.0;

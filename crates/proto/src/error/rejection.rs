@@ -159,12 +159,44 @@ impl From<&Rejection> for Problem {
             Rejection::ProducerOfOtherUser { name } => users::producer_of_other_user(name),
             Rejection::QuotaExceeded { namespace, quota, limit } => capacity::quota_exceeded(namespace, quota, *limit),
             Rejection::QuotaFull { namespace, limit, never_fits } => capacity::quota_full(namespace, *limit, *never_fits),
-            Rejection::ProducerFenced { .. }
-            | Rejection::UnknownProducer
-            | Rejection::ProducerExists { .. }
-            | Rejection::ProducerNotFound { .. }
-            | Rejection::SequenceReused { .. }
-            | Rejection::OutOfSequence { .. } => producer_problem(rejection),
+            Rejection::ProducerFenced { current_epoch } => Problem::new(
+                Reason::ProducerFenced,
+                "the producer was opened again elsewhere; stop, or open it again to take over",
+            )
+            .with("current_epoch", current_epoch),
+            Rejection::SequenceReused { sequence } => Problem::new(
+                Reason::SequenceReused,
+                format!("sequence {sequence} was stored with different content; never use a sequence twice"),
+            )
+            .with("sequence", sequence),
+            Rejection::OutOfSequence { expected } => Problem::new(
+                Reason::OutOfSequence,
+                format!("sequence {expected} must come next: the producer skipped it, or the cluster was restored from a backup without it; send again from there"),
+            )
+            .with("expected_sequence", expected),
+            Rejection::ProducerExists {
+                name,
+                last_sequence,
+            } => Problem::new(
+                Reason::ProducerExists,
+                format!(
+                    "messages up to sequence {last_sequence} were stored under the producer name `{name}`, which was expected to be new; \
+                     continue after them with another expectation, take another name, or delete this one with DeleteProducer"
+                ),
+            )
+            .with("name", name)
+            .with("last_sequence", last_sequence),
+            Rejection::ProducerNotFound { name } => Problem::new(
+                Reason::ProducerNotFound,
+                format!(
+                    "no message was ever stored under the producer name `{name}`; ListProducers shows the names that there are"
+                ),
+            )
+            .with("name", name),
+            Rejection::UnknownProducer => Problem::new(
+                Reason::UnknownProducer,
+                "the producer is not known: it was deleted, had no name and was idle for 7 days, or is newer than the backup that the cluster was restored from; open one with OpenProducer",
+            ),
         }
     }
 }
@@ -273,49 +305,6 @@ fn too_many_requests(limit: u64) -> Problem {
             format!("at most {limit} remembered in a cluster"),
         )
         .retry_after(REQUESTS_RETRY)
-}
-
-fn producer_problem(rejection: &Rejection) -> Problem {
-    match rejection {
-        Rejection::ProducerFenced { current_epoch } => Problem::new(
-            Reason::ProducerFenced,
-            "the producer was opened again elsewhere; stop, or open it again to take over",
-        )
-        .with("current_epoch", current_epoch),
-        Rejection::SequenceReused { sequence } => Problem::new(
-            Reason::SequenceReused,
-            format!("sequence {sequence} was stored with different content; never use a sequence twice"),
-        )
-        .with("sequence", sequence),
-        Rejection::OutOfSequence { expected } => Problem::new(
-            Reason::OutOfSequence,
-            format!("sequence {expected} must come next: the producer skipped it, or the cluster was restored from a backup without it; send again from there"),
-        )
-        .with("expected_sequence", expected),
-        Rejection::ProducerExists {
-            name,
-            last_sequence,
-        } => Problem::new(
-            Reason::ProducerExists,
-            format!(
-                "messages up to sequence {last_sequence} were stored under the producer name `{name}`, which was expected to be new; \
-                 continue after them with another expectation, take another name, or delete this one with DeleteProducer"
-            ),
-        )
-        .with("name", name)
-        .with("last_sequence", last_sequence),
-        Rejection::ProducerNotFound { name } => Problem::new(
-            Reason::ProducerNotFound,
-            format!(
-                "no message was ever stored under the producer name `{name}`; ListProducers shows the names that there are"
-            ),
-        )
-        .with("name", name),
-        _ => Problem::new(
-            Reason::UnknownProducer,
-            "the producer is not known: it was deleted, had no name and was idle for 7 days, or is newer than the backup that the cluster was restored from; open one with OpenProducer",
-        ),
-    }
 }
 
 #[cfg(test)]

@@ -64,7 +64,7 @@ impl Problem {
     }
 }
 
-/// No queue takes a message; an empty exchange is the default one. Whether another exchange looks at the key is not known here.
+/// No queue takes a message; an empty exchange is the default one. Other exchanges may ignore the key, so their error only mentions it.
 pub(super) fn unroutable(exchange: &str, routing_key: &str) -> Problem {
     let with_key = match routing_key {
         "" => String::new(),

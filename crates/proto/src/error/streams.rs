@@ -6,7 +6,8 @@ use super::{Problem, Reason};
 
 /// Maximum number of groups that a refusal names.
 pub const GROUPS_NAMED_MAX: usize = 10;
-/// Clients take only a few kilobytes of headers, and the sentence is in them twice. Any two names fit.
+/// Maximum bytes of group names in a refusal. Clients accept only a few kilobytes of headers, which contain the message twice. Any two
+/// names fit.
 const NAMES_BYTES_MAX: usize = 512;
 
 impl Problem {
@@ -22,14 +23,11 @@ impl Problem {
         let message = format!(
             "group `{group}` of `{stream}` not found in namespace `{namespace}`{meant}; create it with CreateGroup"
         );
-        let problem = Self::new(Reason::GroupNotFound, message)
+        Self::new(Reason::GroupNotFound, message)
             .with("namespace", namespace)
             .with("queue", stream)
-            .with("group", group);
-        match nearest {
-            Some(name) => problem.with("nearest_group", name),
-            None => problem,
-        }
+            .with("group", group)
+            .with_optional("nearest_group", nearest)
     }
 
     /// The call needs a group of the stream, and names none. `groups` are the first of the `total` that it has.

@@ -29,7 +29,7 @@ struct RefusedPart {
 impl Problem {
     /// A transaction was refused because of these settlements and items, each with its index in the request.
     ///
-    /// The first 20 of each list are named with their reasons. They have their sentences and metadata, too, as far as the status fits
+    /// The first 20 of each list are named with their reasons. They have their error messages and metadata, too, as far as the status fits
     /// into the trailers; the first item of each reason is preferred.
     #[must_use]
     pub fn transaction_refused(settlements: Vec<(u32, Self)>, items: Vec<(u32, Self)>) -> Self {

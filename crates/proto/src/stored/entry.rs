@@ -5,7 +5,7 @@ use ticketrail_core::{Entry, LeaseTime, Stamps, WallTime};
 
 use super::bodies::{Bodies, take_bodies};
 use super::command::{Origin, command_from};
-use super::error::DecodeError;
+use super::error::{DecodeError, known_version};
 use super::users::act_from;
 use crate::store;
 
@@ -83,17 +83,7 @@ pub fn decode_entry(payload: Bytes) -> Result<StoredEntry, DecodeError> {
     })
 }
 
-/// Refuses versions that this program does not know.
+/// Refuses an entry of a version that this program does not know.
 pub(crate) fn check_version(found: u32) -> Result<(), DecodeError> {
-    match found {
-        1..=ENTRY_VERSION => Ok(()),
-        0 => Err(DecodeError::Missing {
-            field: "Entry.version",
-        }),
-        _ => Err(DecodeError::UnknownVersion {
-            what: "Entry",
-            found,
-            known: ENTRY_VERSION,
-        }),
-    }
+    known_version("Entry", "Entry.version", found, ENTRY_VERSION)
 }

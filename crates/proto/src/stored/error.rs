@@ -54,7 +54,6 @@ pub enum DecodeError {
 }
 
 impl DecodeError {
-    /// Wraps an error from prost.
     pub(crate) fn malformed(what: &'static str) -> impl FnOnce(prost::DecodeError) -> Self {
         move |source| Self::Malformed { what, source }
     }
@@ -63,4 +62,18 @@ impl DecodeError {
 /// Returns the value of a required field, or an error if it is missing.
 pub(crate) fn required<T>(value: Option<T>, field: &'static str) -> Result<T, DecodeError> {
     value.ok_or(DecodeError::Missing { field })
+}
+
+/// Refuses a record `what` whose version, in `field`, is missing or higher than `known`.
+pub(crate) fn known_version(
+    what: &'static str,
+    field: &'static str,
+    found: u32,
+    known: u32,
+) -> Result<(), DecodeError> {
+    match found {
+        0 => Err(DecodeError::Missing { field }),
+        _ if found > known => Err(DecodeError::UnknownVersion { what, found, known }),
+        _ => Ok(()),
+    }
 }

@@ -4,7 +4,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use prost::Message as _;
 
 use super::bodies::{Bodies, decode_bodies};
-use super::error::DecodeError;
+use super::error::{DecodeError, known_version};
 use crate::store::{KeptBodies, KeptRun};
 
 /// First byte of a payload that holds only what was kept.
@@ -37,12 +37,8 @@ pub fn keep_bodies(payload: Bytes, wanted: &[Items]) -> Result<Bytes, DecodeErro
     };
     for items in wanted {
         for k in 0..items.count {
-            keep_one(
-                &bodies,
-                items.place,
-                items.first_item.saturating_add(k),
-                &mut kept,
-            )?;
+            let item = items.first_item.saturating_add(k);
+            keep_one(&bodies, items.place, item, &mut kept)?;
         }
     }
     let mut bytes = BytesMut::with_capacity(1 + kept.encoded_len());
@@ -82,21 +78,8 @@ fn keep_one(
 /// Decodes what [`keep_bodies`] wrote after the first byte.
 pub(super) fn decode_kept(bytes: Bytes) -> Result<Bodies, DecodeError> {
     let kept = KeptBodies::decode(bytes).map_err(DecodeError::malformed("KeptBodies"))?;
-    match kept.version {
-        1..=KEPT_VERSION => {}
-        0 => {
-            return Err(DecodeError::Missing {
-                field: "KeptBodies.version",
-            });
-        }
-        found => {
-            return Err(DecodeError::UnknownVersion {
-                what: "KeptBodies",
-                found,
-                known: KEPT_VERSION,
-            });
-        }
-    }
+    let version = kept.version;
+    known_version("KeptBodies", "KeptBodies.version", version, KEPT_VERSION)?;
     let mut bodies = Bodies::default();
     for run in kept.runs {
         if !bodies.add_kept(run) {

@@ -14,14 +14,15 @@ pub(super) fn runs(all: &[RunSeries]) -> RunsRow {
         row.more_runs.push(series.runs.saturating_sub(1));
         row.count.push(run.count);
         row.first_message_id
-            .push(further(&mut id, run.first_message_id.0));
+            .push(next_delta(&mut id, run.first_message_id.0));
         row.id_step.push(series.id_step);
-        row.index.push(further(&mut index, run.body.position.index));
+        row.index
+            .push(next_delta(&mut index, run.body.position.index));
         row.place.push(run.body.position.place);
         row.place_step.push(series.place_step);
         row.item.push(run.body.item);
         row.published_at_ms
-            .push(further(&mut time, run.published_at.0));
+            .push(next_delta(&mut time, run.published_at.0));
         row.bytes.push(run.bytes);
         row.shared.push(run.shared);
     }
@@ -38,14 +39,15 @@ pub(super) fn runs(all: &[RunSeries]) -> RunsRow {
     row
 }
 
-fn further(before: &mut u64, value: u64) -> i64 {
+/// Returns `value` minus `before`, and makes `value` the next `before`.
+pub(super) fn next_delta(before: &mut u64, value: u64) -> i64 {
     value.wrapping_sub(std::mem::replace(before, value)) as i64
 }
 
 /// Delta-encodes a column: each value is stored minus the one before it.
 pub(super) fn differences(values: impl Iterator<Item = u64>) -> Vec<i64> {
     let mut before = 0;
-    values.map(|value| further(&mut before, value)).collect()
+    values.map(|value| next_delta(&mut before, value)).collect()
 }
 
 /// The values of a column of [`differences`]; none unless there are `count` of them.
@@ -106,7 +108,7 @@ pub(super) fn spans(all: &[StoredSpan]) -> SpansRow {
             .collect(),
         value: all
             .iter()
-            .map(|span| further(&mut before, span.value))
+            .map(|span| next_delta(&mut before, span.value))
             .collect(),
     };
     leave_out_zeros(&mut row.more);

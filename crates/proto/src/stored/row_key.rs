@@ -160,7 +160,7 @@ pub fn decode_row_key(bytes: &[u8]) -> Result<RowKey, DecodeError> {
         TRANSACTIONS => RowKey::Transactions(number(rest)?),
         WINDOW_IDS => RowKey::WindowIds(QueueId(number(rest)?), number(rest)?),
         REASON => RowKey::Reason(ReasonId(u32::from_be_bytes(take(rest)?))),
-        // Labels have no labels, however many such bytes follow each other.
+        // Refuse nested label keys, which would let damaged bytes cause unbounded recursion.
         LABELS if rest.first() != Some(&LABELS) => {
             RowKey::Labels(match decode_row_key(std::mem::take(rest))? {
                 RowKey::Namespace(name) => LabelsOf::Namespace(name),

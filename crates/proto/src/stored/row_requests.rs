@@ -4,7 +4,7 @@ use ticketrail_core::row::{Copies, RequestRow, TransactionRow};
 use ticketrail_core::{LeaseTime, MessageId, WallTime};
 
 use super::error::{DecodeError, required};
-use super::row_columns::{differences, leave_out_zeros, sums};
+use super::row_columns::{differences, leave_out_zeros, next_delta, sums};
 use crate::store::{RequestsRow, TransactionsRow};
 
 const ID_BYTES: usize = 16;
@@ -17,10 +17,10 @@ pub(super) fn requests<'a>(all: impl ExactSizeIterator<Item = &'a RequestRow>) -
         ids.extend_from_slice(&request.id.to_be_bytes());
         row.digests.push(request.digest);
         row.stored_at_ms
-            .push(further(&mut stored_at, request.stored_at.0));
+            .push(next_delta(&mut stored_at, request.stored_at.0) as u64);
         let first = request.first_message_id.0;
         row.first_message_ids
-            .push(further(&mut message_id, first) as i64);
+            .push(next_delta(&mut message_id, first));
         row.more_copies
             .push(u32::try_from(request.more.len()).unwrap_or(u32::MAX));
         for copies in [&request.first].into_iter().chain(&request.more) {
@@ -50,10 +50,6 @@ pub(super) fn transactions_from(row: TransactionsRow) -> Result<Vec<TransactionR
     Ok(all
         .map(|(request, until)| TransactionRow { request, until })
         .collect())
-}
-
-fn further(before: &mut u64, value: u64) -> u64 {
-    value.wrapping_sub(std::mem::replace(before, value))
 }
 
 pub(super) fn requests_from(row: &RequestsRow) -> Result<Vec<RequestRow>, DecodeError> {

@@ -68,10 +68,9 @@ impl IncomingLoad {
             }
             let incoming = self.loads.get(&queue.id).copied().unwrap_or_default();
             let taken = self.taken.filter(|taken| taken.at().queue == queue.id);
-            let held = taken.map_or_else(
-                || queue.held(&state.context.messages),
-                |taken| queue.held_without(&state.context.messages, taken.at().offset),
-            );
+            let store = &state.context.messages;
+            let all = queue.held(store);
+            let held = taken.map_or(all, |taken| queue.take_from(all, store, taken.at().offset));
             let held = self.settled.get(&queue.id).copied().unwrap_or(held);
             let load = |messages: u32| Load {
                 messages: u64::from(messages),
@@ -81,7 +80,7 @@ impl IncomingLoad {
             let fits = |n: u32| {
                 let incoming = incoming.plus(load(n));
                 queue.has_capacity(held, incoming, is_delayed)
-                    || replaces && queue.is_no_fuller(&state.context.messages, held, incoming)
+                    || replaces && queue.is_no_fuller(store, held, incoming)
             };
             if fits(fitting) {
                 continue;

@@ -99,7 +99,7 @@ impl State {
             }
             queue.correct(at, run, context);
         }
-        self.look_at_parking(letter.queue);
+        self.recheck_parked(letter.queue);
         let accepted = vec![AcceptedRange {
             first_item: 0,
             count: 1,

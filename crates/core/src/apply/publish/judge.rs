@@ -49,7 +49,7 @@ impl Judged {
         verdicts.any(|verdict| matches!(verdict, Verdict::Refused(_)))
     }
 
-    /// The messages that are wrong in themselves.
+    /// The refused messages, each with its own reason.
     pub(crate) fn into_refused(self) -> impl Iterator<Item = RefusedItem> {
         let refused = |verdict| match verdict {
             Verdict::Refused(item) => Some(item),
@@ -121,7 +121,8 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// Judges the leading messages of `count` neighbours that their producer's claim alone decides. Returns how many it judged.
+    /// Judges the leading messages of `count` that need no routing, since the sequence check finds them duplicate or invalid. Returns how
+    /// many.
     pub(super) fn by_claim(&mut self, place: usize, first_item: u32, count: u32) -> u32 {
         let nowhere = Ok(Queues::None);
         let mut judged = 0;
@@ -282,7 +283,7 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// Can this message and those that follow it be stored as far as their producer goes?
+    /// Whether the message is next in its producer's sequence, or has no producer.
     fn is_next(&self, item: u32) -> bool {
         self.claim.is_none() || matches!(self.sequence(item), Ok(None))
     }

@@ -1,9 +1,8 @@
 //! `Publish`.
 //!
-//! First every message gets its verdict, in ranges, with nothing changed; then the accepted ones
-//! are stored. A verdict of "next in sequence" counts the messages before it in the same publish
-//! as stored: those that are accepted, and in an atomic publish also those that are refused for
-//! their routing, so that only what is wrong in itself is named.
+//! First each message gets a verdict, without any change of state. Then the accepted messages are stored. The sequence check treats earlier
+//! accepted messages of the publish as stored. An atomic publish counts unroutable ones, too, so that the messages after them are not
+//! reported as out of sequence.
 
 mod capacity;
 mod correction;
@@ -21,17 +20,17 @@ use self::judge::{Judge, Judged};
 pub(super) use self::pending_keys::PendingKeys;
 use self::router::{Queues, Router};
 use super::{Answer, check};
-use crate::command::{Publish, PublishRequest};
+use crate::command::Publish;
 use crate::data::exchange::MessageHeaders;
 use crate::data::id::{DeduplicationHash, KeyHash, Position, saturating_u32};
 use crate::data::limits;
-use crate::data::outcome::{AcceptedRange, Outcome, RefusedItem, Rejection};
+use crate::data::outcome::{Outcome, RefusedItem, Rejection};
 use crate::data::version::{DEAD_LETTERS, DEDUPLICATION, KEYS, LASTING_NAMES};
 use crate::state::State;
 use crate::state::namespace::Namespace;
 
-/// What changes between the verdicts of a publish and its messages: the message whose place they take is gone, or the settlements of
-/// their transaction are done.
+/// Changes that happen after a publish is judged and before it is stored: the removal of a replaced message, or a transaction's
+/// settlements.
 pub(super) struct PendingEffects {
     pub(super) incoming: IncomingLoad,
     pub(super) pending_keys: PendingKeys,
@@ -47,14 +46,13 @@ impl State {
         headers: &dyn MessageHeaders,
     ) -> Answer {
         let count = count_messages(command)?;
-        let Some(namespace) = self.namespaces.get(&command.namespace) else {
-            return Err(Rejection::NamespaceNotFound {
-                namespace: command.namespace.clone(),
-            });
-        };
+        let namespace = self.find_namespace(&command.namespace)?;
+        let now = self.context.wall_now;
         let request = command.request.filter(|_| self.has(LASTING_NAMES));
         if let Some(request) = request
-            && let Some(accepted) = self.known_request(namespace, request)?
+            && let Some(accepted) = self
+                .requests
+                .answer(request, namespace.row.created_at, now)?
         {
             let refused = Vec::new();
             return Ok(Outcome::Published { accepted, refused });
@@ -79,20 +77,9 @@ impl State {
         let (accepted, refused) = self.store(at, command, judged);
         self.fill_place(place);
         if let Some(request) = request {
-            let now = self.context.wall_now;
             self.requests.remember(request, &accepted, now);
         }
         Ok(Outcome::Published { accepted, refused })
-    }
-
-    fn known_request(
-        &self,
-        namespace: &Namespace,
-        request: PublishRequest,
-    ) -> Result<Option<Vec<AcceptedRange>>, Rejection> {
-        let created_at = namespace.row.created_at;
-        self.requests
-            .answer(request, created_at, self.context.wall_now)
     }
 
     pub(super) fn judge(
@@ -158,36 +145,32 @@ impl State {
 
 /// Counts the messages of a publish, or rejects it as malformed.
 pub(super) fn count_messages(command: &Publish) -> Result<u32, Rejection> {
-    let total: u64 = command.runs.iter().map(|run| u64::from(run.count)).sum();
+    let runs = &command.runs;
+    let total: u64 = runs.iter().map(|run| u64::from(run.count)).sum();
     check(
         (1..=limits::PUBLISH_MESSAGES_MAX as u64).contains(&total),
         "runs",
         "hold 1 to 1,000 messages together",
     )?;
     check(
-        command.runs.iter().all(|run| run.count > 0),
+        runs.iter().all(|run| run.count > 0),
         "runs.count",
         "be at least 1",
     )?;
     check(
-        command
-            .runs
-            .iter()
-            .all(|run| run.priority <= limits::PRIORITY_MAX),
+        runs.iter().all(|run| run.priority <= limits::PRIORITY_MAX),
         "runs.priority",
         "be 0 to 31",
     )?;
     let ttl = 1..=limits::TTL_MS_MAX;
     check(
-        command
-            .runs
-            .iter()
+        runs.iter()
             .all(|run| run.timing.ttl_ms.is_none_or(|ms| ttl.contains(&ms))),
         "runs.timing.ttl_ms",
         "be 1 ms to 1 year",
     )?;
     check(
-        command.runs.iter().all(|run| {
+        runs.iter().all(|run| {
             let timing = &run.timing;
             timing.delay_ms <= limits::DELAY_MS_MAX
                 && (timing.delay_ms == 0 || timing.deliver_at.is_none())
@@ -249,6 +232,7 @@ fn refuse_all(judged: Judged, count: u32) -> Outcome {
 mod tests {
     use super::*;
     use crate::command::ProducerSequence;
+    use crate::data::outcome::AcceptedRange;
     use crate::stories::script::*;
     use crate::*;
     use std::vec;

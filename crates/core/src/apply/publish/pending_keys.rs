@@ -32,7 +32,7 @@ struct KeyChanges {
 }
 
 impl PendingKeys {
-    /// The outlook after these settlements.
+    /// The keys and ids that these settlements will free.
     pub(crate) fn after(state: &State, settled: &SettlementPreview) -> Self {
         let mut pending_keys = Self::default();
         for freed in &settled.freed_ids {

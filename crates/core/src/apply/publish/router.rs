@@ -36,11 +36,7 @@ impl Queues {
     }
 
     pub(super) fn len(&self) -> usize {
-        match self {
-            Self::None => 0,
-            Self::One(_) => 1,
-            Self::Many(queues) => queues.len(),
-        }
+        self.ids().len()
     }
 }
 

@@ -210,7 +210,7 @@ impl Queue {
             let Some(hash) = *hash else {
                 continue;
             };
-            let message_id = MessageId(piece.row.first_message_id.0.saturating_add(k));
+            let message_id = piece.row.id_at(k);
             let ids = &mut context.deduplication;
             match self.settings.window_ms() {
                 Some(window_ms) => {

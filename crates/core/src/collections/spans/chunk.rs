@@ -149,7 +149,7 @@ impl<V: Value> SpanChunk<V> {
     }
 }
 
-fn told<V: Value>(start: Offset, packed: &PackedSpan<V>) -> (Offset, Span<V>) {
+fn unpack<V: Value>(start: Offset, packed: &PackedSpan<V>) -> (Offset, Span<V>) {
     let span = Span {
         count: packed.count,
         value: packed.value,
@@ -160,13 +160,13 @@ fn told<V: Value>(start: Offset, packed: &PackedSpan<V>) -> (Offset, Span<V>) {
 impl<V: Value> SpanChunks<V> {
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Offset, Span<V>)> {
         let chunks = self.0.iter();
-        chunks.flat_map(|(start, chunk)| chunk.0.iter().map(|packed| told(*start, packed)))
+        chunks.flat_map(|(start, chunk)| chunk.0.iter().map(|packed| unpack(*start, packed)))
     }
 
     /// The spans that begin in the chunk of this first offset.
     pub(crate) fn in_chunk(&self, start: Offset) -> impl Iterator<Item = (Offset, Span<V>)> {
         let chunk = self.0.get(&start).into_iter();
-        chunk.flat_map(move |chunk| chunk.0.iter().map(move |packed| told(start, packed)))
+        chunk.flat_map(move |chunk| chunk.0.iter().map(move |packed| unpack(start, packed)))
     }
 
     /// The span that begins at `at`.
@@ -174,7 +174,7 @@ impl<V: Value> SpanChunks<V> {
         let (start, at) = place(at);
         let chunk = self.0.get(&start)?;
         let packed = chunk.0.get(chunk.find(at).ok()?)?;
-        Some(told(start, packed).1)
+        Some(unpack(start, packed).1)
     }
 
     /// The last span that begins at `at` or before.
@@ -183,10 +183,10 @@ impl<V: Value> SpanChunks<V> {
         let (start, chunk) = self.0.last_in(..=here)?;
         let place = if *start == here { place } else { LAST };
         if let Some(packed) = chunk.upto(place) {
-            return Some(told(*start, packed));
+            return Some(unpack(*start, packed));
         }
         let (start, chunk) = self.0.last_in(..here)?;
-        Some(told(*start, chunk.0.last()?))
+        Some(unpack(*start, chunk.0.last()?))
     }
 
     /// The first span that begins at `at` or behind.
@@ -195,11 +195,11 @@ impl<V: Value> SpanChunks<V> {
         let (start, chunk) = self.0.first_in(here..)?;
         let place = if *start == here { place } else { 0 };
         if let Some(packed) = chunk.from(place) {
-            return Some(told(*start, packed));
+            return Some(unpack(*start, packed));
         }
         let behind = Offset(here.0.checked_add(limits::SPAN_CHUNK)?);
         let (start, chunk) = self.0.first_in(behind..)?;
-        Some(told(*start, chunk.0.first()?))
+        Some(unpack(*start, chunk.0.first()?))
     }
 
     /// Inserts a span, replacing any that begins at `at`.

@@ -51,7 +51,6 @@ impl<V: Value> Spans<V> {
         self.chunks.iter()
     }
 
-    /// The first span.
     pub(crate) fn first(&self) -> Option<(Offset, Span<V>)> {
         self.chunks.from(Offset(0))
     }
@@ -82,6 +81,15 @@ impl<V: Value> Spans<V> {
     pub(crate) fn get(&self, at: Offset) -> Option<V> {
         let (first, span) = self.at_or_after(at)?;
         (first == at).then_some(span.value)
+    }
+
+    /// The value at `at`, if any, and the end (at most `end`) of the following offsets with the same answer.
+    pub(crate) fn alike(&self, at: Offset, end: Offset) -> (Option<V>, Offset) {
+        match self.at_or_after(at) {
+            Some((first, span)) if first == at => (Some(span.value), at.plus(span.count).min(end)),
+            Some((first, _)) => (None, first.min(end)),
+            None => (None, end),
+        }
     }
 
     /// Where the span begins that ends right before `at`, if it has this value.

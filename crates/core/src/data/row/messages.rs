@@ -1,7 +1,7 @@
 //! Rows of messages: runs, spans, and those that are parked.
 
 use crate::data::history::DeathReason;
-use crate::data::id::{BodyRef, MessageId, WallTime};
+use crate::data::id::{BodyRef, MessageId, WallTime, saturating_u32};
 
 /// Neighbouring messages of one queue from one publish: message `k` has `first_message_id + k`
 /// and `body.item + k`.
@@ -19,6 +19,19 @@ pub struct Run {
     pub bytes: u64,
     /// They were put in several queues at once, which have their bytes in common.
     pub shared: bool,
+}
+
+impl Run {
+    /// The id of the run's `k`-th message.
+    pub(crate) fn id_at(&self, k: u64) -> MessageId {
+        MessageId(self.first_message_id.0.saturating_add(k))
+    }
+
+    /// Where the body of the run's `k`-th message is.
+    pub(crate) fn body_at(&self, k: u64) -> BodyRef {
+        let item = self.body.item.saturating_add(saturating_u32(k));
+        BodyRef { item, ..self.body }
+    }
 }
 
 /// Runs that follow each other at equal steps: run `k` is [`RunSeries::run`].

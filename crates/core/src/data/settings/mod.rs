@@ -170,7 +170,7 @@ impl QueueSettings {
             lease_ms: known.lease_ms,
             max_deliveries: known.max_deliveries,
             retry_backoff: known.retry_backoff,
-            dead_letter: known.dead_letter.filter(DeadLetter::is_queue),
+            dead_letter: known.dead_letter.filter(|to| to.to_queue().is_some()),
             on_reject: known.on_reject,
             paused: known.paused,
             ..Self::default()
@@ -251,9 +251,5 @@ impl DeadLetter {
     pub fn to_queue(&self) -> Option<&str> {
         let key = self.routing_key.as_deref();
         key.filter(|_| self.exchange.is_empty())
-    }
-
-    fn is_queue(&self) -> bool {
-        self.to_queue().is_some()
     }
 }

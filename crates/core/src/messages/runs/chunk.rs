@@ -212,8 +212,7 @@ impl RunChunk {
         self.bytes.len()
     }
 
-    /// Lets the last run grow by `next`, if `next` goes on exactly where it stops; with `keeps_sizes` only if no message has
-    /// another share of the bytes then.
+    /// Merges `next` into the last run if it continues that run. With `keeps_sizes`, their bytes per message must be equal, too.
     pub(super) fn joins(&mut self, next: &Run, keeps_sizes: bool) -> bool {
         // A run's bytes are shared evenly among its messages: one that lost some must not grow.
         if self.live != self.messages {

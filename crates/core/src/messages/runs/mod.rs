@@ -251,7 +251,7 @@ fn each_shared(series: &RunSeries, from: u64, to: u64, each: &mut impl FnMut(Ent
             index: run.body.position.index,
             messages: stop - at,
             bytes: bytes.saturating_sub(alone.bytes_before(into)),
-            shared: Some(MessageId(run.first_message_id.0.saturating_add(into))),
+            shared: Some(run.id_at(into)),
         });
         at = stop;
     }
