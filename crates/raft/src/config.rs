@@ -19,10 +19,10 @@ pub(crate) const FRAMES_IN_FLIGHT_MAX: usize = 32;
 /// Bytes of committed entries that apply reads from the log at a time.
 pub(crate) const APPLY_BYTES_MAX: usize = 4 << 20;
 
-/// Bytes that are being read from the disk at a time, or one entry: for messages, and as many for Raft.
+/// The maximum bytes being read from disk at a time, unless one entry is larger. Message reads and Raft each have this budget.
 pub(crate) const READ_BYTES_MAX: usize = 4 << 20;
 
-/// The maximum number of threads for these reads.
+/// The maximum number of threads that read from disk under one budget.
 pub(crate) const READ_THREADS_MAX: usize = 4;
 
 /// The distance between the log indexes at which the digest is kept for comparison.
@@ -135,7 +135,7 @@ impl ReplicaConfig {
             // With the default a restarted leader goes on in its old term. If the crash took entries
             // that it had replicated before its own fsync, it uses their log ids again for others.
             enable_leader_restore: Some(self.planted_leader_restore),
-            // A log that went back reaches openraft only where its node may catch up (see `rollback`).
+            // openraft only sees a follower's log shrink if that follower is allowed to catch up (see `rollback`).
             allow_log_reversion: Some(true),
             // Snapshot files and purging are ours to time (see `checkpoint`).
             snapshot_policy: SnapshotPolicy::Never,
@@ -157,7 +157,7 @@ pub struct Past {
     pub doubt: Option<&'static str>,
     /// What [`crate::Replica::acknowledged`] returned at some time in the last process.
     pub acknowledged: Vec<peer::Acknowledged>,
-    /// What [`crate::Replica::absences`] returned at that time.
+    /// What [`crate::Replica::absences`] returned when `acknowledged` was saved.
     pub absences: Vec<peer::Absence>,
     /// The wall clock at this start, since 1970.
     pub started_at: Duration,
@@ -167,7 +167,7 @@ pub struct Past {
     pub catch_up: bool,
     /// The node waits for no voter that is away, unless its disk is known to be old.
     pub trust_disk: bool,
-    /// The node takes part whatever is known against its disk.
+    /// The node votes and follows even if its disk is known to be outdated.
     pub accept_loss: bool,
 }
 

@@ -61,6 +61,12 @@ pub enum StartError {
     Raft(String),
 }
 
+impl StartError {
+    pub(crate) fn io(doing: &'static str) -> impl FnOnce(std::io::Error) -> Self {
+        move |source| Self::Io { doing, source }
+    }
+}
+
 fn show(index: Option<u64>) -> String {
     index.map_or_else(|| "none".to_owned(), |index| index.to_string())
 }
@@ -82,7 +88,7 @@ pub enum BootstrapError {
 /// Why a proposal did not come through.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// It is not in the log and never will be.
+    /// This node does not lead in that term. The entry is not in the log and never will be.
     #[error("this node does not lead in that term")]
     NotLeader {
         /// The leader, if known.
@@ -92,10 +98,10 @@ pub enum ProposeError {
     /// [`crate::ReplicaConfig::entry_bytes_max`].
     #[error("the entry is empty, too large, or not an entry")]
     Invalid,
-    /// It may be committed, or not.
+    /// The entry may or may not be committed.
     #[error("the outcome of the proposal is not known")]
     Unknown,
-    /// It may be committed, or not, and this replica stopped.
+    /// This replica stopped. The entry may or may not be committed.
     #[error("the replica stopped")]
     Stopped,
 }
@@ -109,7 +115,7 @@ pub enum ReadError {
     /// The leader did not confirm in time, or is one no more.
     #[error("the leader did not confirm the read: {0}")]
     NotConfirmed(String),
-    /// This replica did not apply the entries up to there in time.
+    /// This replica did not apply the entries up to the read index in time.
     #[error("this node lags behind the leader")]
     Lagging,
     /// The replica stopped.

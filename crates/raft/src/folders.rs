@@ -7,7 +7,7 @@ use std::thread::JoinHandle;
 
 use ticketrail_core::{DiskId, STATE_VERSION};
 use ticketrail_storage::{
-    Disk, DiskLock, Identity, Log, LogConfig, OsDisk, Recovery, StorageError, identity,
+    Disk, DiskLock, Log, LogConfig, OsDisk, Recovery, StorageError, identity,
 };
 
 use crate::checkpoint::restore::{CheckpointOpener, SledFolder};
@@ -61,9 +61,8 @@ impl Folders {
         Self::open_on(root, config, DiskId(0), &real)
     }
 
-    /// As [`Folders::open_with`], on the disks that `disk_of` gives for the folders of log and
-    /// snapshots: the seam for disks that fail. The checkpoint is only ever sled's. Folders that are
-    /// made here get the disk id `fresh`.
+    /// As [`Folders::open_with`], but `disk_of` supplies the disks for log and snapshots, so that tests can inject faults. The
+    /// checkpoint always uses sled directly. New folders get the disk id `fresh`.
     ///
     /// # Errors
     /// As [`Folders::open`].
@@ -86,41 +85,27 @@ impl Folders {
         fresh: DiskId,
         disk_of: &dyn Fn(&Path) -> io::Result<Arc<dyn Disk>>,
     ) -> Result<(Self, Storage, Recovery), StartError> {
-        let owner = Identity {
-            cluster_id: config.cluster_id,
-            node_id: config.node_id,
-        };
-        let open = |folder: &str| {
-            disk_of(&root.join(folder)).map_err(|source| StartError::Io {
-                doing: "opening a folder",
-                source,
-            })
-        };
+        let open =
+            |folder: &str| disk_of(&root.join(folder)).map_err(StartError::io("opening a folder"));
         let (disk, snapshots) = (open("log")?, open("snapshots")?);
-        let (held, disk_id) = identity::open_as(&*disk, owner, fresh.0, STATE_VERSION)?;
+        let (held, disk_id) = identity::open_as(&*disk, config.owner(), fresh.0, STATE_VERSION)?;
         let (log, writer, recovery) = Log::open(disk, config)?;
         let writer = std::thread::Builder::new()
             .name("log-writer".to_owned())
             .spawn(move || writer.run())
-            .map_err(|source| StartError::Io {
-                doing: "starting the log's writer",
-                source,
-            })?;
+            .map_err(StartError::io("starting the log's writer"))?;
         let storage = Storage {
             log: log.clone(),
-            checkpoint: Box::new(SledFolder::new(&root.join("checkpoint"))),
+            checkpoint: Box::new(SledFolder(root.join("checkpoint"))),
             snapshots,
         };
-        Ok((
-            Self {
-                log,
-                writer,
-                disk_id: DiskId(disk_id),
-                _held: held,
-            },
-            storage,
-            recovery,
-        ))
+        let folders = Self {
+            log,
+            writer,
+            disk_id: DiskId(disk_id),
+            _held: held,
+        };
+        Ok((folders, storage, recovery))
     }
 
     /// The id of the disk, made with the folders.
@@ -135,14 +120,11 @@ impl Folders {
     /// When the log had failed.
     pub fn close(self) -> Result<(), StorageError> {
         self.log.close();
-        match self.writer.join() {
-            Ok(Ok(())) => Ok(()),
-            Ok(Err(error)) => Err(StorageError::Stopped {
-                reason: error.to_string(),
-            }),
-            Err(_) => Err(StorageError::Stopped {
-                reason: "its writer panicked".to_owned(),
-            }),
-        }
+        let reason = match self.writer.join() {
+            Ok(Ok(())) => return Ok(()),
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => "its writer panicked".to_owned(),
+        };
+        Err(StorageError::Stopped { reason })
     }
 }

@@ -61,16 +61,14 @@ mod wire;
 pub use backup::{
     BackupContents, Expired, FirstMember, RestoreError, check_backup, restore_backup,
 };
-pub use checkpoint::restore::{CheckpointOpener, SledFolder};
+pub use checkpoint::restore::CheckpointOpener;
 pub use compaction::{CompactionCounts, DiskUse};
-pub use config::Past;
 pub use config::{
     DIGEST_EVERY, DIGESTS_KEPT, ELECTION_TIMEOUT_DEFAULT, FRAME_BYTES_MAX, GROUP, HEARTBEAT_MAX,
-    ReplicaConfig,
+    Past, ReplicaConfig,
 };
 pub use error::{BootstrapError, PeerRefusal, ProposeError, ReadError, StartError};
-pub use folders::Folders;
-pub use folders::Storage;
+pub use folders::{Folders, Storage};
 pub use node::Committed;
 pub use node::membership::{ChangeError, MemberChange};
 pub use replica::Replica;
@@ -80,8 +78,7 @@ pub use runtime::{Runtime, Stop, Worker};
 pub use state::applied::{AppliedEntry, AppliedSink, Replaced};
 pub use state::divergence::DigestCounts;
 pub use state::figures::Figures;
-pub use status::TransferProgress;
-pub use status::{Leadership, Member, Status};
+pub use status::{Leadership, Member, Status, TransferProgress};
 pub use ticketrail_proto::stored::Origin;
 pub use ticketrail_storage::{Histogram, HistogramCounts, Stretch};
 pub use transfer::{Source, SourceError, TransferCounts};

@@ -90,13 +90,8 @@ impl Replica {
         let raft_config = config
             .openraft()
             .map_err(|error| StartError::Config(error.to_string()))?;
-        let snapshot_files =
-            SnapshotFiles::open(storage.snapshots.clone(), owner).map_err(|source| {
-                StartError::Io {
-                    doing: "reading the snapshot files",
-                    source,
-                }
-            })?;
+        let snapshot_files = SnapshotFiles::open(storage.snapshots.clone(), owner)
+            .map_err(StartError::io("reading the snapshot files"))?;
         let snapshot_files = Arc::new(snapshot_files);
         let (readers, counts) = (Readers::default(), Arc::<TransferCounts>::default());
         let fetcher = Fetcher {
@@ -124,7 +119,7 @@ impl Replica {
         shared.planted_divergence = config.planted_divergence;
         let shared = Arc::new(shared);
         let mark = snapshot_files.clone();
-        // Set once, here.
+        // Each hook is set only here, so `set` cannot fail.
         let _ = shared
             .on_divergence
             .set(Box::new(move || mark.mark_wrong()));
@@ -155,8 +150,6 @@ impl Replica {
         ));
         let network = Network {
             rollback: rollback.clone(),
-            peer_header: PeerHeader::new(&config),
-            transport: transport.clone(),
             append_timeout: Duration::from_millis(config.append_timeout_ms),
             offering: Arc::new(offering),
             runtime: PhantomData::<fn() -> R>,
@@ -323,7 +316,7 @@ impl Replica {
         self.engine.status()
     }
 
-    /// The replica in numbers, for those who watch it. Cheap, and never waits for apply.
+    /// The replica's metrics. Cheap, and never waits for apply.
     #[must_use]
     pub fn figures(&self) -> Figures {
         Figures::of(&self.shared.counts, &self.log, &self.body_reads, self.now())
@@ -349,15 +342,15 @@ impl Replica {
         self.log.cached_body(index)
     }
 
-    /// Where the first payload at or after an index lies on the disk, with those that one read of up to `bytes_max` brings along. Only
-    /// of applied entries: another leader may still replace later ones.
+    /// Locates the first payload at or after entry `from` on disk, and the following ones that fit a read of `bytes_max`. Only
+    /// applied entries count, since another leader may still replace later ones.
     #[must_use]
     pub fn locate_bodies(&self, from: u64, bytes_max: usize) -> Option<Stretch> {
         let applied = self.with_state(State::applied_index);
         self.log.locate_bodies(from..=applied, bytes_max)
     }
 
-    /// Lets a thread that may block do `read` with what was located, once the budget for such reads allows it.
+    /// Runs `read` on `stretch` on a blocking thread, once the budget for disk reads allows it.
     ///
     /// # Errors
     /// The runtime ends.
@@ -450,14 +443,13 @@ impl Replica {
         self.log.spare_bytes()
     }
 
-    /// What the log lacks now.
+    /// Whether the log is short of disk space or file descriptors.
     #[must_use]
     pub fn log_shortage(&self) -> ticketrail_storage::LogShortage {
         self.log.shortage()
     }
 
-    /// The disk was measured. One that `is_short` has its log purged sooner, and checkpoints wait
-    /// where they might not fit.
+    /// Reports the free disk space. Checkpoints wait if they might not fit. If `is_short`, the log is purged sooner.
     pub fn disk_measured(&self, free_bytes: u64, is_short: bool) {
         self.shared.disk_space.measured(free_bytes, is_short);
     }
@@ -503,7 +495,7 @@ fn clock<R: Runtime>() -> Clock {
     Arc::new(move || start.elapsed())
 }
 
-/// The log's failure is the replica's. Weak: the log outlives the replica.
+/// Fails the replica when its log fails. The hook holds a weak reference, since the log outlives the replica.
 fn stop_with_the_log(shared: &Arc<ReplicaState>, log: &Log) {
     let shared = Arc::downgrade(shared);
     log.on_failure(Box::new(move |error| {

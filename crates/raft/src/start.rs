@@ -20,14 +20,12 @@ pub(crate) async fn restored<R: Runtime>(
 ) -> Result<Restored, StartError> {
     let peers = config.rejoin_from.iter().copied();
     let peers: Vec<NodeId> = peers.filter(|id| *id != config.node_id).collect();
-    if marked_wrong(fetcher)? {
+    let files = &fetcher.snapshot_files;
+    let marked = files.is_marked_wrong();
+    if marked.map_err(StartError::io("reading the snapshot files"))? {
         replace_wrong::<R>(storage, fetcher, &peers).await?;
     }
-    let restored = restore::restore(
-        &mut *storage.checkpoint,
-        &fetcher.snapshot_files,
-        &storage.log,
-    );
+    let restored = restore::restore(&mut *storage.checkpoint, files, &storage.log);
     let Err(StartError::StateLost { purged, applied }) = restored else {
         return restored;
     };
@@ -42,20 +40,7 @@ pub(crate) async fn restored<R: Runtime>(
     fetch::<R>(fetcher, &peers, purged).await?;
     let counted = &fetcher.counts.replaced_lost;
     counted.fetch_add(1, Ordering::Relaxed);
-    restore::restore(
-        &mut *storage.checkpoint,
-        &fetcher.snapshot_files,
-        &storage.log,
-    )
-}
-
-fn io(doing: &'static str) -> impl FnOnce(std::io::Error) -> StartError {
-    move |source| StartError::Io { doing, source }
-}
-
-fn marked_wrong(fetcher: &Fetcher) -> Result<bool, StartError> {
-    let marked = fetcher.snapshot_files.is_marked_wrong();
-    marked.map_err(io("reading the snapshot files"))
+    restore::restore(&mut *storage.checkpoint, files, &storage.log)
 }
 
 /// The mark is removed last, so that no crash lets the node start with the wrong state.
@@ -70,13 +55,13 @@ async fn replace_wrong<R: Runtime>(
     tracing::error!("the state here differs from a majority's: it is taken from a peer");
     restore::set_aside(&mut *storage.checkpoint)?;
     let discarded = fetcher.snapshot_files.discard();
-    discarded.map_err(io("removing the snapshot files"))?;
+    discarded.map_err(StartError::io("removing the snapshot files"))?;
     let purged = storage.log.state().purged.map_or(0, |purged| purged.index);
     fetch::<R>(fetcher, peers, purged).await?;
     let counted = &fetcher.counts.replaced_wrong;
     counted.fetch_add(1, Ordering::Relaxed);
     let unmarked = fetcher.snapshot_files.unmark();
-    unmarked.map_err(io("removing the mark of a wrong state"))
+    unmarked.map_err(StartError::io("removing the mark of a wrong state"))
 }
 
 async fn fetch<R: Runtime>(

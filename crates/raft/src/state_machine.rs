@@ -20,8 +20,8 @@ use crate::types::{
     CommittedLeaderId, LogId, PeerAddress, SnapshotMeta, StoredMembership, Types, term_of,
 };
 
-/// What openraft hands from a builder to a receiver: a snapshot file, not its bytes. A pointer, as each of openraft's commands
-/// and futures has space for one, and is copied several times for each entry.
+/// openraft's snapshot data: a handle to a file. It is a pointer because openraft's commands and futures all reserve space for
+/// one, and are copied several times per entry.
 pub(crate) type SnapshotFile = Arc<StoredSnapshot>;
 
 type FileSnapshot = Snapshot<CommittedLeaderId, u64, PeerAddress, SnapshotFile>;
@@ -52,7 +52,6 @@ impl<R> Machine<R> {
     }
 }
 
-/// Builds a snapshot.
 pub(crate) enum Builder {
     /// There is a file already: the checkpoint makes them (see `checkpoint`) and openraft only needs
     /// to know the newest.
@@ -148,9 +147,8 @@ impl<R: Runtime> RaftStateMachine<Types<R>> for Machine<R> {
         };
         let read = || R::blocking(read.clone()).map(|read| read?);
         let (state, rows, meta, bodies) = outlast_shortage::<R, _, _>(read).await?;
-        // With the state: what the log holds up to there may be other entries than the ones that the
-        // snapshot includes, and must not be served as their bodies; openraft purges only later. Nor
-        // is what the old state referred to served any more.
+        // The log must switch together with the state; openraft would purge it only later. Its old entries may differ from those
+        // in the snapshot, and must not be served as their bodies. Readers of the old state lose their holds.
         let go_on = || {
             self.holds.break_all();
             bodies.show();

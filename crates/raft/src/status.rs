@@ -45,7 +45,7 @@ pub struct Status {
     pub purged_index: Option<u64>,
     /// The members.
     pub members: BTreeMap<NodeId, Member>,
-    /// Term and index of the entry that made them so, committed or not; none while there are none.
+    /// Term and index of the entry that set `members`, committed or not; `None` while there are no members.
     pub members_entry: Option<(u64, u64)>,
     /// The voters are being changed: the old and the new ones decide together.
     pub changing_voters: bool,
@@ -73,7 +73,7 @@ pub struct Status {
 pub struct Member {
     /// Where it listens.
     pub address: PeerAddress,
-    /// It votes.
+    /// Whether the member is a voter.
     pub voter: bool,
     /// As the leader sees it: the last entry known to be on its disk.
     pub matched_index: Option<u64>,

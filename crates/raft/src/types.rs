@@ -19,7 +19,6 @@ pub(crate) type CommittedLeaderId = leader_id_std::CommittedLeaderId<u64>;
 pub(crate) type LeaderId = leader_id_std::LeaderId<u64, u64>;
 /// Name of a log entry.
 pub(crate) type LogId = openraft::LogId<CommittedLeaderId>;
-/// A vote.
 pub(crate) type Vote = openraft::Vote<LeaderId>;
 /// Who belongs to the cluster.
 pub(crate) type Membership = openraft::Membership<u64, PeerAddress>;
@@ -30,13 +29,11 @@ pub(crate) type Entry = openraft::Entry<CommittedLeaderId, EntryPayload<Payload,
 /// What a snapshot covers.
 pub(crate) type SnapshotMeta = openraft::SnapshotMeta<CommittedLeaderId, u64, PeerAddress>;
 
-/// Makes a log id.
 #[must_use]
 pub(crate) fn log_id(term: u64, index: u64) -> LogId {
     LogId::new(CommittedLeaderId::new(term), index)
 }
 
-/// Term of a log id.
 #[must_use]
 pub(crate) fn term_of(id: &LogId) -> u64 {
     *id.leader_id
@@ -97,7 +94,7 @@ impl<R: AsyncRuntime> RaftTypeConfig for Types<R> {
     type ErrorSource = openraft::AnyError;
 }
 
-// Derived impls would ask the same of `R`.
+// These traits are implemented by hand, because deriving them would require them of `R` too.
 impl<R> fmt::Debug for Types<R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Types")

@@ -23,6 +23,11 @@ pub struct Identity {
 }
 
 impl Identity {
+    /// The checksum seed for votes, snapshots and backups, so that another node's bytes fail their check.
+    pub(crate) fn crc_seed(self) -> u32 {
+        crc32c::crc32c_append(self.node_id as u32, &self.cluster_id.to_le_bytes())
+    }
+
     pub(crate) fn must_be(self, found: Self) -> Result<(), StorageError> {
         if self == found {
             return Ok(());

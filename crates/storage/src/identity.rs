@@ -1,9 +1,11 @@
-//! Whose folder this is: so that no node ever opens another's bytes, and no two processes open one node's. And which software
-//! may open it: the format grows when something is stored that older software would misread.
+//! The identity file and the lock of a folder. They keep out other nodes and a second process. The file's format version also
+//! keeps out older software that would misread the data.
 
 use std::io;
 
-use crate::disk::{Disk, DiskLock, read_up_to};
+use crate::disk::{
+    Disk, DiskLock, list_files, open_file, read_up_to, remove_file, replace_file, sync_folder,
+};
 use crate::error::StorageError;
 use crate::header::{self, HEADER_BYTES, Identity, Magic};
 use crate::vote::{self, VoteFile};
@@ -38,7 +40,7 @@ pub fn open_as(
             found.disk_id
         }
         None => {
-            let fresh = Found {
+            let fresh = IdentityFile {
                 owner,
                 disk_id: fresh_disk_id,
                 format: FIRST_FORMAT,
@@ -100,15 +102,14 @@ pub fn hand_over(disk: &dyn Disk, owner: Identity) -> Result<(), StorageError> {
     let mut names = others(disk)?;
     names.sort_by_key(|name| name == vote::FILE);
     for name in names {
-        let removed = disk.remove(&name);
-        removed.map_err(|error| StorageError::io("remove", &name, error))?;
+        remove_file(disk, &name)?;
     }
-    write(disk, &Found { owner, ..found })
+    write(disk, &IdentityFile { owner, ..found })
 }
 
 /// All files but the identity.
 fn others(disk: &dyn Disk) -> Result<Vec<String>, StorageError> {
-    let mut names = disk.list().map_err(|e| StorageError::io("list", ".", e))?;
+    let mut names = list_files(disk)?;
     names.retain(|name| name != FILE);
     Ok(names)
 }
@@ -117,24 +118,21 @@ fn others(disk: &dyn Disk) -> Result<Vec<String>, StorageError> {
 /// refuses the folder from now on, before it has touched anything.
 pub(crate) fn raise_format(disk: &dyn Disk, format: u32) -> Result<(), StorageError> {
     match read_whole(disk)? {
-        // Its name may not be durable yet: the attempt before may have failed there.
-        Some(found) if found.format >= format => disk
-            .sync_dir()
-            .map_err(|e| StorageError::io("sync", ".", e)),
-        Some(found) => write(disk, &Found { format, ..found }),
+        // The file's name may not be durable yet, if an earlier attempt failed to sync the folder.
+        Some(found) if found.format >= format => sync_folder(disk),
+        Some(found) => write(disk, &IdentityFile { format, ..found }),
         None => Err(StorageError::damaged(FILE, 0, "missing")),
     }
 }
 
-/// The contents of the identity file.
-struct Found {
+struct IdentityFile {
     owner: Identity,
     disk_id: u128,
     format: u32,
 }
 
-fn read_whole(disk: &dyn Disk) -> Result<Option<Found>, StorageError> {
-    let names = disk.list().map_err(|e| StorageError::io("list", ".", e))?;
+fn read_whole(disk: &dyn Disk) -> Result<Option<IdentityFile>, StorageError> {
+    let names = list_files(disk)?;
     if !names.iter().any(|name| name == FILE) {
         // Only the identity's own unfinished copy may precede it: it is the first file of a folder.
         return match names.iter().find(|name| *name != NEW_FILE) {
@@ -146,36 +144,23 @@ fn read_whole(disk: &dyn Disk) -> Result<Option<Found>, StorageError> {
             )),
         };
     }
-    let file = disk
-        .open(FILE)
-        .map_err(|e| StorageError::io("open", FILE, e))?;
+    let file = open_file(disk, FILE)?;
     let bytes =
         read_up_to(&*file, 0, HEADER_BYTES).map_err(|e| StorageError::io("read", FILE, e))?;
     let (format, owner, extra) = header::decode_any(MAGIC, FILE, &bytes)?;
     let mut disk_id = [0; 16];
     disk_id.copy_from_slice(&extra[..16]);
-    Ok(Some(Found {
+    Ok(Some(IdentityFile {
         owner,
         disk_id: u128::from_le_bytes(disk_id),
         format,
     }))
 }
 
-/// Writes under a temporary name first, so that a crash leaves either the old file or the new one.
-fn write(disk: &dyn Disk, identity: &Found) -> Result<(), StorageError> {
+fn write(disk: &dyn Disk, identity: &IdentityFile) -> Result<(), StorageError> {
     let disk_id = identity.disk_id.to_le_bytes();
     let bytes = header::encode_as(identity.format, MAGIC, identity.owner, &disk_id);
-    let write = || -> io::Result<()> {
-        if disk.list()?.iter().any(|name| name == NEW_FILE) {
-            disk.remove(NEW_FILE)?;
-        }
-        let file = disk.create(NEW_FILE)?;
-        file.write_at(&bytes, 0)?;
-        file.sync_data()?;
-        disk.rename(NEW_FILE, FILE)?;
-        disk.sync_dir()
-    };
-    write().map_err(|e| StorageError::io("write", FILE, e))
+    replace_file(disk, FILE, NEW_FILE, &bytes).map_err(|e| StorageError::io("write", FILE, e))
 }
 
 #[cfg(test)]

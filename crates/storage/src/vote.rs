@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::disk::{Disk, DiskFile, read_up_to};
+use crate::disk::{Disk, DiskFile, open_file, read_up_to, replace_file};
 use crate::error::StorageError;
 use crate::header::{self, HEADER_BYTES, Identity, Magic, u32_at, u64_at};
 
@@ -22,7 +22,7 @@ const MAGIC: Magic = Magic(b"TRVOTE1\n");
 const PAGE_BYTES: usize = 4096;
 /// Largest vote, in bytes.
 pub(crate) const VOTE_BYTES_MAX: usize = 256;
-/// crc, length, sequence.
+/// The header of each copy: checksum, length and sequence number.
 const COPY_HEADER_BYTES: usize = 16;
 const COPIES: u64 = 2;
 const FILE_BYTES: u64 = PAGE_BYTES as u64 * (1 + 2 * COPIES);
@@ -35,6 +35,7 @@ pub(crate) struct VoteFile {
 }
 
 /// What was found when the file was opened.
+#[derive(Default)]
 pub(crate) struct FoundVote {
     pub(crate) vote: Option<Bytes>,
     pub(crate) sequence: u64,
@@ -45,25 +46,16 @@ pub(crate) struct FoundVote {
 impl VoteFile {
     /// Creates an empty vote file: durable with its name when this returns.
     pub(crate) fn create(disk: &dyn Disk, owner: Identity) -> io::Result<()> {
-        if disk.list()?.iter().any(|name| name == NEW_FILE) {
-            disk.remove(NEW_FILE)?;
-        }
-        let file = disk.create(NEW_FILE)?;
         let mut bytes = vec![0; FILE_BYTES as usize];
         bytes[..HEADER_BYTES].copy_from_slice(&header::encode(MAGIC, owner, &[]));
-        file.write_at(&bytes, 0)?;
-        file.sync_data()?;
-        disk.rename(NEW_FILE, FILE)?;
-        disk.sync_dir()
+        replace_file(disk, FILE, NEW_FILE, &bytes)
     }
 
     pub(crate) fn open(
         disk: &dyn Disk,
         owner: Identity,
     ) -> Result<(Self, FoundVote), StorageError> {
-        let file = disk
-            .open(FILE)
-            .map_err(|e| StorageError::io("open", FILE, e))?;
+        let file = open_file(disk, FILE)?;
         header::read(MAGIC, owner, FILE, &*file)?;
         let mut slots = [[None, None], [None, None]];
         for (slot, copies) in slots.iter_mut().enumerate() {
@@ -84,14 +76,7 @@ impl VoteFile {
         };
         let Some((sequence, vote)) = best else {
             // No vote was ever acknowledged: an acknowledged one has two good copies, and one flip leaves one of them.
-            return Ok((
-                vote_file,
-                FoundVote {
-                    vote: None,
-                    sequence: 0,
-                    copies_repaired: 0,
-                },
-            ));
+            return Ok((vote_file, FoundVote::default()));
         };
         let whole = slots[(sequence % 2) as usize]
             .iter()
@@ -99,8 +84,8 @@ impl VoteFile {
             .filter(|found| found.0 == sequence)
             .count() as u32;
         let copies_repaired = COPIES as u32 - whole;
-        // Found is not yet durable: the process may have died between the write and the sync, or the sync failed, and then
-        // none that comes later writes what was read here. One copy after the other, so that one is whole at any moment.
+        // The vote that was read may not be durable: the process may have died before the sync, or the sync failed, which no
+        // later sync repairs. So it is rewritten, one copy at a time, which keeps one copy intact at any moment.
         for copy in 0..COPIES {
             vote_file
                 .write_copy(sequence, copy, &vote)
@@ -161,8 +146,7 @@ fn copy_offset(slot: u64, copy: u64) -> u64 {
 }
 
 fn checksum(owner: Identity, bytes: &[u8]) -> u32 {
-    let seed = crc32c::crc32c_append(owner.node_id as u32, &owner.cluster_id.to_le_bytes());
-    crc32c::crc32c_append(seed, bytes)
+    crc32c::crc32c_append(owner.crc_seed(), bytes)
 }
 
 fn read_copy(
@@ -171,18 +155,11 @@ fn read_copy(
     slot: u64,
     copy: u64,
 ) -> Result<Option<(u64, Bytes)>, StorageError> {
-    let page = read_up_to(
-        file,
-        copy_offset(slot, copy),
-        COPY_HEADER_BYTES + VOTE_BYTES_MAX,
-    )
-    .map_err(|e| StorageError::io("read", FILE, e))?;
+    let offset = copy_offset(slot, copy);
+    let page = read_up_to(file, offset, COPY_HEADER_BYTES + VOTE_BYTES_MAX)
+        .map_err(|e| StorageError::io("read", FILE, e))?;
     if page.len() < COPY_HEADER_BYTES {
-        return Err(StorageError::damaged(
-            FILE,
-            copy_offset(slot, copy),
-            "the file is too short",
-        ));
+        return Err(StorageError::damaged(FILE, offset, "the file is too short"));
     }
     let length = u32_at(&page, 4) as usize;
     let sequence = u64_at(&page, 8);

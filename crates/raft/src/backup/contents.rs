@@ -12,7 +12,7 @@ use super::RestoreError;
 use crate::compaction::normalise;
 use crate::state::rows::Reading;
 
-/// Runs that a survey looks at in one call; nobody waits for it here.
+/// How many runs of messages one survey call visits. The number is large because no apply waits for a backup's state.
 const SURVEY_RUNS: usize = 1 << 16;
 
 /// What is in a backup.
@@ -24,18 +24,17 @@ pub struct BackupContents {
     pub queues: u64,
     /// Messages in any state.
     pub messages: u64,
-    /// Their bytes, headers and properties included; once where several queues have them.
+    /// The size of the messages, with headers and properties. A message that several queues share counts once.
     pub message_bytes: u64,
     /// Users, without `anonymous`.
     pub users: u64,
-    /// `anonymous` has a right.
+    /// Whether the user `anonymous` has any permission.
     pub is_open: bool,
     /// The offset that the next message of each stream gets, by namespace and name.
     pub stream_ends: BTreeMap<(String, String), u64>,
 }
 
-/// Reads all of a backup and checks everything that can be: every byte against its checks, that the
-/// rows are a state, that each message of it has its bytes, and that there is nothing missing.
+/// Reads a whole backup and verifies it: all checksums match, the rows form a valid state, and every message has its body.
 ///
 /// # Errors
 /// [`RestoreError`].
@@ -54,21 +53,16 @@ pub(super) struct Opened {
     wanted: Vec<(u64, Items)>,
 }
 
-/// What is done with a body: its entry, its payload, and which messages of it are wanted.
+/// A callback that gets an entry's index, its payload, and the live messages in that payload.
 pub(super) type EachBody<'a> = dyn FnMut(u64, Bytes, &[Items]) -> Result<(), BodyError> + 'a;
 
 /// Why a body cannot be taken.
+#[derive(Debug, thiserror::Error)]
 pub(super) enum BodyError {
-    /// The body cannot be decoded.
-    Broken(DecodeError),
-    /// Another reason.
+    #[error(transparent)]
+    Broken(#[from] DecodeError),
+    #[error(transparent)]
     Other(RestoreError),
-}
-
-impl From<DecodeError> for BodyError {
-    fn from(error: DecodeError) -> Self {
-        Self::Broken(error)
-    }
 }
 
 impl Opened {

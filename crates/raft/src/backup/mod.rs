@@ -1,10 +1,8 @@
 //! Backups: validating one, and creating a new cluster from it.
 //!
-//! A backup is a copy that a replica exported ([`crate::Replica::export`]): its snapshot file and the
-//! bodies that are live in it. `contents` reads all of it and checks that it is whole as what it is;
-//! `restore` makes the data folder of the first and only member of a new cluster from it. Others join
-//! that cluster as they would any other: so there is never more than one beginning, however much of a
-//! restore is done, or done twice.
+//! A backup is a replica's export ([`crate::Replica::export`]): a snapshot file and its live bodies. `contents` reads and
+//! verifies it. `restore` turns it into the data folder of a new cluster's only member. Other nodes then join as usual, so the
+//! cluster has a single origin even if a restore is interrupted or repeated.
 
 mod contents;
 mod restore;

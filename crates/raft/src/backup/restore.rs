@@ -1,7 +1,7 @@
 //! From a backup to the data folder of a new cluster's first member.
 //!
-//! What is durable before what: a mark that the folder is unfinished; then log folder with vote and
-//! bodies, then the snapshot file; then the mark goes. A node does not start on a marked folder.
+//! The steps become durable in this order: a file that marks the folder as unfinished, the log with vote and bodies, the
+//! snapshot file, and the removal of the mark. A node does not start on a marked folder.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -42,7 +42,7 @@ pub struct FirstMember {
 pub struct Expired {
     /// The time of day.
     pub now: WallTime,
-    /// They lose their time to live, and stay. Else they expire when the node starts.
+    /// If set, these messages lose their time to live and stay. Otherwise they expire when the node starts.
     pub keep: bool,
 }
 
@@ -63,12 +63,12 @@ pub fn restore_backup(
         return Err(RestoreError::SameCluster(first_member.cluster_id));
     }
     opened.check_bodies()?;
-    // Before the leases end: that lets their messages expire.
+    // Counted before `take_over` ends the leases, which lets leased messages expire.
     let overdue = opened.state.overdue(expired.now);
     if expired.keep {
         opened.state.keep_overdue(expired.now);
     }
-    // The id of the disk is random. That of the cluster may be given, and so be the same at each restore.
+    // The disk id is always random. The cluster id would be a bad seed, since an operator may give the same one at each restore.
     let hash_seed = first_member.disk.0 as u64;
     let taken = opened.state.take_over(first_member.cluster_id, hash_seed);
     taken.map_err(|halt| RestoreError::Broken(halt.reason))?;

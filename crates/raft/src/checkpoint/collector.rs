@@ -15,13 +15,13 @@ const GROWS_EVERY: usize = 64;
 /// Collects the changes for one checkpoint from the state, part by part.
 #[derive(Default)]
 pub(crate) struct ChangeCollector {
-    /// It began with all rows of a state.
+    /// Whether the collector started with all rows of a state, and not only with changes.
     pub(crate) is_whole: bool,
-    /// Taken, and not encoded yet.
+    /// Rows that were taken from the state and are not encoded yet.
     part: Vec<(RowKey, Option<Row>)>,
     /// The first version of each row.
     first: Changes,
-    /// Hashes of their keys.
+    /// Hashes of the keys in `first`.
     seen: BTreeSet<u64>,
     /// The latest version of rows that may already be in `first`.
     again: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
@@ -52,7 +52,7 @@ impl ChangeCollector {
             if !self.is_whole && self.seen.insert(digest::bytes(0, &key)) {
                 self.first.push(&key, row.as_deref());
             } else if self.again.insert(key, row).is_some() {
-                // It changes all the time, and needs a place in each part.
+                // A row that keeps changing takes up room in every part, so the parts must grow faster.
                 self.taken += GROWS_EVERY / 4;
             }
         }

@@ -1,6 +1,6 @@
-//! The checkpoint and the snapshot files, written behind: never on the way of a confirm.
+//! Writes the checkpoint and the snapshot files in the background, so that no confirm waits for them.
 //!
-//! What follows what:
+//! The rules of ordering:
 //!
 //! * A checkpoint holds nothing beyond the log's durable index: apply may run ahead of the local
 //!   fsync, and a state without its log must not survive a crash.
@@ -47,11 +47,11 @@ const CHECK_EVERY: Duration = Duration::from_millis(250);
 const CHECK_SHARE: u32 = 4;
 /// The delay before a segment that could not be read is retried.
 const CHECK_AGAIN_AFTER: Duration = Duration::from_secs(10);
-/// The maximum number of attempts to read such a segment.
+/// The maximum number of attempts to read a segment for its check.
 const CHECKS_REFUSED_MAX: u32 = 5;
 
-/// A store that failed keeps its files open and its memory until the process ends. So the pause doubles with each one that is given up
-/// in a row, at most this many times.
+/// How often the retry delay may double. It doubles with each store that is abandoned in a row, because a failed store keeps its
+/// files and memory until the process ends.
 const DOUBLINGS_MAX: u32 = 10;
 
 /// A new snapshot file is in its folder: openraft shall know it, and purge up to an entry.
@@ -59,7 +59,7 @@ pub(crate) struct SnapshotWritten {
     pub(crate) purge_upto: Option<u64>,
 }
 
-/// What is asked of the checkpoint from outside.
+/// What the checkpoint's worker shares with other tasks: export requests, holds, and compaction counters.
 #[derive(Clone, Default)]
 pub(crate) struct Readers {
     pub(crate) exports: Arc<Exports>,
@@ -89,7 +89,7 @@ pub(crate) struct Checkpointer {
     checkpoint: Mark,
     snapshot: Mark,
     recycled_at: Duration,
-    /// When the next segment is to be read; none once all are.
+    /// When the next segment is due for its check; `None` once all are checked.
     check_at: Option<Duration>,
     /// How many segment checks in a row could not be done.
     checks_refused: u32,
@@ -100,7 +100,7 @@ pub(crate) struct Checkpointer {
     stores_given_up: u32,
 }
 
-/// When and where something was last done.
+/// The time, applied bytes and last log index of a checkpoint or a snapshot file.
 #[derive(Clone, Copy)]
 struct Mark {
     at: Duration,
@@ -129,7 +129,7 @@ struct DeadSegments {
     bodies: Vec<u64>,
 }
 
-/// An export of these changes that is under way.
+/// An export that waits for its checkpoint and snapshot file to be written.
 struct Exporting {
     bodies: Vec<(u64, u64)>,
     waiting: Vec<(oneshot::Sender<Exported>, Hold)>,
@@ -152,7 +152,7 @@ impl Checkpointer {
             index: stored.last_index,
         };
         let snapshot = Mark {
-            index: snapshot_files.newest().and_then(|file| file.last_index()),
+            index: snapshot_files.newest_index(),
             ..mark
         };
         let compactor = Compactor::new(
@@ -219,7 +219,7 @@ impl Checkpointer {
         let applied_bytes = {
             let applied = self.shared.lock();
             if applied.replaced {
-                // A snapshot was installed since: what it replaced must not be written over it.
+                // A snapshot was installed meanwhile. Changes to the old state must not be written over it.
                 self.drained = None;
             }
             applied.bytes
@@ -306,8 +306,7 @@ impl Checkpointer {
         Ok(())
     }
 
-    /// The same rows may be written twice: what a store that found no space has kept of them does not
-    /// matter.
+    /// Writes the changes to the store. A retry after a full disk is safe, because writing a row twice does no harm.
     fn write_checkpoint(&mut self, drained: &Drained) -> Result<(), WriteError> {
         // The free space that was measured a moment ago may be gone.
         if let Some(free) = self.opener.free_bytes() {
@@ -332,11 +331,11 @@ impl Checkpointer {
         Ok(())
     }
 
-    /// Opens the store anew after it found no space. The changes go onto what it held before or already
-    /// hold these; onto anything else the whole state is written.
+    /// Reopens the store after it ran out of space. If it holds neither the previous checkpoint nor this one, the changes alone
+    /// are not enough, and a rewrite of the whole state is scheduled.
     fn reopen(&mut self, drained: &Drained) -> Result<Box<dyn CheckpointStore>, WriteError> {
         let mut store = match self.opener.open() {
-            // Mostly it is locked by the one that failed, which never closes. Snapshot file and log have all that it holds.
+            // Usually the failed store, which never closes, still locks the folder. Snapshot file and log hold the same data.
             Err(error) if !is_shortage(&error) => {
                 tracing::warn!(%error, "the store that found no space is given up for a new one");
                 self.opener.discard()?;
@@ -490,13 +489,13 @@ impl Checkpointer {
             recycled.map_err(|error| WriteError::Broken(error.to_string()))?;
         }
         if let Err(error) = self.log.remove_body_segments(&dead.bodies) {
-            // They are not read any more, and removed after the next start.
+            // The segments are no longer read, and are removed after the next start.
             tracing::warn!(%error, "an old body segment could not be removed");
         }
         Ok(())
     }
 
-    /// What Raft no longer needs and the state does not refer to.
+    /// The segments that Raft no longer needs and the state does not refer to.
     fn dead(&self, applied: &AppliedState) -> DeadSegments {
         let (Some(purged), Some(last)) = (self.log.state().purged, applied.last) else {
             return DeadSegments::default();
@@ -526,10 +525,7 @@ impl Checkpointer {
     }
 
     fn write_snapshot(&mut self, drained: &Drained) -> Result<(), WriteError> {
-        let newest = self
-            .snapshot_files
-            .newest()
-            .and_then(|file| file.last_index());
+        let newest = self.snapshot_files.newest_index();
         if newest >= drained.mark.index {
             return Ok(());
         }
@@ -561,7 +557,7 @@ impl Checkpointer {
             Some(held) => purge_upto.min(held),
             None => purge_upto,
         };
-        // Full only while openraft is busy with the last one; the next file says it all again.
+        // The channel is full only while openraft handles earlier notices. The next file's notice makes up for a dropped one.
         let _ = self.written.try_send(SnapshotWritten { purge_upto });
         Ok(())
     }

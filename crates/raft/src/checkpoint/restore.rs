@@ -1,7 +1,7 @@
 //! What a replica starts from: the checkpoint; else the newest good snapshot file; else nothing.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use ticketrail_core::State;
 use ticketrail_storage::checkpoint::{self, CheckpointError, CheckpointStore, SledCheckpoint};
@@ -16,7 +16,7 @@ use crate::wire::codec;
 
 /// Opens a checkpoint store, and sets a broken one aside.
 pub trait CheckpointOpener: Send + 'static {
-    /// Opens it, empty where there is none.
+    /// Opens the store, or creates an empty one.
     fn open(&mut self) -> Result<Box<dyn CheckpointStore>, CheckpointError>;
     /// Moves the store aside for an operator to inspect. Returns its new location.
     fn set_aside(&mut self) -> io::Result<String>;
@@ -31,51 +31,37 @@ pub trait CheckpointOpener: Send + 'static {
 }
 
 /// A sled checkpoint in a folder.
-#[derive(Debug)]
-pub struct SledFolder {
-    folder: PathBuf,
-}
-
-impl SledFolder {
-    /// Uses this folder for the checkpoint.
-    #[must_use]
-    pub fn new(folder: &Path) -> Self {
-        Self {
-            folder: folder.to_owned(),
-        }
-    }
-}
+pub(crate) struct SledFolder(pub(crate) PathBuf);
 
 impl CheckpointOpener for SledFolder {
     fn open(&mut self) -> Result<Box<dyn CheckpointStore>, CheckpointError> {
-        Ok(Box::new(SledCheckpoint::open(&self.folder)?))
+        Ok(Box::new(SledCheckpoint::open(&self.0)?))
     }
 
     fn set_aside(&mut self) -> io::Result<String> {
-        Ok(checkpoint::set_aside(&self.folder)?.display().to_string())
+        Ok(checkpoint::set_aside(&self.0)?.display().to_string())
     }
 
     fn discard(&mut self) -> io::Result<()> {
-        checkpoint::discard(&self.folder)
+        checkpoint::discard(&self.0)
     }
 
     fn free_bytes(&self) -> Option<u64> {
-        let space = disk_space(self.folder.parent()?);
+        let space = disk_space(self.0.parent()?);
         space.ok().map(|space| space.free_bytes)
     }
 }
 
-/// What was restored.
 pub(crate) struct Restored {
     pub(crate) state: State,
     pub(crate) meta: SnapshotMeta,
     pub(crate) checkpoint: Box<dyn CheckpointStore>,
-    /// The state is a snapshot file's: the checkpoint is to be written anew from it, once the log on
-    /// disk goes so far.
+    /// Whether the state came from a snapshot file. If so, the checkpoint is rewritten once the durable log has reached that
+    /// state.
     pub(crate) rewrite: bool,
 }
 
-/// What a checkpoint is good for.
+/// Whether the checkpoint holds the newest state on this disk.
 enum Checkpoint {
     Whole(Box<Restored>),
     /// A snapshot file is newer: one came from a peer, and its install did not come to its end.
@@ -88,12 +74,12 @@ pub(crate) fn restore(
     snapshot_files: &SnapshotFiles,
     log: &Log,
 ) -> Result<Restored, StartError> {
-    let newest = snapshot_files.newest().and_then(|file| file.last_index());
+    let newest = snapshot_files.newest_index();
     let restored = match from_checkpoint(opener, newest, &log.state()) {
         Ok(Checkpoint::Whole(restored)) => *restored,
         Ok(Checkpoint::Behind(checkpoint)) => {
             let restored = from_snapshot(checkpoint, snapshot_files, log)?;
-            go_on_behind(restored.meta.last_log_id, log);
+            continue_log_after(restored.meta.last_log_id, log);
             restored
         }
         // A shortage does not mean that the checkpoint is broken.
@@ -113,7 +99,7 @@ pub(crate) fn restore(
         }
     };
     if log.bodies_wait_for().is_some() {
-        // They came with a snapshot that is not the state now.
+        // The waiting bodies belong to a snapshot other than the restored state.
         snapshot_files
             .discard_fetched(log, None)
             .map_err(bodies_failed)?;
@@ -129,9 +115,9 @@ fn bodies_failed(source: io::Error) -> StartError {
     }
 }
 
-/// Where the log does not hold the last entry of a snapshot, it goes on behind it, as it would after
-/// an install that came to its end: what it holds is covered by the snapshot or was never committed.
-fn go_on_behind(last: Option<LogId>, log: &Log) {
+/// Completes an interrupted install: a log that lacks the snapshot's last entry is emptied and continues after that entry. The
+/// dropped entries are covered by the snapshot, or were never committed.
+fn continue_log_after(last: Option<LogId>, log: &Log) {
     let Some(last) = last else { return };
     let term = term_of(&last);
     if log.term_of(last.index) != Some(term) {
@@ -178,13 +164,9 @@ fn from_checkpoint(
     })))
 }
 
-/// Moves the checkpoint out of the way.
 pub(crate) fn set_aside(opener: &mut dyn CheckpointOpener) -> Result<(), StartError> {
     let aside = opener.set_aside();
-    let aside = aside.map_err(|source| StartError::Io {
-        doing: "setting the checkpoint aside",
-        source,
-    })?;
+    let aside = aside.map_err(StartError::io("setting the checkpoint aside"))?;
     tracing::warn!(aside, "the checkpoint was set aside");
     Ok(())
 }
@@ -232,8 +214,8 @@ fn read_newest(snapshot_files: &SnapshotFiles) -> Result<(State, SnapshotMeta), 
     Ok((State::new(), SnapshotMeta::default()))
 }
 
-/// openraft closes a gap between state and log by purging, in release builds silently: a gap means
-/// that durable entries are gone, and that is for an operator to see.
+/// Refuses a gap between state and log. A gap means that durable entries are gone, which an operator must see. openraft would
+/// hide it by purging, silently in release builds.
 fn check_against_log(applied: Option<LogId>, log: &LogState) -> Result<(), StartError> {
     let applied = applied.map(|id| id.index);
     if let Some(purged) = log.purged.filter(|purged| applied < Some(purged.index)) {

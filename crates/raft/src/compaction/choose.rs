@@ -35,6 +35,13 @@ struct Weight {
 }
 
 impl Weight {
+    fn of(bytes: u64) -> Self {
+        Self {
+            bytes,
+            ..Self::default()
+        }
+    }
+
     fn dead_bytes(self) -> u64 {
         self.bytes.saturating_sub(self.live_bytes)
     }
@@ -86,18 +93,9 @@ impl Files {
     }
 }
 
-impl Weight {
-    fn of(bytes: u64) -> Self {
-        Self {
-            bytes,
-            ..Self::default()
-        }
-    }
-}
-
-/// The emptiest files, as many as it takes to come well below the budget. A file that is live for a
-/// quarter or more is left alone, or for a half if dead bytes outweigh the budget and all live ones:
-/// so files take at most twice what is live, and the budget.
+/// Chooses the emptiest files until the dead bytes are well below the budget. A file must be less than 25% live. That limit
+/// rises to 50% while the dead bytes exceed the budget plus the live bytes. So the files take at most twice the live bytes plus
+/// the budget.
 pub(super) fn choose(
     files: &Files,
     stuck: &BTreeSet<Holder>,
@@ -149,8 +147,8 @@ fn emptiest(
     chosen
 }
 
-/// Body segments that are small and many, so that years of compaction do not leave thousands of them.
-/// Only those of about the same size are joined: each time, what is in them moves up a size.
+/// Chooses small body segments to merge, so that years of compaction do not leave thousands. Only files of similar size are
+/// merged, so each merge moves a body to a larger size class.
 fn small_files(files: &Files, stuck: &BTreeSet<Holder>) -> Vec<Holder> {
     let mut by_size: BTreeMap<u32, Vec<Holder>> = BTreeMap::new();
     for (holder, weight) in &files.weights {

@@ -1,7 +1,6 @@
 //! One compaction job: moves the live bodies of the chosen files into new files.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 use ticketrail_core::{BodyRef, LiveRun, SurveyCursor};
 use ticketrail_proto::stored::{Items, keep_bodies};
@@ -16,8 +15,8 @@ const BYTES_PER_ROUND: u64 = 2 << 20;
 /// What became of a round.
 pub(super) enum Progress {
     /// There is more to do.
-    Goes,
-    /// The state was replaced, or too much moved: it must begin anew.
+    Continues,
+    /// The state was replaced, or too many messages moved during the survey. The job must start again.
     Overtaken,
     /// The chosen files are gone, but for those that are `left`.
     Done {
@@ -28,17 +27,12 @@ pub(super) enum Progress {
 }
 
 /// Why a job cannot go on.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{reason}")]
 pub(super) struct JobError {
     reason: String,
     /// The file that is to blame, if one is.
     pub(super) holder: Option<Holder>,
-}
-
-impl fmt::Display for JobError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.reason)
-    }
 }
 
 impl From<StorageError> for JobError {
@@ -97,12 +91,12 @@ impl Job {
                 if status.checkpoint_index >= Some(*index) {
                     self.stage = Stage::Moving(Box::new(log.body_writer()?));
                 }
-                Ok(Progress::Goes)
+                Ok(Progress::Continues)
             }
             Stage::Moving(_) => self.go_on_moving(log),
-            Stage::Holding(_) if status.is_held => Ok(Progress::Goes),
+            Stage::Holding(_) if status.is_held => Ok(Progress::Continues),
             Stage::Holding(_) => self.finish(),
-            Stage::Freeing if status.is_held => Ok(Progress::Goes),
+            Stage::Freeing if status.is_held => Ok(Progress::Continues),
             Stage::Freeing => self.free(log),
         }
     }
@@ -138,15 +132,15 @@ impl Job {
             }
             self.wanted.values_mut().for_each(normalise);
             self.stage = Stage::Waiting(index);
-            return Progress::Goes;
+            return Progress::Continues;
         }
         self.stage = Stage::Collecting(at);
-        Progress::Goes
+        Progress::Continues
     }
 
     fn go_on_moving(&mut self, log: &Log) -> Result<Progress, JobError> {
         let Stage::Moving(writer) = &mut self.stage else {
-            return Ok(Progress::Goes);
+            return Ok(Progress::Continues);
         };
         let mut bytes = 0;
         while bytes < BYTES_PER_ROUND {
@@ -159,7 +153,7 @@ impl Job {
             };
             let payload = match log.read_body(index) {
                 Ok(payload) => payload,
-                // All of its file died since, and was recycled.
+                // All bodies in the entry's file have died since the survey, and the file was recycled.
                 Err(StorageError::NoSuchEntry { .. }) => continue,
                 Err(error) => return Err(blame(error.to_string())),
             };
@@ -168,7 +162,7 @@ impl Job {
             bytes += kept.len() as u64;
             writer.push(index, &kept)?;
         }
-        Ok(Progress::Goes)
+        Ok(Progress::Continues)
     }
 
     fn moved_all(&mut self) -> Progress {
@@ -176,7 +170,7 @@ impl Job {
             Stage::Moving(writer) => Stage::Holding(writer),
             other => other,
         };
-        Progress::Goes
+        Progress::Continues
     }
 
     fn finish(&mut self) -> Result<Progress, JobError> {
@@ -184,7 +178,7 @@ impl Job {
             self.moved = writer.bytes();
             writer.finish()?;
         }
-        Ok(Progress::Goes)
+        Ok(Progress::Continues)
     }
 
     /// Frees the old files, once the live bodies are durable in new ones.
@@ -199,7 +193,7 @@ impl Job {
         log.recycle(|first, last| !ranges.contains(&(first, last)))?;
         let bodies: Vec<u64> = self.chosen.iter().filter_map(id_of).collect();
         if let Err(error) = log.remove_body_segments(&bodies) {
-            // They are not read any more, and removed after the next start.
+            // The segments are no longer read, and are removed after the next start.
             tracing::warn!(%error, "an old body segment could not be removed");
         }
         let after = self.bytes_of_chosen(log);

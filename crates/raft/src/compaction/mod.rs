@@ -34,7 +34,7 @@ use crate::state::applied::ReplicaState;
 
 /// Runs of live messages that are looked at while apply waits.
 const SURVEY_RUNS: usize = 256;
-/// How often that is done in one round of the worker.
+/// How many survey calls one round of the worker makes.
 const SURVEYS_PER_ROUND: usize = 32;
 /// Buckets of live bodies that are counted while apply waits: some ten microseconds.
 const BUCKETS_PER_HOLD: usize = 1_024;
@@ -108,7 +108,7 @@ impl Compactor {
         }
     }
 
-    /// Does a little of what is due.
+    /// Does one small step of compaction, if any is due.
     ///
     /// # Errors
     /// Only when the log has stopped. What else goes wrong ends the job: the old files are still there.
@@ -167,7 +167,7 @@ impl Compactor {
     fn choose(&mut self, files: &Files) {
         let chosen = choose(files, &self.stuck, self.dead_bytes_max);
         if chosen.is_empty() {
-            // More must die before it is worth another look.
+            // Another survey is only worthwhile after more bodies have died.
             self.unproductive_upto = self.dead_bytes() + self.dead_bytes_max / 4;
             self.stuck.clear();
             return;
@@ -179,7 +179,7 @@ impl Compactor {
 
     fn work(&mut self, mut job: Box<Job>, status: CheckpointStatus) -> Result<(), String> {
         match job.run_once(&self.shared, &self.log, status) {
-            Ok(Progress::Goes) => self.phase = Phase::Working(job),
+            Ok(Progress::Continues) => self.phase = Phase::Working(job),
             Ok(Progress::Overtaken) => self.count(&self.counts.failures, 1),
             Ok(Progress::Done { moved, freed, left }) => {
                 self.stuck.extend(left);
@@ -195,7 +195,7 @@ impl Compactor {
                 tracing::error!(%error, "compaction of bodies is given up; nothing is lost");
                 self.count(&self.counts.failures, 1);
                 self.stuck.extend(error.holder);
-                // A full disk, for one, does not get better at once.
+                // The retry is put off, since causes such as a full disk do not go away at once.
                 self.unproductive_upto = self.dead_bytes() + self.dead_bytes_max / 4;
             }
         }
@@ -221,8 +221,8 @@ pub struct DiskUse {
     pub live_bytes: u64,
     /// The dead bytes in these segments.
     pub dead_bytes: u64,
-    /// What purged log segments and body segments may come to, with what is live now, before compaction
-    /// frees the dead bytes in them.
+    /// The size that purged log segments and body segments may reach before compaction shrinks them, given the current live
+    /// bytes.
     pub stored_bytes_max: u64,
     /// Unused segments that are kept for later.
     pub spare_bytes: u64,

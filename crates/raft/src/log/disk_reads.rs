@@ -15,7 +15,7 @@ use crate::runtime::Runtime;
 
 type Job = Box<dyn FnOnce() + Send>;
 
-/// One budget; clones share it.
+/// Runs disk reads within a budget of bytes. Clones share the budget.
 #[derive(Clone)]
 pub(crate) struct DiskReads {
     budget: Arc<Semaphore>,
@@ -44,7 +44,7 @@ impl DiskReads {
         let share = self.budget.clone().acquire_many_owned(share as u32).await;
         let share = share.map_err(io::Error::other)?;
         let (done, result) = oneshot::channel();
-        // The thread has the share: a read that hangs keeps it when its caller gives up, so threads do not pile up.
+        // The thread owns the permit. A hanging read keeps it even if the caller gives up, so threads do not pile up.
         let job = move || {
             drop(done.send(read(stretch)));
             drop(share);

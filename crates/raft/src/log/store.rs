@@ -21,7 +21,7 @@ use crate::runtime::Runtime;
 use crate::types::{Entry, LogId, Types, Vote, log_id, term_of};
 use crate::wire::codec;
 
-/// Log and vote of one replica; also its reader, any number of them.
+/// The log and vote of one replica. openraft's log readers are further values of this type.
 pub(crate) struct LogStore<R> {
     log: Log,
     reads: DiskReads,
@@ -51,8 +51,8 @@ impl<R: Runtime> LogStore<R> {
         records.into_iter().map(codec::entry_of).collect()
     }
 
-    /// The next entries of a range. A range may reach beyond the end of the log, but not begin
-    /// there; and a log that has failed may not end within it.
+    /// Reads the next entries of a range. Reaching the end of the log is an error on the first read (`begins`), or if the log
+    /// has failed.
     async fn read_next(&self, range: Range<u64>, begins: bool) -> io::Result<Vec<Entry>> {
         let entries = self.read_some(range.clone(), APPLY_BYTES_MAX).await?;
         let found = entries.first().map(|entry| entry.log_id.index);
@@ -113,17 +113,15 @@ impl<R: Runtime> RaftLogReader<Types<R>> for LogStore<R> {
     {
         let (first, end) = first_and_end(&range);
         let reader = &*self;
-        // A piece at a time: what is applied after a restart may be gigabytes. An error rather than
-        // nothing: openraft would take an entry that is left out for applied.
+        // Read in pieces, since a restart may replay gigabytes. A missing entry must be an error, or openraft would count it as
+        // applied.
         let pieces = stream::unfold(Some(first), move |next| async move {
             let next = next.filter(|next| *next < end)?;
             match reader.read_next(next..end, next == first).await {
                 Ok(entries) => {
                     let next = entries.last().map(|entry| entry.log_id.index + 1);
-                    Some((
-                        stream::iter(entries.into_iter().map(Ok).collect::<Vec<_>>()),
-                        next,
-                    ))
+                    let entries: Vec<_> = entries.into_iter().map(Ok).collect();
+                    Some((stream::iter(entries), next))
                 }
                 Err(error) => Some((stream::iter(vec![Err(error)]), None)),
             }
@@ -201,8 +199,8 @@ impl<R: Runtime> RaftLogStorage<Types<R>> for LogStore<R> {
         let last = records.last().map(|record| record.index);
         let done = Box::new(move |result| callback.io_completed(result));
         self.log.append(records, done);
-        // A log that failed refuses, through `done`; but openraft may apply what it appended before
-        // it hears of that, and must not find less than it believes.
+        // A failed log reports its refusal through `done`. openraft may try to apply the entries before that arrives, so fail
+        // here too.
         if last.is_some_and(|last| self.log.state().last.is_none_or(|held| held.index < last)) {
             return Err(io::Error::other("the log takes no more entries"));
         }

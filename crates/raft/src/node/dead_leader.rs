@@ -1,8 +1,8 @@
 //! Taking over from a leader whose process is known to be gone, without waiting for its lease to end.
 //!
-//! The election is marked as one that the leader asked for, so that the others vote although they heard
-//! of it a moment ago. Nothing here trusts a lease: reads ask a majority, and votes still go only to
-//! who has all that is committed. A mistake costs an election, once per leader.
+//! The election is marked as a leadership transfer, so the other nodes vote although they heard the leader a moment ago. That is
+//! safe because nothing relies on a lease: reads ask a majority, and only a node with all committed entries gets votes. A false
+//! alarm costs one election per leader.
 //!
 //! The voter with the longest log stands first, since the others would refuse any other. A follower that the leader did not need
 //! for its majority often lacks the last entries (see `batching`).
@@ -51,8 +51,8 @@ pub(crate) async fn succeed<R: Runtime>(node: Arc<Node<R>>, dead: NodeId, term: 
     }
 }
 
-/// How many voters stand before `me`: by the longer log, then by the lower id. Those that did not say where their log ends come
-/// last, so that all who hear each other count alike. If none did, the ids alone decide.
+/// How many voters stand for election before `me`: longer logs go first, then lower ids. Voters that did not answer go last, so
+/// that connected nodes agree on the order. If none answered, the ids alone decide.
 fn turn_of(me: u64, own: Option<LogId>, others: &[(u64, Option<Option<LogId>>)]) -> usize {
     let is_alone = others.iter().all(|(_, said)| said.is_none());
     let goes_first = |(other, said): &&(u64, Option<Option<LogId>>)| match *said {

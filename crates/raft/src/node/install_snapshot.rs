@@ -125,7 +125,7 @@ async fn fetch_and_install<R: Runtime>(
     }
 }
 
-/// What became of a snapshot for certain.
+/// The outcome of handing a snapshot to Raft.
 enum Installed {
     Yes,
     /// The log came further meanwhile.
@@ -150,7 +150,7 @@ async fn install<R: Runtime>(
     if response.vote > vote {
         return Ok(Installed::Refused);
     }
-    // It was installed, or passed over as the log is committed further.
+    // Raft either installed the snapshot, or skipped it because the log is committed further.
     match node.transfers.receiving.fetcher.log.bodies_wait_for() {
         None => Ok(Installed::Yes),
         Some(_) => Ok(Installed::Overtaken),

@@ -1,5 +1,5 @@
-//! Changes of who belongs to the cluster. Who may be changed, and when, is decided above; here is
-//! what openraft is asked for, one change at a time, and what its answers mean.
+//! Passes membership changes to openraft, one at a time, and translates its answers. The caller decides which changes are
+//! allowed.
 //!
 //! Voters change in two entries (joint consensus). A leader that dies between them leaves both
 //! sets in force together; [`MemberChange::Finish`] is what the next one does about it.
@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use openraft::ChangeMembers;
+use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use ticketrail_core::NodeId;
 
@@ -24,7 +25,7 @@ pub enum MemberChange {
         /// Where it is reached.
         address: PeerAddress,
     },
-    /// A member is reached elsewhere. Only for the very same node: two at once would count twice.
+    /// A member has a new address. The same node must be behind it: two processes with one id would count twice.
     SetAddress {
         /// The member.
         node: NodeId,
@@ -44,22 +45,22 @@ pub enum MemberChange {
 /// Why a change was not made.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
-    /// It was not made and never will be.
+    /// This node does not lead. The change was not made and never will be.
     #[error("this node does not lead")]
     NotLeader {
         /// The leader, if known.
         leader: Option<NodeId>,
     },
-    /// It was not made: the one before it is not committed yet.
+    /// The change was not made, because the previous one is not committed yet.
     #[error("another change of the members is under way")]
     InProgress,
-    /// It was not made: it makes no sense with the members as they are.
+    /// The change was not made, because it does not fit the current members.
     #[error("{0}")]
     Refused(String),
-    /// It may have been made.
+    /// The change may or may not have been made.
     #[error("whether the members were changed is not known")]
     Unknown,
-    /// It may have been made, and the replica stopped.
+    /// The replica stopped. The change may have been made.
     #[error("the replica stopped")]
     Stopped,
 }
@@ -105,15 +106,12 @@ impl<R: Runtime> Node<R> {
     /// not refused for that: a leader may have been added by entries that are still to come.
     pub(crate) fn is_retired(&self, node: NodeId) -> bool {
         let metrics = self.raft.server_metrics();
-        let is_member = {
-            use openraft::async_runtime::WatchReceiver;
-            let metrics = metrics.borrow_watched();
-            metrics
-                .membership_config
-                .nodes()
-                .any(|(id, _)| *id == node.0)
-        };
-        // Looked for only where it matters: entries are applied under the state's lock.
+        let is_member = metrics
+            .borrow_watched()
+            .membership_config
+            .nodes()
+            .any(|(id, _)| *id == node.0);
+        // The state is consulted only for non-members, because its lock is contended by apply.
         !is_member
             && self
                 .shared

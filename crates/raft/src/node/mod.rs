@@ -56,7 +56,7 @@ const SHUTDOWN_MAX: Duration = Duration::from_millis(1_500);
 pub struct Committed {
     /// Index of its entry.
     pub index: u64,
-    /// One per command.
+    /// The outcome of each command.
     pub outcomes: Arc<[Outcome]>,
 }
 
@@ -91,9 +91,8 @@ type ServerMetrics<R> = Watched<R, RaftServerMetrics<Types<R>>>;
 /// openraft's handle, with our types.
 pub(crate) type Openraft<R> = Raft<Types<R>, Machine<R>>;
 
-/// A Raft node.
 pub(crate) struct Node<R: Runtime> {
-    pub(crate) raft: Raft<Types<R>, Machine<R>>,
+    pub(crate) raft: Openraft<R>,
     pub(crate) shared: Arc<ReplicaState>,
     pub(crate) config: ReplicaConfig,
     pub(crate) peer_header: PeerHeader,
@@ -108,7 +107,7 @@ pub(crate) struct Node<R: Runtime> {
 
 impl<R: Runtime> Node<R> {
     pub(crate) fn new(
-        raft: Raft<Types<R>, Machine<R>>,
+        raft: Openraft<R>,
         shared: Arc<ReplicaState>,
         config: ReplicaConfig,
         transport: Arc<dyn Transport>,
@@ -144,8 +143,8 @@ impl<R: Runtime> Node<R> {
         self.log.state().last.map(id_of)
     }
 
-    /// Publishes who leads until openraft ends; then says why, if that was not asked for. Holds no
-    /// handle: a replica that is dropped ends.
+    /// Publishes changes of leadership until openraft ends, and reports an unexpected end as a failure. The task holds no Raft
+    /// handle, so it does not keep a dropped replica alive.
     pub(crate) async fn watch_leadership(
         mut server: ServerMetrics<R>,
         metrics: Metrics<R>,
@@ -194,7 +193,7 @@ impl<R: Runtime> Node<R> {
 
     /// Tells openraft of new snapshot files, and what it may purge.
     pub(crate) async fn watch_snapshots(
-        raft: Raft<Types<R>, Machine<R>>,
+        raft: Openraft<R>,
         mut written: mpsc::Receiver<SnapshotWritten>,
     ) {
         while let Some(snapshot) = written.recv().await {
@@ -206,8 +205,7 @@ impl<R: Runtime> Node<R> {
         }
     }
 
-    /// One round of leadership confirmed by a majority: what was committed before it began is at or
-    /// before this index.
+    /// Has a majority confirm that this node leads. Returns an index that covers everything committed before the call.
     pub(crate) async fn leader_read_index(&self) -> Result<u64, ReadError> {
         let begun = self.shared.answered.now();
         for _ in 0..READ_ATTEMPTS {
@@ -286,9 +284,8 @@ impl<R: Runtime> Engine for Node<R> {
             loop {
                 if let Some(attempt) = &mut attempt {
                     match attempt.end().await {
-                        // However long it takes: a leader that its peers do not answer may go on in
-                        // the same term later, and who waits for the entry is told that it is lost
-                        // only by a later term.
+                        // Retry without a time limit. A leader that is cut off may resume in the same term, and only a later
+                        // term tells waiting callers that an entry is lost.
                         Err(Refusal::LeaseExpired) => place.wait(),
                         Err(Refusal::Final(error)) => return Err(error),
                         Ok(committed) => return Ok(committed),
@@ -425,8 +422,7 @@ struct Attempt<R: Runtime> {
 }
 
 enum Refusal {
-    /// A leader has no lease before a majority has answered it, nor when it does not any more;
-    /// nothing was proposed.
+    /// Nothing was proposed, because no majority has answered this leader recently.
     LeaseExpired,
     Final(ProposeError),
 }
@@ -434,7 +430,7 @@ enum Refusal {
 impl<R: Runtime> Attempt<R> {
     /// The proposal is in openraft's queue when this returns, unless that is full: the order of the
     /// calls is the order in the log.
-    fn start(raft: &Raft<Types<R>, Machine<R>>, term: u64, payload: Bytes) -> Self {
+    fn start(raft: &Openraft<R>, term: u64, payload: Bytes) -> Self {
         let (responder, answer) = OneshotResponder::new_pair();
         let raft = raft.clone();
         let send = async move {
@@ -444,7 +440,7 @@ impl<R: Runtime> Attempt<R> {
                 .responder(responder)
                 .await
         };
-        // Not limited by the task's budget, which would hold back a call among many.
+        // Exempt from tokio's cooperative budget, which could delay one proposal and so change their order.
         let mut send: BoxFuture<'static, _> = Box::pin(tokio::task::unconstrained(send));
         let sent = (&mut send).now_or_never();
         Self { send, sent, answer }

@@ -21,7 +21,7 @@ impl ProposalQueue {
         self.state.lock().expect("no panic under this lock")
     }
 
-    /// Takes a place: at the end of the queue if there is one, else none is needed yet.
+    /// Gives a proposal its ticket. The proposal is queued only if others are already waiting.
     pub(crate) fn join(self: &Arc<Self>) -> ProposalTicket {
         let mut state = self.lock();
         state.tickets += 1;
@@ -36,7 +36,7 @@ impl ProposalQueue {
     }
 }
 
-/// A proposal's place. Left when it is dropped.
+/// A proposal's position in the queue. Dropping the ticket leaves the queue.
 pub(crate) struct ProposalTicket {
     queue: Arc<ProposalQueue>,
     ticket: u64,

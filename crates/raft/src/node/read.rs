@@ -14,7 +14,7 @@ use crate::error::ReadError;
 use crate::runtime::Runtime;
 use crate::wire::transport::{PeerRequest, PeerResponse};
 
-/// The rounds of a replica.
+/// The readers that wait for the next round, in which one read index is fetched for all of them.
 #[derive(Default)]
 pub(crate) struct Rounds {
     waiting: Mutex<Waiting>,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use openraft::errors::RaftError;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest,
 };
 use ticketrail_core::NodeId;
 use ticketrail_proto::peer::{self, read_index_response};
@@ -26,7 +26,7 @@ pub(crate) fn handle<R: Runtime>(
     request: PeerRequest,
 ) -> BoxFuture<'static, Result<PeerResponse, PeerRefusal>> {
     match request {
-        // A future of its own: one comes with each entry, and that of all other requests is large.
+        // Appends get their own small future: they are frequent, and the future for all other requests is large.
         PeerRequest::AppendEntries(request) => Box::pin(append(node, request)),
         request => Box::pin(handle_other(node, request)),
     }
@@ -65,8 +65,7 @@ async fn handle_other<R: Runtime>(
     let header = node.peer_header.to(sender);
     match request {
         PeerRequest::Vote(request) => {
-            let (vote, last) = (request.vote, request.last_log_id);
-            let mut ask = vote_request(sender, vote, last)?;
+            let mut ask = vote_request(sender, request.vote, request.last_log_id)?;
             if !node
                 .rollback
                 .may_vote(ask.vote.leader_id().term, ask.last_log_id)
@@ -74,11 +73,7 @@ async fn handle_other<R: Runtime>(
                 return Err(PeerRefusal::Unverified);
             }
             ask.leadership_transfer = request.leadership_transfer;
-            let answer = node
-                .raft
-                .vote(ask)
-                .await
-                .map_err(|_| PeerRefusal::Stopped)?;
+            let answer = node.raft.vote(ask).await.map_err(stopped)?;
             Ok(PeerResponse::Vote(peer::VoteResponse {
                 header,
                 vote: Some(codec::vote_to_peer(&answer.vote)),
@@ -91,11 +86,7 @@ async fn handle_other<R: Runtime>(
             node.rollback.hear_question(sender, &request);
             let is_complete = node.rollback.is_complete(ask.last_log_id);
             let unverified = !node.rollback.is_verified();
-            let answer: VoteResponse<Types<R>> = node
-                .raft
-                .pre_vote(ask)
-                .await
-                .map_err(|_| PeerRefusal::Stopped)?;
+            let answer = node.raft.pre_vote(ask).await.map_err(stopped)?;
             Ok(PeerResponse::PreVote(peer::PreVoteResponse {
                 header,
                 vote: Some(codec::vote_to_peer(&answer.vote)),
@@ -175,7 +166,7 @@ async fn handle_transfer<R: Runtime>(
             let opened = match check() {
                 Ok(()) => {
                     let opened = serving.open(sender, request.last_index_min).await;
-                    // Making it takes time, in which the version may have been raised.
+                    // The version may have been raised while the snapshot was being made.
                     opened.and_then(|opened| check().map(|()| opened))
                 }
                 Err(refused) => Err(refused),
@@ -223,7 +214,7 @@ fn check_sender<R: Runtime>(
     Ok(sender)
 }
 
-/// A vote that the sender may speak for: its own.
+/// Decodes a vote, and checks that it names the sender.
 fn sent_vote(sender: NodeId, vote: Option<peer::Vote>) -> Result<Vote, PeerRefusal> {
     let vote = codec::vote_from_peer(vote)
         .ok_or_else(|| PeerRefusal::Malformed("`vote` is missing".to_owned()))?;

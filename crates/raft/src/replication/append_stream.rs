@@ -16,7 +16,8 @@ use crate::types::{LogId, Types};
 /// A peer's answer, and where its request ended.
 pub(crate) type Answered<R> = Result<(StreamAppendResult<Types<R>>, Option<LogId>), Failure<R>>;
 
-/// The answers. After the first that is not a whole success nothing more is read: openraft starts again where the peer's log ends.
+/// The stream of a peer's answers. It ends after the first answer that is not a full success; openraft then starts again where
+/// the peer's log ends.
 ///
 /// Polled by hand: futures' combinators would copy all of this at each answer.
 pub(crate) struct Appending<R: Runtime, S, C, F: Future> {

@@ -38,8 +38,6 @@ type Appended<'s, R> = BoxStream<'s, Result<StreamAppendResult<Types<R>>, Failur
 
 /// Makes a client per peer and purpose; all share the one transport.
 pub(crate) struct Network<R> {
-    pub(crate) peer_header: PeerHeader,
-    pub(crate) transport: Arc<dyn Transport>,
     pub(crate) append_timeout: Duration,
     pub(crate) rollback: Arc<RollbackGuard>,
     pub(crate) offering: Arc<Offering>,
@@ -53,8 +51,8 @@ impl<R: Runtime> RaftNetworkFactory<Types<R>> for Network<R> {
         PeerClient {
             target: NodeId(target),
             link: PeerLink {
-                peer_header: self.peer_header.clone(),
-                transport: self.transport.clone(),
+                peer_header: self.offering.peer_header.clone(),
+                transport: self.offering.transport.clone(),
                 shared: self.offering.shared.clone(),
                 rollback: self.rollback.clone(),
                 append_timeout: self.append_timeout,
@@ -73,7 +71,7 @@ pub(crate) struct PeerClient<R> {
     runtime: PhantomData<fn() -> R>,
 }
 
-/// What a call needs; apart from the client, which openraft borrows for a whole stream.
+/// What a call to a peer needs. It is separate from the client, which openraft borrows for a whole stream.
 #[derive(Clone)]
 struct PeerLink {
     peer_header: PeerHeader,
@@ -106,7 +104,7 @@ impl PeerLink {
             error => RPCError::Unreachable(Unreachable::new(&error)),
         })?;
         if !self.peer_header.accepts(response.header(), target) {
-            return Err(nonsense("an answer from somebody else"));
+            return Err(invalid_answer("an answer from somebody else"));
         }
         Ok(response)
     }
@@ -154,7 +152,7 @@ impl PeerLink {
                         return Err(unverified());
                     }
                     link.compare(target, response.digest);
-                    // A peer of an earlier release does not say.
+                    // A peer of an earlier release does not report long polls, so assume that it has some.
                     let polls = response.polls.unwrap_or(true);
                     link.shared.commits.polls(target, polls);
                     if response.outcome() != peer::AppendOutcome::HigherVote {
@@ -162,13 +160,13 @@ impl PeerLink {
                     }
                     append_response(response)
                 }
-                _ => Err(nonsense("an answer of another kind")),
+                _ => Err(invalid_answer("an answer of another kind")),
             }
         }
     }
 }
 
-fn nonsense<R: Runtime>(what: &str) -> Failure<R> {
+fn invalid_answer<R: Runtime>(what: &str) -> Failure<R> {
     let error = io::Error::new(io::ErrorKind::InvalidData, what);
     RPCError::Network(NetworkError::new(&error))
 }
@@ -192,9 +190,9 @@ fn append_response<R: Runtime>(
         Outcome::Conflict => Ok(AppendEntriesResponse::Conflict),
         Outcome::HigherVote => codec::vote_from_peer(response.vote)
             .map(AppendEntriesResponse::HigherVote)
-            .ok_or_else(|| nonsense("a higher vote is missing")),
+            .ok_or_else(|| invalid_answer("a higher vote is missing")),
         Outcome::Unverified | Outcome::OldDisk => Err(unverified()),
-        Outcome::Unspecified => Err(nonsense("an append without outcome")),
+        Outcome::Unspecified => Err(invalid_answer("an append without outcome")),
     }
 }
 
@@ -216,7 +214,7 @@ fn vote_response<R: Runtime>(
     last: Option<peer::LogId>,
     granted: bool,
 ) -> Result<VoteResponse<Types<R>>, Failure<R>> {
-    let vote = codec::vote_from_peer(vote).ok_or_else(|| nonsense("a vote is missing"))?;
+    let vote = codec::vote_from_peer(vote).ok_or_else(|| invalid_answer("a vote is missing"))?;
     Ok(VoteResponse::new(
         vote,
         last.map(codec::id_from_peer),
@@ -237,9 +235,9 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
 
     /// Sends many appends at a time, which are answered in order (see `append_stream`).
     ///
-    /// A conflict counts only for the first of a stream. For a later one the entry before it was
-    /// just acknowledged: it overtook its predecessor on the way, and openraft, told of the success
-    /// and then of the conflict, would take that for a log that went back (a panic in its debug builds).
+    /// Only the first append of a stream may report a conflict. A later conflict means that an append overtook its predecessor
+    /// on the network. openraft would take a success followed by a conflict for a log that shrank, and its debug builds would
+    /// panic.
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
@@ -259,10 +257,10 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
             async move {
                 match call.await? {
                     AppendEntriesResponse::Conflict if prev.is_none() => {
-                        Err(nonsense("a conflict before the first entry"))
+                        Err(invalid_answer("a conflict before the first entry"))
                     }
                     AppendEntriesResponse::Conflict if follows_another => {
-                        Err(nonsense("an append overtook the one before it"))
+                        Err(invalid_answer("an append overtook the one before it"))
                     }
                     response => Ok((response.into_stream_result(prev, last), last)),
                 }
@@ -295,7 +293,7 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
             PeerResponse::Vote(answer) => {
                 vote_response(answer.vote, answer.last_log_id, answer.granted)
             }
-            _ => Err(nonsense("an answer of another kind")),
+            _ => Err(invalid_answer("an answer of another kind")),
         }
     }
 
@@ -321,7 +319,7 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
                 rollback.hear_answer(self.target, &answer);
                 vote_response(answer.vote, answer.last_log_id, answer.granted)
             }
-            _ => Err(nonsense("an answer of another kind")),
+            _ => Err(invalid_answer("an answer of another kind")),
         }
     }
 
@@ -333,14 +331,9 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _: RPCOption,
     ) -> Result<SnapshotResponse<Types<R>>, StreamingError<Types<R>>> {
+        let absences = self.link.rollback.absences();
         self.offering
-            .run::<R>(
-                self.target,
-                vote,
-                &snapshot.meta,
-                &self.link.rollback.absences(),
-                cancel,
-            )
+            .run::<R>(self.target, vote, &snapshot.meta, &absences, cancel)
             .await
     }
 
@@ -360,7 +353,7 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
             .await?
         {
             PeerResponse::TransferLeader(_) => Ok(Ok(())),
-            _ => Err(nonsense("an answer of another kind")),
+            _ => Err(invalid_answer("an answer of another kind")),
         }
     }
 }

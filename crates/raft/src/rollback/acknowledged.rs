@@ -35,7 +35,7 @@ impl Acknowledgements {
     }
 }
 
-/// How far a disk is.
+/// The term and the last entry that this node's disk holds.
 #[derive(Clone, Copy)]
 pub(super) struct Held {
     pub(super) term: u64,
@@ -59,7 +59,8 @@ impl Held {
 
     /// Describes what the disk has lost, if anything.
     pub(super) fn lacks(self, had: &Acknowledged) -> Option<String> {
-        // A later leader has all that was committed, unless an operator let the cluster go on without it. To stop for that mends nothing.
+        // The disk has entries from a later leader, which had all committed entries unless an operator accepted their loss.
+        // Stopping would not bring them back.
         if self.entry_term > had.term {
             return None;
         }

@@ -26,7 +26,7 @@ struct Unverified {
     boot_id: u64,
     term: u64,
     outcome: AppendOutcome,
-    /// When it first said so, as `Answered` counts.
+    /// When the member first reported this outcome, in the logical time of `Answered`.
     since: u64,
 }
 
@@ -78,8 +78,8 @@ impl RollbackGuard {
         up_to(target, last.map_or(0, |id| id.index))
     }
 
-    /// A majority without the target has followed this leader since the target's start. So no later term has committed anything, and this
-    /// log holds all that the target's word has ever counted for.
+    /// The floor for an unverified member, once a majority without it has followed this leader since the member's start. Then no
+    /// later term has committed anything, and this log holds every entry that the member helped to commit.
     fn floor_of(&self, target: NodeId, term: u64) -> Option<peer::Floor> {
         let asked = self
             .members

@@ -32,7 +32,7 @@ use crate::state::applied::ReplicaState;
 use crate::types::LogId;
 use crate::wire::codec;
 
-/// No vote that a node has forgotten is of a later term, and no entry that counted lies further on.
+/// An upper bound on what a node may have forgotten: the term of its last vote, and the last entry that it helped to commit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Floor {
     term: u64,
@@ -42,23 +42,23 @@ struct Floor {
 /// What is known of this node's own disk.
 #[derive(Default)]
 struct DiskVerification {
-    /// Why it is unverified.
+    /// Why the disk is unverified; `None` if it is verified.
     doubt: Option<&'static str>,
-    /// None while it takes no part.
+    /// `None` while the node may neither vote nor acknowledge entries.
     floor: Option<Floor>,
     /// The voters whose answers are missing for a floor.
     waits_for: BTreeSet<u64>,
-    /// Why it must stop.
+    /// Why the node must stop.
     refusal: Option<String>,
     /// What the node had, and this disk lacks. It is kept over restarts, since the peer that reported it may be away then.
     evidence: Option<peer::Acknowledged>,
     /// What the others have said of themselves since this process started.
     answers: BTreeMap<u64, Answer>,
-    /// The boots of others that are unverified.
+    /// The boot ids of the other nodes that are unverified.
     doubters: BTreeMap<NodeId, u64>,
     /// When each of the others last spoke while this node was unverified.
     heard: BTreeMap<u64, Duration>,
-    /// Since when it has heard a majority, and followed no leader.
+    /// Since when this node has heard from a majority without following a leader.
     majority_since: Option<Duration>,
     /// Which other node last said what it waits for, and when.
     peer_doubt: Option<(NodeId, String, Duration)>,
@@ -82,7 +82,7 @@ pub(crate) struct RollbackGuard {
 impl RollbackGuard {
     pub(crate) fn new(config: &ReplicaConfig, shared: Arc<ReplicaState>, log: Log) -> Self {
         let past = &config.past;
-        // An empty disk has its own way in, and knows nobody to ask.
+        // A node with an empty disk needs no verification: it joins as a new member, and knows no voters to ask.
         let doubt = past.doubt.filter(|_| log.state().vote.is_some());
         let is_trusted = past.trust_disk || past.accept_loss;
         if let Some(why) = past.doubt.filter(|_| is_trusted) {
@@ -166,7 +166,7 @@ impl RollbackGuard {
              If the newest disk is there, mount that at `data_dir`. Else start this node once with --catch-up (`catch_up = true`): \
              it takes what it lacks from the others, which must all be up or have a leader"
         );
-        // Else the task `verify_disk` stops it in a moment.
+        // A node that has not taken part yet is stopped a moment later, by the task `verify_disk`.
         if took_part {
             self.shared.fail(&refusal);
         }
@@ -192,7 +192,7 @@ impl RollbackGuard {
         self.lock().floor.is_some_and(|floor| last >= floor.last)
     }
 
-    /// Whether such a candidate may have this node's vote in a term.
+    /// Whether this node may vote in `term` for a candidate whose log ends at `last`.
     pub(crate) fn may_vote(&self, term: u64, last: Option<LogId>) -> bool {
         self.lock()
             .floor
@@ -204,7 +204,7 @@ impl RollbackGuard {
         self.lock().floor.is_some_and(|floor| term >= floor.term)
     }
 
-    /// Hears what a leader says beside its entries. An error is the answer to entries that Raft must not see.
+    /// Processes the rollback fields of an append. On an error, Raft must not see the entries, and the leader gets that outcome.
     pub(crate) fn admit(
         &self,
         leader: NodeId,
@@ -249,7 +249,7 @@ impl RollbackGuard {
         self.lock().doubt.is_none()
     }
 
-    /// Why it is not verified, and what it waits for.
+    /// Why this node's disk is not verified, and what the node waits for.
     pub(crate) fn doubt(&self) -> Option<String> {
         let disk = self.lock();
         let doubt = disk.doubt?;

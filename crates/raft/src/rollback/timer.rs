@@ -39,12 +39,12 @@ impl RollbackGuard {
         self.learn(Floor { term, last: None });
     }
 
-    /// How long this node waits beside a majority. None: for ever.
+    /// How long this node waits for absent voters once a majority is up. `None` means for ever.
     pub(super) fn wait_max(&self, disk: &DiskVerification) -> Option<Duration> {
         let wait = self
             .wait_max
             .filter(|_| disk.evidence.is_none() || self.accept_loss)?;
-        // With a floor it expects a leader, unless the only node that has reached the floor has left since.
+        // A node with a floor allows time for a leader to appear. None does if the only node that reached the floor has left.
         Some(disk.floor.map_or(wait, |_| wait.max(SILENCE_MAX)))
     }
 

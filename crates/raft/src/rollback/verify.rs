@@ -44,7 +44,8 @@ fn newest_voters(answers: &BTreeMap<u64, Answer>) -> BTreeSet<u64> {
         .unwrap_or_default()
 }
 
-/// What any disk still holds of a committed entry is among the answers of all voters, and among those of a verified majority.
+/// Computes a floor from the answers of all voters, or of a verified majority. Either group has every committed entry that
+/// survives.
 ///
 /// # Errors
 /// The voters that have not answered.
@@ -55,7 +56,7 @@ fn floor(answers: &BTreeMap<u64, Answer>) -> Result<Floor, BTreeSet<u64>> {
         .iter()
         .filter(|(node, answer)| answer.is_verified && voters.contains(node));
     let is_enough = missing.is_empty() || 2 * verified.count() > voters.len();
-    // Without voters Raft has not told them yet, or this node was only just added: then a leader gives it a floor.
+    // The voters are empty if Raft has not reported them yet, or if this node was just added. Then a leader supplies the floor.
     if voters.is_empty() || !is_enough {
         return Err(missing);
     }

@@ -8,8 +8,8 @@ use futures::Stream;
 use futures::future::{Future, MaybeDone, maybe_done};
 use tokio::task::coop::{Unconstrained, unconstrained};
 
-/// For answers that come in the order of their requests: but for its beginning, only the first is polled. futures' own
-/// `FuturesOrdered` wakes its task again for each that begins, which costs as much as the request itself.
+/// A queue of futures that are expected to finish in order. Each is polled once to start it; after that only the oldest is
+/// polled. `FuturesOrdered` would wake the task again for each new future, which costs as much as a request.
 pub struct InOrder<F: Future> {
     futures: VecDeque<Pin<Box<MaybeDone<Unconstrained<F>>>>>,
     /// How many of the futures have been polled.
@@ -26,9 +26,9 @@ impl<F: Future> Default for InOrder<F> {
 }
 
 impl<F: Future> InOrder<F> {
-    /// Puts one behind the others. It begins when the next result is waited for.
+    /// Adds a future at the end. It starts when the queue is next polled.
     pub fn push(&mut self, future: F) {
-        // Not limited by the task's budget, which could hold back the beginning of one and not that of the next.
+        // Exempt from tokio's cooperative budget, which could let a later future start before this one.
         self.futures
             .push_back(Box::pin(maybe_done(unconstrained(future))));
     }
@@ -57,7 +57,7 @@ impl<F: Future> Stream for InOrder<F> {
         let ended = first.as_mut().poll(context).is_ready();
         this.begun = this.begun.max(1);
         while let Some(next) = this.futures.get_mut(this.begun) {
-            // Its result is kept.
+            // `MaybeDone` keeps the result of a future that finishes early.
             let _ = next.as_mut().poll(context);
             this.begun += 1;
         }

@@ -21,8 +21,8 @@ pub trait Runtime: AsyncRuntime {
     /// task, until the worker is stopped or dropped; `work(true)` is its last run.
     fn worker(name: &str, every: Duration, work: Box<dyn FnMut(bool) + Send>) -> Worker;
 
-    /// Runs a job that blocks on a disk for longer than a task may. An error: the runtime ends.
-    /// Where everything is one thread, it runs where it is.
+    /// Runs a job that may block on the disk. Fails if the runtime is shutting down. The default, for a single thread, runs the
+    /// job inline.
     fn blocking<T: Send + 'static>(
         job: impl FnOnce() -> T + Send + 'static,
     ) -> impl Future<Output = io::Result<T>> + Send {
@@ -80,12 +80,12 @@ impl Worker {
         Self { stop, done }
     }
 
-    /// Asks it to stop.
+    /// Asks the worker to stop.
     pub(crate) fn ask(&self) {
         self.stop.ask();
     }
 
-    /// Waits for its end, however it came.
+    /// Waits until the worker has returned or panicked.
     pub(crate) async fn ended(&mut self) {
         let _ = (&mut self.done).await;
     }

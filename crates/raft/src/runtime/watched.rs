@@ -1,9 +1,9 @@
-//! A value that many tasks watch, woken in the order in which they began to wait. Tokio's `watch`
-//! wakes in random order, which the seed of a simulation does not reach, and costs a multiple where
-//! few watch, as openraft's tasks do some fifty times for each entry; otherwise it is the same.
+//! A watch channel that wakes tasks in the order in which they began to wait. Tokio's `watch` wakes them in a random order that
+//! a simulation's seed does not control. It is also several times slower with few watchers, and openraft uses it about fifty
+//! times per entry.
 
 use std::ops::Deref;
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use openraft::async_runtime::watch::{RecvError, SendError, Watch, WatchReceiver, WatchSender};
 use openraft::{OptionalSend, OptionalSync};
@@ -26,6 +26,10 @@ struct Versioned<T> {
 }
 
 impl<T> Shared<T> {
+    fn write(&self) -> RwLockWriteGuard<'_, Versioned<T>> {
+        self.value.write().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn read(&self) -> RwLockReadGuard<'_, Versioned<T>> {
         self.value.read().unwrap_or_else(PoisonError::into_inner)
     }
@@ -34,10 +38,10 @@ impl<T> Shared<T> {
 /// Shared by all setters. When the last one is dropped, the value can no longer change.
 struct Setters<T>(Arc<Shared<T>>);
 
-/// The value, and the right to set it.
+/// The sending half of a watch channel.
 pub struct Watched<T>(Arc<Setters<T>>);
 
-/// Sees the value and its changes.
+/// The receiving half of a watch channel.
 pub struct Watcher<T> {
     shared: Arc<Shared<T>>,
     seen: u64,
@@ -85,15 +89,10 @@ impl<T> Watched<T> {
         }
     }
 
-    /// Changes the value where `modify` says that it did.
+    /// Lets `modify` change the value, and wakes the watchers if it returns true.
     pub fn send_if_modified(&self, modify: impl FnOnce(&mut T) -> bool) -> bool {
         let modified = {
-            let mut held = self
-                .0
-                .0
-                .value
-                .write()
-                .unwrap_or_else(PoisonError::into_inner);
+            let mut held = self.0.0.write();
             let modified = modify(&mut held.value);
             held.version += u64::from(modified);
             modified
@@ -132,9 +131,7 @@ impl<T> Clone for Watched<T> {
 
 impl<T> Drop for Setters<T> {
     fn drop(&mut self) {
-        let mut held = self.0.value.write().unwrap_or_else(PoisonError::into_inner);
-        held.ended = true;
-        drop(held);
+        self.0.write().ended = true;
         self.0.changed.notify_waiters();
     }
 }

@@ -14,11 +14,10 @@ const WAITING_MAX: usize = 16;
 
 /// A consistent copy of the replica: a snapshot file, the places of its live bodies, and a hold on them.
 pub(crate) struct Export {
-    /// The snapshot file.
     pub(crate) file: StoredSnapshot,
     /// Live bodies are in these entries, from first to last, ascending; what else is there is dead.
     pub(crate) bodies: Vec<(u64, u64)>,
-    /// Keeps the bodies, and the log from the file on.
+    /// Keeps the live bodies, and the log entries after the snapshot, on disk.
     pub(crate) hold: Hold,
 }
 
@@ -42,7 +41,7 @@ pub(crate) type Exported = Result<Export, ExportError>;
 pub(crate) struct PendingExport(oneshot::Receiver<Exported>);
 
 impl PendingExport {
-    /// Waits for it. Cancel safe, and to be called until it answers.
+    /// Waits for the export. Cancel safe; must not be called again once it has returned.
     pub(crate) async fn exported(&mut self) -> Exported {
         (&mut self.0).await.unwrap_or(Err(ExportError::Stopped))
     }
@@ -80,7 +79,7 @@ impl Exports {
         Ok(PendingExport(exported))
     }
 
-    /// Whether somebody waits.
+    /// Whether any caller waits for an export.
     pub(crate) fn is_wanted(&self) -> bool {
         self.lock().answers.iter().any(|answer| !answer.is_closed())
     }

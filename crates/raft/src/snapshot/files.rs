@@ -37,12 +37,12 @@ impl StoredSnapshot {
         self.meta.last_log_id.map(|id| id.index)
     }
 
-    /// Its bytes as they are.
+    /// Opens the file for reading its raw bytes.
     pub(crate) fn raw(&self) -> io::Result<Arc<dyn DiskFile>> {
         self.disk.open(&self.name.file_name())
     }
 
-    /// The state in it, and its rows.
+    /// Reads the snapshot's state and rows.
     pub(crate) fn read(&self) -> io::Result<StateAndRows> {
         let file = snapshot::open(&*self.disk, self.owner, &self.name)?;
         let mut rows = Vec::new();
@@ -66,8 +66,8 @@ pub(crate) struct SnapshotFiles {
 }
 
 impl SnapshotFiles {
-    /// Finds the files that are whole; what is not is named in the log and passed over. What a peer had
-    /// begun to send is removed: a fetch goes on within a process only.
+    /// Finds the intact snapshot files; damaged ones are logged and skipped. A partly received file is removed, since its
+    /// transfer cannot resume after a restart.
     pub(crate) fn open(disk: Arc<dyn Disk>, owner: Identity) -> io::Result<Self> {
         remove_incoming(&*disk)?;
         let mut files = Vec::new();
@@ -153,9 +153,8 @@ impl SnapshotFiles {
         Ok(())
     }
 
-    /// Removes what was fetched of a snapshot that is not to be installed: the file first, durably so,
-    /// as a start would install it, then the bodies that wait for it. `last_index`: where it ends, if
-    /// none do.
+    /// Removes a fetched snapshot that will not be installed. The file goes first, durably, because a restart would install it.
+    /// Its bodies follow. `last_index` identifies the file if no bodies wait for it.
     pub(crate) fn discard_fetched(&self, log: &Log, last_index: Option<u64>) -> io::Result<()> {
         for last_index in [last_index, log.bodies_wait_for()].into_iter().flatten() {
             self.remove(last_index)?;
@@ -184,13 +183,16 @@ impl SnapshotFiles {
         files.iter().find(within).cloned()
     }
 
-    /// The newest file.
+    /// The last entry that the newest file covers.
+    pub(crate) fn newest_index(&self) -> Option<u64> {
+        self.files().first()?.last_index()
+    }
+
     pub(crate) fn newest(&self) -> Option<StoredSnapshot> {
         self.files().first().cloned()
     }
 
-    /// The one before it: what Raft's log may be purged to, so that a damaged newest file costs
-    /// nothing.
+    /// The second newest file. The log is purged only up to it, so that damage to the newest file loses nothing.
     pub(crate) fn older(&self) -> Option<StoredSnapshot> {
         self.files().get(1).cloned()
     }
@@ -220,7 +222,7 @@ impl SnapshotFiles {
             meta,
         };
         let mut files = self.files();
-        // As the folder keeps them: the newest two, by name.
+        // The list mirrors the folder, which keeps the two newest files by name.
         files.retain(|file| file.name != stored.name);
         files.push(stored.clone());
         files.sort_unstable_by_key(|file| std::cmp::Reverse(file.name));
@@ -249,14 +251,13 @@ impl Incoming {
         self.bytes
     }
 
-    /// Appends the next bytes.
     pub(crate) fn push(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.file.write_at(bytes, self.bytes)?;
         self.bytes += bytes.len() as u64;
         Ok(())
     }
 
-    /// Verifies all of it: the frames, as node `writer` made them, and that the rows are a state.
+    /// Verifies the received file: its frames were written by node `writer`, and its rows form a valid state.
     pub(crate) fn check(self, snapshot_files: &SnapshotFiles, writer: u64) -> io::Result<Checked> {
         let writer = Identity {
             node_id: writer,
@@ -300,7 +301,7 @@ impl Checked {
         self.file.manifest().machine_version
     }
 
-    /// Makes it a file of this node, durable.
+    /// Rewrites the received file durably, under this node's identity.
     pub(crate) fn keep(self, snapshot_files: &SnapshotFiles) -> io::Result<StoredSnapshot> {
         let version = self.version();
         let stored = snapshot_files.write(self.meta, version, |writer| {

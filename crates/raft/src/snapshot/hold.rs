@@ -57,7 +57,7 @@ impl Holds {
         }
     }
 
-    /// Whether anything is held: then no body may go.
+    /// Whether any hold exists. If so, no body may be removed.
     pub(crate) fn any(&self) -> bool {
         !self.lock().held.is_empty()
     }
@@ -81,10 +81,8 @@ impl Holds {
             keep
         });
     }
-}
 
-impl Holds {
-    /// Breaks all: what they held is replaced.
+    /// Breaks all holds, because a snapshot replaces the state that they refer to.
     pub(crate) fn break_all(&self) {
         for (_, held) in std::mem::take(&mut self.lock().held) {
             held.broken.store(true, Ordering::Release);
@@ -93,7 +91,7 @@ impl Holds {
 }
 
 impl Hold {
-    /// Whether it holds nothing any more.
+    /// Whether the hold was revoked, so that its data may be gone.
     pub(crate) fn is_broken(&self) -> bool {
         self.broken.load(Ordering::Acquire)
     }

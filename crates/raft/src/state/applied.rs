@@ -44,8 +44,7 @@ pub trait AppliedSink: Send + Sync + 'static {
 pub struct Replaced {
     /// Index of the last entry in it.
     pub index: u64,
-    /// Its term. Commands that were handed to a leader of a later term are not among those that were
-    /// passed over.
+    /// The term of the snapshot's last entry. The snapshot contains no command that was handed to a leader of a later term.
     pub term: u64,
 }
 
@@ -71,7 +70,7 @@ pub struct AppliedEntry<'a> {
     pub events: &'a [Event],
     /// What happened to messages, for operators. Replicas do not compare it.
     pub trace: &'a [Traced],
-    /// It was in this node's log before this process started.
+    /// Whether the entry was in this node's log before this process started.
     pub replaying: bool,
 }
 
@@ -104,7 +103,7 @@ pub(crate) struct ReplicaState {
     replay_upto: Option<u64>,
 }
 
-/// What is applied.
+/// The core's state, and how far the log is applied to it.
 pub(crate) struct AppliedState {
     pub(crate) state: State,
     pub(crate) last: Option<LogId>,
@@ -113,7 +112,7 @@ pub(crate) struct AppliedState {
     pub(crate) bytes: u64,
     /// The state came from a snapshot: the checkpoint must be written anew as a whole.
     pub(crate) replaced: bool,
-    /// The rows of that snapshot, until the checkpoint takes them: to make them anew would hold the state for long.
+    /// The rows of an installed snapshot, until the checkpoint takes them. Encoding them again would lock the state for long.
     snapshot_rows: Option<Changes>,
     /// Snapshots that were put in the place of the state since the start.
     pub(crate) installs: u64,
@@ -145,10 +144,6 @@ impl AppliedState {
             self.state.drain_changes(|_, _| {});
             Some(rows::as_changes(rows::encode_all(&self.state)))
         })
-    }
-
-    fn index(&self) -> Option<u64> {
-        self.last.map(|id| id.index)
     }
 
     fn wake(&mut self, upto: u64) {
@@ -259,8 +254,8 @@ impl ReplicaState {
         Ok(Answer { outcomes })
     }
 
-    /// An entry that raises the version is noted before it is applied, and so before anything of that version gets to the disk.
-    /// It happens once in a version's life: apply may wait for it. One that this program does not know is for `State::apply`.
+    /// Records a raised version on disk before its entry is applied, and so before any data of that version is stored. Blocking
+    /// apply is acceptable, as this happens once per version. An unknown version is left for `State::apply` to refuse.
     fn note_version(&self, entry: &CoreEntry) -> Result<(), String> {
         let raised = entry.commands.iter().filter_map(|command| match command {
             Command::SetVersion(raise) => Some(raise.version),
@@ -341,8 +336,8 @@ impl ReplicaState {
         self.replay_upto.is_some_and(|upto| index <= upto)
     }
 
-    /// Puts a snapshot's state in the place of this one; `go_on` makes the log go on from there, with
-    /// the snapshot's bodies, in the same moment.
+    /// Replaces the state with a snapshot's. `go_on` runs under the same lock, and switches the log and the bodies to the
+    /// snapshot.
     pub(crate) fn replace(
         &self,
         state: State,
@@ -377,7 +372,7 @@ impl ReplicaState {
     pub(crate) fn wait_applied(&self, index: u64) -> oneshot::Receiver<()> {
         let (waker, waiter) = oneshot::channel();
         let mut applied = self.lock();
-        if applied.index().is_some_and(|last| last >= index) {
+        if applied.last.is_some_and(|last| last.index >= index) {
             let _ = waker.send(());
         } else {
             applied.waiters_made += 1;
@@ -404,12 +399,12 @@ impl ReplicaState {
         self.sink.polls()
     }
 
-    /// A leader showed that it lives.
+    /// Records that this node has just heard from a leader.
     pub(crate) fn note_leader_contact(&self) {
         *self.contact() = Some((self.now)());
     }
 
-    /// How long ago a leader showed that it lives.
+    /// How long ago this node last heard from a leader.
     pub(crate) fn since_leader_contact(&self) -> Option<Duration> {
         let at = *self.contact();
         at.map(|at| (self.now)().saturating_sub(at))

@@ -92,7 +92,7 @@ impl Commits {
         let begins = polls && !peer.polls;
         peer.polls = polls;
         if begins {
-            // The poll may have begun before that entry, and be reported after it.
+            // The poll may have begun before the entry `ready`, although the peer reports it only now.
             peer.up_to(ready);
         }
     }

@@ -1,8 +1,7 @@
-//! Space on the disk: what waits for it, and what hurries because of it.
+//! How free disk space affects checkpoints, snapshot files and purging.
 //!
-//! The log is the durable state, and its segments are written ahead, so a full disk harms nothing as
-//! long as checkpoint and snapshot files, which take fresh space, wait until there is some. And a disk
-//! that is short gets space back the sooner the more often the log is purged.
+//! The log is the durable state, and its segments are allocated ahead. So a full disk does no harm, as long as checkpoints and
+//! snapshot files wait for space. When space is short, the log is purged more often to free some.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -24,7 +23,7 @@ const SHORT_SNAPSHOT_BYTES: u64 = 64 << 20;
 /// ...and this many bytes of the log are kept for lagging peers.
 const SHORT_LOG_BYTES_KEPT: u64 = 64 << 20;
 
-/// What is known of the disk. Without anybody who measures it, there is always space.
+/// The last measurement of the disk. Until the first one, space counts as unlimited.
 #[derive(Debug)]
 pub(crate) struct DiskSpace {
     free_bytes: AtomicU64,
@@ -41,7 +40,6 @@ impl Default for DiskSpace {
 }
 
 impl DiskSpace {
-    /// The disk was measured.
     pub(crate) fn measured(&self, free_bytes: u64, is_short: bool) {
         self.set_free(free_bytes);
         self.is_short.store(is_short, Ordering::Relaxed);
@@ -51,7 +49,7 @@ impl DiskSpace {
         self.free_bytes.store(bytes, Ordering::Relaxed);
     }
 
-    /// Whether these rows surely fit: the store is not even asked otherwise.
+    /// Whether rows of this size surely fit on the disk. If not, no write is attempted.
     pub(crate) fn is_enough_for(&self, row_bytes: u64) -> bool {
         let free = self.free_bytes.load(Ordering::Relaxed);
         free >= row_bytes

@@ -1,6 +1,5 @@
-//! Finding out that replicas differ. All fold the same outcomes into their digests; the leader gathers
-//! those of the voters at the same index, and tells what a majority has. Whoever had another one there
-//! stops: its state is wrong, and what it serves may be. The others go on.
+//! Detects replicas whose states differ. Each replica folds its outcomes into a digest. The leader compares the voters' digests
+//! at the same index, and announces the majority's. A replica with another digest stops, because its state is wrong.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -31,7 +30,7 @@ pub struct DigestCounts {
 
 #[derive(Default)]
 struct State {
-    /// Our own, oldest first.
+    /// This replica's digests, oldest first.
     own: VecDeque<DigestAt>,
     /// On the leader: the digests that members reported, by index.
     told: BTreeMap<u64, BTreeMap<NodeId, u64>>,
@@ -94,7 +93,7 @@ impl Digests {
         }
     }
 
-    /// A snapshot was installed: what came before is not ours.
+    /// Forgets the digests of the state that a snapshot has replaced.
     pub(crate) fn replaced(&self) {
         let mut state = self.lock();
         state.own.clear();

@@ -1,4 +1,4 @@
-//! Numbers for those who watch a node: what happened since its start, and how much there is.
+//! The metrics of a replica.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -7,7 +7,7 @@ use ticketrail_storage::{Histogram, HistogramCounts, Log};
 
 use crate::log::disk_reads::DiskReads;
 
-/// Counted where things happen.
+/// The counters behind [`Figures`].
 #[derive(Debug)]
 pub(crate) struct Counts {
     leader_changes: AtomicU64,
@@ -44,7 +44,6 @@ impl Counts {
         self.checkpoint_at_ms.store(now_ms, Ordering::Relaxed);
     }
 
-    /// A snapshot file is on disk.
     pub(crate) fn note_snapshot(&self, took: Duration) {
         self.snapshots.record_duration(took);
     }
@@ -74,9 +73,9 @@ pub struct Figures {
     pub log_segments_begun: u64,
     /// Segments on disk.
     pub log_segments: usize,
-    /// Bytes of their files.
+    /// Bytes of the segment files.
     pub log_segment_bytes: u64,
-    /// Bytes of the entries in them.
+    /// Bytes of the entries in the segments.
     pub log_entry_bytes: u64,
     /// Unused segment files that are kept for later.
     pub log_spare_segments: usize,

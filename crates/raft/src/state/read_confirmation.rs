@@ -1,11 +1,9 @@
 //! Tracks when the requests that each peer answered were sent, to know that a read is confirmed.
 //!
-//! A leader may answer a read when a majority has answered what was sent after the read began: then nobody led after it before.
-//! openraft times a request when it makes it, and takes an answer for one to all requests that end at the same entry. Those
-//! that carry only a commit end where the one before them ends. So a late answer to that one counts as one to a request that was
-//! made after the read began, and perhaps never sent: a leader that is cut off would answer reads. Here every call is counted
-//! by itself, in the order of sending, with no clock
-//! (`a_late_answer_confirms_no_read_of_a_leader_that_is_cut_off`).
+//! A leader may serve a read once a majority has answered requests that were sent after the read began. openraft's own check is
+//! too weak: it credits an answer to all requests that end at the same entry, as requests that carry only a commit do. A late
+//! answer could then confirm a newer request that was never sent, and a leader that is cut off would serve reads. So this module
+//! numbers each call as it is sent (`a_late_answer_confirms_no_read_of_a_leader_that_is_cut_off`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -31,14 +29,14 @@ impl Answered {
         self.moments.fetch_add(1, Ordering::SeqCst)
     }
 
-    /// A peer that takes this node for its leader answered what was sent at that moment.
+    /// Records that a follower answered a request that was sent at the logical time `sent`.
     pub(crate) fn note(&self, peer: NodeId, sent: u64) {
         let mut known = self.lock();
         let newest = known.entry(peer).or_default();
         *newest = sent.max(*newest);
     }
 
-    /// Whether a majority of each of these sets of voters, of which `me` needs no call, answered what was sent after a moment.
+    /// Whether a majority of each voter set has answered a request sent after `moment`. `me` always counts as having answered.
     pub(crate) fn since(&self, moment: u64, me: NodeId, voters: &[BTreeSet<u64>]) -> bool {
         let known = self.lock();
         let answered = |voter: &&u64| {

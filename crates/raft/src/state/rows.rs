@@ -29,7 +29,6 @@ pub(crate) struct Reading {
 }
 
 impl Reading {
-    /// Takes one row.
     pub(crate) fn row(&mut self, key: &[u8], value: &[u8]) {
         if self.broken.is_none() {
             self.rows += 1;

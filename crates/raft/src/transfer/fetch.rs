@@ -1,5 +1,5 @@
-//! Fetching a snapshot from a peer: piece by piece, each checked; then the whole, checked again as
-//! what it is; then, on this node's disk, the bodies before the file that needs them.
+//! Fetches a snapshot from a peer. Each piece is checked, and then the whole file. The bodies become durable before the file
+//! that needs them.
 
 use std::io;
 use std::sync::Arc;
@@ -23,8 +23,8 @@ use crate::wire::codec;
 use crate::wire::header::PeerHeader;
 use crate::wire::transport::{PeerRequest, PeerResponse, Transport, TransportError};
 
-/// Longest wait for a piece, or for the answer that a snapshot is open; it is asked for again then: of the
-/// same place, or for the same snapshot, which is made meanwhile (see `serving`).
+/// The timeout for opening a snapshot or reading a piece. The request is then repeated; the peer keeps preparing the snapshot
+/// meanwhile (see `serving`).
 const PIECE_MAX: Duration = Duration::from_secs(3);
 /// A connection that breaks is tried again after this pause...
 const AGAIN_AFTER: Duration = Duration::from_millis(200);
@@ -47,7 +47,7 @@ pub(crate) enum FetchError {
     /// The cluster's state machine has a version that this program does not know.
     #[error("node {from} refused: {message}")]
     TooNew { from: NodeId, message: String },
-    /// What it sent is not what it should be.
+    /// The peer sent invalid data.
     #[error("node {from} sent a broken snapshot: {what}")]
     Broken { from: NodeId, what: String },
     /// An I/O error on this node's disk.
@@ -83,16 +83,13 @@ struct Opened {
 }
 
 impl Fetcher {
-    /// Whether this node's disk has everything up to an entry that was applied. Entries are applied
-    /// before they are on this disk, and a leader takes what it hears here for kept.
+    /// Whether everything up to an applied entry is durable here. Apply can run ahead of the disk, and the leader treats this
+    /// node's answer as a promise of durability.
     pub(crate) fn keeps(&self, index: u64) -> bool {
         let in_log = self.log.state().durable_index;
         // What is still to be installed may be discarded.
         let waits = self.log.bodies_wait_for();
-        let in_file = self
-            .snapshot_files
-            .newest()
-            .and_then(|file| file.last_index());
+        let in_file = self.snapshot_files.newest_index();
         let in_file = in_file.filter(|last| waits != Some(*last));
         in_log.max(in_file) >= Some(index)
     }
@@ -121,8 +118,8 @@ impl Fetcher {
                 }
             }
         }
-        // Also after a failure: it costs the peer disk for as long as it is open. Unanswered, it is
-        // closed by its idleness.
+        // Close the snapshot even after a failure, since it pins disk space on the peer. If this call is lost, the peer's idle
+        // timeout closes it.
         let close = PeerRequest::CloseSnapshot(peer::CloseSnapshotRequest {
             header: self.peer_header.to(from),
             snapshot_id: opened.snapshot.snapshot_id,
@@ -137,8 +134,8 @@ impl Fetcher {
         R::blocking(discard).await?
     }
 
-    /// Removes what was fetched, of a snapshot that ends at `last_index` if all of it was. Bodies that
-    /// could not be removed are what the next fetch begins with.
+    /// Removes a fetched snapshot; `last_index` is its last entry if the fetch completed. After an error, the next fetch retries
+    /// the removal.
     pub(crate) async fn discard_or_warn<R: Runtime>(&self, last_index: Option<u64>) {
         if let Err(error) = self.discard::<R>(last_index).await {
             tracing::warn!(%error, "what was fetched of a snapshot could not be removed");
@@ -154,7 +151,7 @@ impl Fetcher {
         self.progress.set_total(total);
         let mut throttle = Throttle::<R>::new(self.rate);
         let incoming = self.fetch_file::<R>(opened, &mut throttle).await?;
-        // Before the bodies, which are most of the work.
+        // The file is checked before the bodies are fetched, since they are most of the work.
         let checked = R::blocking({
             let (snapshot_files, from) = (self.snapshot_files.clone(), opened.from);
             move || incoming.check(&snapshot_files, from.0)
@@ -191,7 +188,7 @@ impl Fetcher {
             header: self.peer_header.to(from),
             last_index_min,
         });
-        let result = match self.insist::<R>(from, request).await? {
+        let result = match self.call_with_retries::<R>(from, request).await? {
             PeerResponse::OpenSnapshot(response) => response.result,
             _ => None,
         };
@@ -278,7 +275,7 @@ impl Fetcher {
             .bytes_received
             .fetch_add(bytes, Ordering::Relaxed);
         self.check_stop()?;
-        throttle.keep(bytes).await;
+        throttle.wait_for(bytes).await;
         Ok(())
     }
 
@@ -299,7 +296,7 @@ impl Fetcher {
             snapshot_id: opened.snapshot.snapshot_id,
             place: Some(place),
         });
-        let result = match self.insist::<R>(opened.from, request).await? {
+        let result = match self.call_with_retries::<R>(opened.from, request).await? {
             PeerResponse::ReadSnapshot(response) => response.result,
             _ => None,
         };
@@ -312,9 +309,8 @@ impl Fetcher {
         }
     }
 
-    /// Asks again while the connection is broken: the place to read on from is ours, so nothing is
-    /// lost by it.
-    async fn insist<R: Runtime>(
+    /// Repeats a request while the connection is broken. That is safe, because each read names its own position.
+    async fn call_with_retries<R: Runtime>(
         &self,
         from: NodeId,
         request: PeerRequest,
@@ -411,7 +407,7 @@ impl<R: Runtime> Throttle<R> {
     }
 
     /// Waits until the rate limit allows `bytes` more.
-    async fn keep(&mut self, bytes: u64) {
+    async fn wait_for(&mut self, bytes: u64) {
         self.bytes += bytes;
         let due_us = u128::from(self.bytes) * 1_000_000 / u128::from(self.rate);
         let due = Duration::from_micros(u64::try_from(due_us).unwrap_or(u64::MAX));

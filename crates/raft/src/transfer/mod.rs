@@ -6,11 +6,9 @@
 //! * `receive`: one fetch at a time. `node/install_snapshot.rs` starts it at an offer, and installs the result.
 //! * `rejoin`: the same before Raft starts, for a node whose state is lost or proved wrong.
 //!
-//! What is durable before what, on a receiver: the bodies before the snapshot file, the file before
-//! the install. So whatever moment a crash takes, the node starts with its old state, or finds a file
-//! in its folder that is newer than its checkpoint and has everything that it needs (see `restore`).
-//! The bodies are read from the moment on in which the state takes its place, and not before: what
-//! died between the old state and the new one is not in them.
+//! On a receiver, the bodies become durable first, then the snapshot file, and then comes the install. After a crash, the node
+//! so finds either its old state or a complete newer snapshot (see `restore`). The new bodies are not read before the install,
+//! since they lack messages that are still live in the old state.
 
 mod fetch;
 mod offer;
@@ -20,7 +18,7 @@ mod serving;
 mod source;
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use ticketrail_core::NodeId;
@@ -34,7 +32,7 @@ pub(crate) use rejoin::rejoin;
 pub(crate) use serving::{Serving, too_new};
 pub use source::{Source, SourceError};
 
-/// What was done, for the node's figures.
+/// Counters of snapshot transfers, for metrics.
 #[derive(Debug, Default)]
 pub struct TransferCounts {
     /// Snapshots that were opened by peers.
@@ -87,7 +85,6 @@ pub(crate) struct Transfers {
     pub(crate) receiving: Receiving,
     pub(crate) counts: Arc<TransferCounts>,
     to_members: Mutex<BTreeMap<NodeId, TransferProgress>>,
-    stopping: AtomicBool,
 }
 
 impl Transfers {
@@ -98,7 +95,6 @@ impl Transfers {
             serving,
             receiving: Receiving::new(fetcher),
             to_members: Mutex::default(),
-            stopping: AtomicBool::new(false),
         }
     }
 
@@ -118,14 +114,13 @@ impl Transfers {
         };
     }
 
-    /// Ends what is under way, before its next piece.
+    /// Stops all transfers before their next piece.
     pub(crate) fn stop(&self) {
-        self.stopping.store(true, Ordering::Release);
-        self.receiving.stop();
+        self.receiving.fetcher.stop.store(true, Ordering::Release);
         self.serving.close_all();
     }
 
     pub(crate) fn is_stopping(&self) -> bool {
-        self.stopping.load(Ordering::Acquire)
+        self.receiving.fetcher.stop.load(Ordering::Acquire)
     }
 }

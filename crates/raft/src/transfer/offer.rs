@@ -31,7 +31,7 @@ const SILENT_MAX: u32 = 5;
 /// follows.
 const LINGER: Duration = Duration::from_secs(10);
 
-/// What an offer needs.
+/// Offers snapshots to peers that lag beyond the log.
 pub(crate) struct Offering {
     pub(crate) peer_header: PeerHeader,
     pub(crate) transport: Arc<dyn Transport>,
@@ -61,7 +61,7 @@ impl Offering {
         };
         tracing::info!(%target, index = wanted.index, "a node lags behind the log that is kept here: it is offered a snapshot");
         let mut hold = None;
-        let asking = self.ask_on::<R>(target, vote, wanted, absences, &mut hold);
+        let asking = self.ask_until_done::<R>(target, vote, wanted, absences, &mut hold);
         let ended = match select(pin!(asking), pin!(cancel)).await {
             Either::Left((ended, _)) => ended,
             Either::Right((closed, _)) => Err(StreamingError::Closed(closed)),
@@ -77,7 +77,7 @@ impl Offering {
         ended
     }
 
-    async fn ask_on<R: Runtime>(
+    async fn ask_until_done<R: Runtime>(
         &self,
         target: NodeId,
         vote: Vote,
@@ -110,8 +110,8 @@ impl Offering {
         }
     }
 
-    /// Raft goes on from the snapshot that it knows, which may end before the one that the peer
-    /// fetches. Taken when the peer fetches: one that is away for long must not keep this disk full.
+    /// Keeps the log after the offered snapshot, where Raft resumes even if the peer fetches a newer one. The hold is taken only
+    /// once the peer fetches, so that an absent peer cannot fill this disk.
     fn hold(&self, wanted: LogId) -> Hold {
         let applied_bytes = self.shared.lock().bytes;
         let holds = &self.transfers.readers.holds;

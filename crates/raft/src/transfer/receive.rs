@@ -1,6 +1,5 @@
 //! The state of the one fetch that a node runs at a time.
 
-use std::sync::atomic::Ordering;
 use std::sync::{Mutex, MutexGuard};
 
 use super::fetch::Fetcher;
@@ -39,11 +38,6 @@ impl Receiving {
     pub(crate) fn progress(&self) -> Option<TransferProgress> {
         let running = matches!(&*self.lock(), FetchState::Running(_));
         running.then(|| self.fetcher.progress.get())
-    }
-
-    /// Ends the present fetch, before its next piece.
-    pub(crate) fn stop(&self) {
-        self.fetcher.stop.store(true, Ordering::Release);
     }
 
     pub(crate) fn newest_vote(&self) -> Option<Vote> {

@@ -44,9 +44,9 @@ pub(crate) struct Serving {
 struct Table {
     made: u64,
     closed: bool,
-    /// Reserved while one is made.
+    /// How many slots are reserved for snapshots that are being made.
     opening: usize,
-    /// Asked for by peers that hung up before it was made: they come back.
+    /// Exports whose peers hung up before they were ready, kept for the peers' retries.
     asked: BTreeMap<NodeId, (Duration, PendingExport)>,
     open: BTreeMap<NodeId, Open>,
 }
@@ -58,8 +58,8 @@ struct Open {
     source: Arc<Source>,
 }
 
-/// A place among those that are open, while the snapshot is made. What was asked for is kept when the
-/// peer hangs up meanwhile: making it may take longer than a peer waits at a time.
+/// A slot that is reserved while a snapshot is made. If the peer hangs up, the pending export is kept, since making it may take
+/// longer than the peer's timeout.
 struct Opening<'a> {
     serving: &'a Serving,
     reader: NodeId,
@@ -174,7 +174,7 @@ impl Serving {
         Ok(opened)
     }
 
-    /// What the peer has opened and not read: it did not hear that it is open.
+    /// A snapshot that the peer has opened and never read, which means that it missed the answer.
     fn unread(&self, reader: NodeId, last_index_min: u64) -> Option<peer::OpenedSnapshot> {
         let mut table = self.lock();
         self.close_idle(&mut table);

@@ -23,7 +23,7 @@ pub struct Source {
 /// Why a piece cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum SourceError {
-    /// It was read for too long: what it refers to may be gone.
+    /// The reader took too long, so the snapshot's bodies may be gone.
     #[error("the snapshot was read for too long and is not kept any more")]
     Gone,
     /// The snapshot file could not be read.
@@ -37,7 +37,7 @@ pub enum SourceError {
     Beyond(u64),
 }
 
-/// Some bodies.
+/// One piece of a snapshot's bodies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Bodies {
     /// Log index and bytes of each, ascending.
@@ -89,7 +89,7 @@ impl Source {
         self.last.index
     }
 
-    /// Term of that entry.
+    /// The term of the snapshot's last entry.
     #[must_use]
     pub fn last_term(&self) -> u64 {
         term_of(&self.last)

@@ -33,7 +33,6 @@ fn broken(what: &str) -> io::Error {
     )
 }
 
-/// A vote as it is on disk.
 pub(crate) fn vote_to_disk(vote: &Vote) -> Bytes {
     let vote = store::Vote {
         term: vote.leader_id().term,
@@ -43,7 +42,6 @@ pub(crate) fn vote_to_disk(vote: &Vote) -> Bytes {
     vote.encode_to_vec().into()
 }
 
-/// A vote from disk.
 pub(crate) fn vote_from_disk(bytes: &Bytes) -> io::Result<Vote> {
     let vote = store::Vote::decode(bytes.clone()).map_err(|_| broken("the vote"))?;
     Ok(make_vote(vote.term, vote.node_id, vote.committed))
@@ -57,7 +55,6 @@ fn make_vote(term: u64, node_id: u64, committed: bool) -> Vote {
     }
 }
 
-/// The record of an entry.
 pub(crate) fn record_of(entry: Entry) -> Record {
     let payload = match entry.payload {
         EntryPayload::Blank => Bytes::from_static(&[BLANK]),
@@ -77,7 +74,6 @@ pub(crate) fn record_of(entry: Entry) -> Record {
     }
 }
 
-/// The entry of a record.
 pub(crate) fn entry_of(record: Record) -> io::Result<Entry> {
     let payload = match record.payload.first() {
         Some(&BLANK) => EntryPayload::Blank,
@@ -182,7 +178,6 @@ fn store_log_id(id: LogId) -> store::LogId {
     }
 }
 
-/// A vote on the wire.
 pub(crate) fn vote_to_peer(vote: &Vote) -> peer::Vote {
     peer::Vote {
         term: vote.leader_id().term,
@@ -191,7 +186,6 @@ pub(crate) fn vote_to_peer(vote: &Vote) -> peer::Vote {
     }
 }
 
-/// A vote from the wire.
 pub(crate) fn vote_from_peer(vote: Option<peer::Vote>) -> Option<Vote> {
     vote.map(|vote| make_vote(vote.term, vote.node_id, vote.committed))
 }
@@ -204,7 +198,6 @@ pub(crate) fn id_to_peer(id: LogId) -> peer::LogId {
     }
 }
 
-/// A log id from the wire.
 pub(crate) fn id_from_peer(id: peer::LogId) -> LogId {
     log_id(id.term, id.index)
 }
@@ -239,7 +232,6 @@ pub(crate) fn entry_to_peer(entry: Entry) -> peer::Entry {
     }
 }
 
-/// An entry from the wire.
 pub(crate) fn entry_from_peer(entry: peer::Entry) -> io::Result<Entry> {
     use peer::entry::Payload as Wire;
     let log_id = entry

@@ -23,9 +23,9 @@ pub enum PeerRequest {
     OfferSnapshot(peer::OfferSnapshotRequest),
     /// To open a snapshot for reading.
     OpenSnapshot(peer::OpenSnapshotRequest),
-    /// A piece of it.
+    /// A piece of an open snapshot.
     ReadSnapshot(peer::ReadSnapshotRequest),
-    /// To close it.
+    /// To close an open snapshot.
     CloseSnapshot(peer::CloseSnapshotRequest),
 }
 

@@ -35,9 +35,9 @@ const BODIES_MAGIC: Magic = Magic(b"TRBKBOD\n");
 
 /// Length of what is before a body: check, length, index.
 const RECORD_HEADER_BYTES: usize = 16;
-/// A longer body is damage, not data: an entry has at most half of that.
+/// A longer body means damage, since an entry is at most half this size.
 const BODY_BYTES_MAX: usize = 64 << 20;
-/// Read and written in pieces of about this size.
+/// Files are read and written in pieces of about this size.
 const PIECE_BYTES: usize = 1 << 20;
 
 /// The head of a body's record; its check is over the rest of the head and the body.
@@ -51,6 +51,5 @@ fn record_head(owner: Identity, index: u64, body: &[u8]) -> [u8; RECORD_HEADER_B
 }
 
 fn record_crc(owner: Identity, head: &[u8], body: &[u8]) -> u32 {
-    let seed = crc32c::crc32c_append(owner.node_id as u32, &owner.cluster_id.to_le_bytes());
-    crc32c::crc32c_append(crc32c::crc32c_append(seed, &head[4..]), body)
+    crc32c::crc32c_append(crc32c::crc32c_append(owner.crc_seed(), &head[4..]), body)
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::disk::{Disk, DiskFile, OsDisk, read_up_to};
-use crate::header::{self, HEADER_BYTES, Identity, u32_at, u64_at};
+use crate::header::{self, HEADER_BYTES, u32_at, u64_at};
 use crate::snapshot::{self, Snapshot};
 
 use super::manifest::Seal;
@@ -100,7 +100,6 @@ impl Backup {
         Ok(BackupBodies {
             file,
             manifest: self.manifest,
-            owner,
             seal,
             piece: Bytes::new(),
             count: 0,
@@ -148,7 +147,6 @@ fn must_be(file: &'static str, found: Seal, seal: Seal) -> Result<(), BackupErro
 pub struct BackupBodies {
     file: Arc<dyn DiskFile>,
     manifest: BackupManifest,
-    owner: Identity,
     /// Length and checksum of the bytes read so far.
     seal: Seal,
     /// Bytes that were read and not returned yet.
@@ -183,7 +181,7 @@ impl BackupBodies {
         let head = self.piece.slice(..RECORD_HEADER_BYTES);
         let body = self.piece.slice(RECORD_HEADER_BYTES..whole);
         let index = u64_at(&head, 8);
-        if record_crc(self.owner, &head, &body) != u32_at(&head, 0) {
+        if record_crc(self.manifest.owner, &head, &body) != u32_at(&head, 0) {
             return Err(self.damaged("a body fails its check"));
         }
         if self.last.is_some_and(|last| last >= index) {
@@ -208,10 +206,7 @@ impl BackupBodies {
         let read = read_up_to(&*self.file, self.seal.bytes, missing);
         let more = read.map_err(BackupError::io("read", BODIES))?;
         self.seal.add(&more);
-        let mut piece = Vec::with_capacity(self.piece.len() + more.len());
-        piece.extend_from_slice(&self.piece);
-        piece.extend_from_slice(&more);
-        self.piece = piece.into();
+        self.piece = [&self.piece[..], &more[..]].concat().into();
         Ok(())
     }
 

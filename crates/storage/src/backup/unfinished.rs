@@ -1,4 +1,4 @@
-//! What a backup has written so far. It is of no use without the rest, and may have filled its disk.
+//! Cleans up after an unfinished backup, whose files are useless and may have filled the disk.
 
 use std::fs;
 use std::io;

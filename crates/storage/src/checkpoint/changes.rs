@@ -7,7 +7,7 @@ const LENGTHS_BYTES: usize = 8;
 /// The value length that marks a row as removed.
 const REMOVED: u32 = u32::MAX;
 
-/// Changes of rows, each key at most once. One takes little more memory than its bytes.
+/// Changed rows, each key at most once. A change takes little more memory than its key and value.
 #[derive(Default)]
 pub struct Changes {
     pieces: Vec<Vec<u8>>,

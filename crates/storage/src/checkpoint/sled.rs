@@ -15,8 +15,8 @@ use super::panics::caught;
 use super::rows::{self, Tally};
 use super::{Changes, CheckpointError, CheckpointStore};
 
-/// Rows of a leaf, which is written whole when one of them changes. Against sled's 1,024: 100 queues of 100,000 that
-/// change cost a third, 10,000 cost 1.3 times as much.
+/// Rows per leaf. A leaf is rewritten whole when one row changes. Compared with sled's default of 1,024, a checkpoint of 100,000
+/// queues costs a third if 100 of them changed, and 1.3 times as much if 10,000 did.
 const LEAF_FANOUT: usize = 256;
 /// sled's own default is 512 MiB. Whatever it is, every leaf that was written stays in memory, 200 bytes a row. Closing and
 /// opening the folder would give that back, but each opening runs `sync` for the whole machine.
@@ -81,7 +81,7 @@ impl SledCheckpoint {
     fn remove_some_rows(&self) -> Result<bool, CheckpointError> {
         let mut batch = sled::Batch::default();
         let mut found = 0;
-        // Goes before the flush: what it holds of sled flushes as well when it is dropped.
+        // The iterator must be dropped before the flush, because dropping its handle to sled flushes too.
         let mut iterator = self.db().scan_prefix([ROW_PREFIX]);
         while found < BATCH_ROWS
             && let Some((key, _)) = guarded("read", || iterator.next().transpose())?
@@ -174,7 +174,7 @@ impl Drop for SledCheckpoint {
         let waiting = thread::Builder::new().name("sled-closing".to_owned());
         drop(waiting.spawn(close));
         if !self.is_unfinished {
-            // Nothing is sent: it is closed, or the time is over.
+            // No message is ever sent: this returns when sled has closed, or at the timeout.
             let _ = closed.recv_timeout(CLOSE_WAIT_MAX);
         }
     }

@@ -1,6 +1,6 @@
-//! Small durable writes past the page cache: the disk takes them from our memory, and one call is write and sync. Where three
-//! nodes share a disk, that takes a confirm's sync 30 us less, and each node 18 us less CPU, than a write and an fdatasync. And
-//! whoever writes much in such pieces holds up others who sync on the same disk by half a millisecond, not by tens of them.
+//! Small durable writes that bypass the page cache, so that one call both writes and syncs. With three nodes on one disk, that
+//! saves 30 us per sync and 18 us of CPU per node over write and fdatasync. Bulk writes in pieces of this size also delay other
+//! syncs on the disk by half a millisecond instead of tens.
 
 use std::fs::File;
 use std::io;
@@ -36,7 +36,7 @@ impl Direct {
     }
 
     fn way(&self) -> MutexGuard<'_, DirectFile> {
-        // Each of its values is sound, whatever a panic left.
+        // A poisoned lock is harmless, since every value of `DirectFile` is valid.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -1,4 +1,4 @@
-//! The seam between everything that must survive a crash and the thing that it survives on.
+//! The interface to the disk, which tests and the simulator replace.
 //!
 //! One [`Disk`] is one folder with flat names. [`OsDisk`] is the real one; [`sim::SimDisk`] is a seeded one in memory which
 //! can crash, fail and lie; `PowerCutDisk` (feature `power-cut`) is the real one that forgets what was not synced.
@@ -19,6 +19,8 @@ mod space;
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
+
+use crate::error::StorageError;
 
 pub(crate) use aligned::AlignedBytes;
 pub use empty::{is_of_the_file_system, something_in};
@@ -121,4 +123,47 @@ pub(crate) fn read_up_to(file: &dyn DiskFile, offset: u64, len: usize) -> io::Re
     let read = file.read_at(&mut bytes, offset)?;
     bytes.truncate(read);
     Ok(bytes)
+}
+
+pub(crate) fn list_files(disk: &dyn Disk) -> Result<Vec<String>, StorageError> {
+    disk.list().map_err(|e| StorageError::io("list", ".", e))
+}
+
+pub(crate) fn open_file(disk: &dyn Disk, name: &str) -> Result<Arc<dyn DiskFile>, StorageError> {
+    disk.open(name)
+        .map_err(|e| StorageError::io("open", name, e))
+}
+
+pub(crate) fn remove_file(disk: &dyn Disk, name: &str) -> Result<(), StorageError> {
+    disk.remove(name)
+        .map_err(|e| StorageError::io("remove", name, e))
+}
+
+pub(crate) fn remove_if_present(disk: &dyn Disk, name: &str) -> Result<(), StorageError> {
+    match remove_file(disk, name) {
+        Err(StorageError::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed,
+    }
+}
+
+pub(crate) fn sync_folder(disk: &dyn Disk) -> Result<(), StorageError> {
+    disk.sync_dir()
+        .map_err(|e| StorageError::io("sync", ".", e))
+}
+
+/// Creates an empty file, after removing any file that an interrupted attempt left under that name.
+pub(crate) fn create_anew(disk: &dyn Disk, name: &str) -> io::Result<Arc<dyn DiskFile>> {
+    if disk.list()?.iter().any(|existing| existing == name) {
+        disk.remove(name)?;
+    }
+    disk.create(name)
+}
+
+/// Writes a whole file durably. It gets the name `temp` first, so that a crash leaves either the old file or the new one.
+pub(crate) fn replace_file(disk: &dyn Disk, name: &str, temp: &str, data: &[u8]) -> io::Result<()> {
+    let file = create_anew(disk, temp)?;
+    file.write_at(data, 0)?;
+    file.sync_data()?;
+    disk.rename(temp, name)?;
+    disk.sync_dir()
 }

@@ -30,7 +30,6 @@ struct Names {
 }
 
 enum Change {
-    Create { hidden: String, name: String },
     Rename { from: String, to: String },
     Remove { name: String },
 }
@@ -64,15 +63,10 @@ impl PowerCutDisk {
             .expect("nothing panics while it holds the names")
     }
 
-    fn path(&self, name: &str) -> PathBuf {
-        self.os.root().join(name)
-    }
-
     fn make_durable(&self, change: &Change) -> io::Result<()> {
         match change {
-            Change::Create { hidden, name } => fs::rename(self.path(hidden), self.path(name)),
-            Change::Rename { from, to } => fs::rename(self.path(from), self.path(to)),
-            Change::Remove { name } => fs::remove_file(self.path(name)),
+            Change::Rename { from, to } => self.os.rename(from, to),
+            Change::Remove { name } => self.os.remove(name),
         }
     }
 }
@@ -97,9 +91,9 @@ impl Disk for PowerCutDisk {
                 .open_options(&hidden, File::options().create_new(true))?,
         )?;
         names.files.insert(name.to_owned(), file.clone());
-        names.unsynced.push(Change::Create {
-            hidden,
-            name: name.to_owned(),
+        names.unsynced.push(Change::Rename {
+            from: hidden,
+            to: name.to_owned(),
         });
         Ok(file)
     }

@@ -14,7 +14,7 @@ pub fn is_shortage(error: &impl Display) -> bool {
         || is_out_of_files(&text)
 }
 
-/// Whether it says that this process, or the machine, may open no more files.
+/// Whether an error says that this process, or the machine, may open no more files.
 pub fn is_out_of_files(error: &impl Display) -> bool {
     tells_of(&error.to_string(), [libc::EMFILE, libc::ENFILE])
 }

@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use super::Record;
 
 /// A run of consecutive entries that ends with the log's last one.
+#[derive(Default)]
 pub(crate) struct Cache {
     records: VecDeque<Cached>,
     bytes: usize,
@@ -20,9 +21,8 @@ struct Cached {
 impl Cache {
     pub(crate) fn new(bytes_max: usize) -> Self {
         Self {
-            records: VecDeque::new(),
-            bytes: 0,
             bytes_max,
+            ..Self::default()
         }
     }
 

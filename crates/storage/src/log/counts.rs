@@ -1,4 +1,4 @@
-//! What the writer counts, for those who watch the node.
+//! The metrics of the log's writer.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -1,5 +1,5 @@
-//! What a complete segment says of itself, so that a start need not read all of it: where each entry lies and of what term it is,
-//! and what the truncations in it removed before it.
+//! The footer of a complete segment, which saves a start from reading the whole file. It lists the position and term of each
+//! entry, and which earlier entries the segment's truncations removed.
 //!
 //! It is built the same way by the writer, by a scan and by a check, which compare theirs with what was written:
 //!
@@ -29,7 +29,7 @@ const TERM_BYTES: usize = 16;
 pub(crate) struct Footer {
     /// Number of the segment's first batch.
     pub(crate) first_sequence: u64,
-    /// The lowest index from which on a truncation in it removed everything before it.
+    /// The lowest index at which a record in this segment truncated the log.
     pub(crate) truncated_from: Option<u64>,
     /// The index of the first entry; 0 if there is none.
     pub(crate) first_index: u64,

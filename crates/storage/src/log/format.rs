@@ -33,14 +33,15 @@ pub(crate) struct Position {
     pub(crate) offset: u64,
 }
 
+/// The kinds of batches, each with the code that is stored on disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum BatchKind {
     /// Records, or only a change of what the header says.
-    Data,
-    /// Written after idleness, for its mark.
-    Marker,
+    Data = 0,
+    /// An empty batch, written when the log is idle. Its mark proves that the previous batch was synced.
+    Marker = 1,
     /// The index footer, the last batch of a segment.
-    Seal,
+    Seal = 2,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,13 +65,14 @@ pub(crate) struct Watermarks {
     pub(crate) vote_sequence: u64,
 }
 
+/// The kinds of records, each with the code that is stored on disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RecordKind {
-    Entry,
+    Entry = 1,
     /// Everything from this index on is no longer in the log.
-    Truncate,
-    /// What the segment holds (see `footer`); only in a `Seal` batch.
-    Footer,
+    Truncate = 2,
+    /// The index of the segment (see `footer`); only in a `Seal` batch. Code 3 was a footer that no release wrote.
+    Footer = 4,
 }
 
 /// A record as it lies in a batch.
@@ -158,7 +160,7 @@ fn record_header(
 ) -> [u8; RECORD_HEADER_BYTES] {
     let mut head = [0; RECORD_HEADER_BYTES];
     head[4..8].copy_from_slice(&(payload.len() as u32).to_le_bytes());
-    head[8..12].copy_from_slice(&(record_kind_code(kind)).to_le_bytes());
+    head[8..12].copy_from_slice(&(kind as u32).to_le_bytes());
     head[12..16].copy_from_slice(&of.group.to_le_bytes());
     head[16..24].copy_from_slice(&epoch.to_le_bytes());
     head[24..32].copy_from_slice(&of.term.to_le_bytes());
@@ -233,14 +235,9 @@ impl BatchBuilder {
 
 fn encode_header(crc_seed: u32, header: &BatchHeader) -> [u8; BATCH_HEADER_BYTES] {
     let watermarks = &header.watermarks;
-    let kind: u32 = match header.kind {
-        BatchKind::Data => 0,
-        BatchKind::Marker => 1,
-        BatchKind::Seal => 2,
-    };
     let mut bytes = [0; BATCH_HEADER_BYTES];
     bytes[..4].copy_from_slice(&BATCH_MAGIC.to_le_bytes());
-    bytes[8..12].copy_from_slice(&kind.to_le_bytes());
+    bytes[8..12].copy_from_slice(&(header.kind as u32).to_le_bytes());
     bytes[12..16].copy_from_slice(&header.body_bytes.to_le_bytes());
     let numbers = [
         header.position.epoch,
@@ -312,7 +309,7 @@ pub(crate) fn decode_header(
         .then_some(header)
 }
 
-/// Whether the bytes at `at` begin like a batch of this segment's present life, whole or not.
+/// Whether the bytes at `at` begin like a batch of this epoch, intact or not.
 pub(crate) fn looks_like_a_batch(epoch: u64, segment: &[u8], at: u64) -> bool {
     let head = segment.get(at as usize..at as usize + BATCH_HEADER_BYTES);
     head.is_some_and(|head| u32_at(head, 0) == BATCH_MAGIC && u64_at(head, 16) == epoch)
@@ -359,15 +356,6 @@ pub(crate) fn decode_record(
         start: at,
         length,
     })
-}
-
-fn record_kind_code(kind: RecordKind) -> u32 {
-    match kind {
-        RecordKind::Entry => 1,
-        RecordKind::Truncate => 2,
-        // 3 was a footer that no release wrote.
-        RecordKind::Footer => 4,
-    }
 }
 
 fn record_kind(code: u32) -> Option<RecordKind> {

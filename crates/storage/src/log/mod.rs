@@ -137,7 +137,8 @@ impl LogConfig {
         writer::payload_bytes_max(self.segment_bytes)
     }
 
-    pub(crate) fn owner(&self) -> Identity {
+    /// The cluster and node that own the log's files.
+    pub fn owner(&self) -> Identity {
         Identity {
             cluster_id: self.cluster_id,
             node_id: self.node_id,
@@ -151,7 +152,7 @@ pub struct Log {
     owner: Identity,
     segment_bytes: u64,
     shared: Arc<Shared>,
-    closer: Arc<Closer>,
+    _closer: Arc<Closer>,
 }
 
 impl Log {
@@ -169,16 +170,13 @@ impl Log {
         let (owner, segment_bytes) = (config.owner(), config.segment_bytes);
         let shared = Shared::new(disk, &config, recovered.state, recovered.spares);
         let writer = LogWriter::new(config, shared.clone(), recovered.writer);
-        Ok((
-            Self {
-                owner,
-                segment_bytes,
-                closer: Closer::new(shared.clone()),
-                shared,
-            },
-            writer,
-            recovered.report,
-        ))
+        let log = Self {
+            owner,
+            segment_bytes,
+            _closer: Arc::new(Closer(shared.clone())),
+            shared,
+        };
+        Ok((log, writer, recovered.report))
     }
 
     /// Appends entries. They can be read when this returns; `done` is called when they are on disk.
@@ -200,15 +198,11 @@ impl Log {
     /// segment is recycled. Where the log does not hold this very entry, of this term, it is emptied, bodies included, and goes on
     /// behind `upto_index`: that is what an installed snapshot asks for.
     pub fn purge(&self, upto_index: u64, term: u64, done: Done) {
-        self.submit(
-            |state| {
-                state.purge(LogPosition {
-                    index: upto_index,
-                    term,
-                })
-            },
-            done,
-        );
+        let upto = LogPosition {
+            index: upto_index,
+            term,
+        };
+        self.submit(|state| state.purge(upto), done);
     }
 
     /// Saves the vote, 256 bytes at most.
@@ -228,7 +222,7 @@ impl Log {
         );
     }
 
-    /// Remembers what is committed. Rides on the next batch; never synced for itself.
+    /// Records the committed index. It is written with the next batch, and causes no sync of its own.
     pub fn save_committed(&self, index: u64) {
         let mut state = self.shared.lock();
         state.committed = state.committed.max(Some(index));
@@ -278,7 +272,7 @@ impl Log {
 
     /// Longest payload that a segment has space for.
     pub fn payload_bytes_max(&self) -> usize {
-        self.shared.payload_bytes_max()
+        self.shared.payload_bytes_max
     }
 
     /// The payload of an entry, purged or not, as long as its segment was not recycled, or what a body segment keeps of it.
@@ -332,18 +326,7 @@ impl Log {
     /// # Errors
     /// `Stopped` when the log has stopped.
     pub fn snapshot_body_writer(&self, last_index: u64) -> Result<BodyWriter, StorageError> {
-        match self.failed() {
-            Some(reason) => Err(StorageError::Stopped { reason }),
-            None => {
-                let shared = self.shared.clone();
-                Ok(BodyWriter::for_snapshot(
-                    shared,
-                    self.owner,
-                    self.segment_bytes,
-                    last_index,
-                ))
-            }
-        }
+        Ok(self.body_writer()?.for_snapshot(last_index))
     }
 
     /// Removes the parts of an interrupted snapshot transfer if the state, now at entry `applied`, has caught up by itself.
@@ -354,8 +337,8 @@ impl Log {
         bodies::discard_parts(&self.shared, applied)
     }
 
-    /// Gives the body segments that came with the snapshot that ends at entry `last_index` to the log, for the moment in which the
-    /// snapshot's state takes the place of the one that is here.
+    /// Takes over the body segments of the snapshot that ends at entry `last_index`. They become readable with
+    /// [`AdoptedBodies::show`], which the caller calls when it installs the snapshot's state.
     ///
     /// # Errors
     /// `Io`, or `DataLoss` where one is damaged: the snapshot must not be installed then.
@@ -395,7 +378,7 @@ impl Log {
         self.shared.remove_bodies(ids)
     }
 
-    /// Frees the segments that are purged, durably so, and of whose entries (first to last index) the caller needs none. Returns how many.
+    /// Frees the durably purged segments for which `is_live(first_index, last_index)` is false. Returns how many.
     ///
     /// # Errors
     /// `Io`; the log is stopped then.
@@ -419,7 +402,7 @@ impl Log {
 
     /// Unused segment files that are kept for later.
     pub fn spare_segments(&self) -> usize {
-        self.shared.spare_count()
+        self.shared.spares.count()
     }
 
     /// Keeps software out of the folder that does not know this format: to be called before anything is stored that it would
@@ -438,10 +421,10 @@ impl Log {
 
     /// Bytes of the unused segment files: space for entries that a full disk does not take away.
     pub fn spare_bytes(&self) -> u64 {
-        self.spare_segments() as u64 * self.shared.segment_bytes()
+        self.spare_segments() as u64 * self.segment_bytes
     }
 
-    /// What the log lacks now.
+    /// Whether the log is short of disk space or file descriptors.
     pub fn shortage(&self) -> LogShortage {
         self.shared.shortage.lock().clone()
     }
@@ -458,7 +441,7 @@ impl Log {
 
     /// Sets what is called when something waits for the writer. For a simulator, which then calls [`LogWriter::run_once`] when it likes.
     pub fn on_work(&self, hook: Box<dyn Fn() + Send + Sync>) {
-        self.shared.on_work(Arc::from(hook));
+        self.shared.lock().work_hook = Some(Arc::from(hook));
     }
 
     /// Whether something waits for the writer.
@@ -468,21 +451,21 @@ impl Log {
 
     /// Payload bytes that were appended and are not on disk yet.
     pub fn queued_bytes(&self) -> usize {
-        self.shared.lock().queued_bytes()
+        self.shared.lock().queued_bytes
     }
 
     /// Payload bytes in the cache, what is not durable included.
     pub fn cached_bytes(&self) -> usize {
-        self.shared.lock().cached_bytes()
+        self.shared.lock().cache.bytes()
     }
 
-    /// Lets the writer drain, mark and end. What is submitted later fails.
+    /// Tells the writer to write all queued operations and a marker, and then to end. Later operations fail.
     pub fn close(&self) {
-        self.closer.close();
+        self.shared.close();
     }
 
     fn submit(&self, change: impl FnOnce(&mut state::State) -> Option<Op>, done: Done) {
-        if let Err((error, done)) = self.shared.submit(change, done) {
+        if let Err((error, done)) = self.shared.submit(self.shared.lock(), change, done) {
             done(Err(error));
         }
     }

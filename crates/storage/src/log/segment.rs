@@ -4,7 +4,7 @@ use std::io;
 use std::sync::{Arc, Mutex};
 
 use super::{bodies, format};
-use crate::disk::{AlignedBytes, Disk, DiskFile};
+use crate::disk::{AlignedBytes, Disk, DiskFile, remove_file, sync_folder};
 use crate::error::StorageError;
 use crate::header::{self, HEADER_BYTES, Identity, Magic};
 
@@ -36,9 +36,9 @@ impl SegmentNames {
         for name in names {
             if name.starts_with(NEW_PREFIX) {
                 found.unfinished.push(name.clone());
-            } else if let Some(epoch) = epoch_of(name, LIVE_PREFIX) {
+            } else if let Some(epoch) = name.strip_prefix(LIVE_PREFIX).and_then(of_hex) {
                 found.live.push(epoch);
-            } else if let Some(epoch) = epoch_of(name, SPARE_PREFIX) {
+            } else if let Some(epoch) = name.strip_prefix(SPARE_PREFIX).and_then(of_hex) {
                 found.spare.push(epoch);
             }
         }
@@ -48,19 +48,14 @@ impl SegmentNames {
     }
 
     pub(crate) fn newest_epoch(&self) -> u64 {
-        self.live
-            .last()
-            .copied()
-            .max(self.spare.last().copied())
-            .unwrap_or(0)
+        *self.live.last().max(self.spare.last()).unwrap_or(&0)
     }
 }
 
-fn epoch_of(name: &str, prefix: &str) -> Option<u64> {
-    let digits = name
-        .strip_prefix(prefix)
-        .filter(|digits| digits.len() == 16)?;
-    u64::from_str_radix(digits, 16).ok()
+/// Parses a number in a file name, which has 16 hexadecimal digits.
+pub(crate) fn of_hex(digits: &str) -> Option<u64> {
+    let number = u64::from_str_radix(digits, 16).ok();
+    number.filter(|_| digits.len() == 16)
 }
 
 /// An open segment. Whoever reads holds a clone, which keeps the file from being used again meanwhile.
@@ -295,8 +290,7 @@ impl Spares {
                 || self.count() + spare.len() >= self.count_max
                 || !segment.file.shared_ranges(0).is_empty()
             {
-                disk.remove(&name)
-                    .map_err(|e| StorageError::io("remove", &name, e))?;
+                remove_file(disk, &name)?;
             } else {
                 disk.rename(&name, &spare_name(epoch))
                     .map_err(|e| StorageError::io("retire", &name, e))?;
@@ -304,8 +298,7 @@ impl Spares {
             }
         }
         // Only a durable new name makes the bytes free: a header written over under the old name would look like damage.
-        disk.sync_dir()
-            .map_err(|e| StorageError::io("sync", ".", e))?;
+        sync_folder(disk)?;
         self.lock().extend(spare);
         Ok(())
     }
@@ -317,7 +310,7 @@ pub(crate) struct SegmentIndex {
     pub(crate) first_index: u64,
     /// Offset and whole length of each entry's record.
     pub(crate) places: Vec<(u32, u32)>,
-    /// The sum of their lengths.
+    /// The sum of the lengths in `places`.
     pub(crate) entry_bytes: u64,
     pub(crate) sealed: bool,
     /// Oldest segment that a truncation recorded in this one has cut. This one must outlive it: without the truncation
@@ -428,11 +421,7 @@ impl SegmentTable {
             }
         }
         if let (Some(cut), Some(current)) = (cut_epoch, self.segments.last_mut()) {
-            current.cuts_into_epoch = Some(
-                current
-                    .cuts_into_epoch
-                    .map_or(cut, |earlier| earlier.min(cut)),
-            );
+            current.cuts_into_epoch = Some(current.cuts_into_epoch.unwrap_or(cut).min(cut));
         }
     }
 
@@ -470,7 +459,7 @@ impl SegmentTable {
         mut is_live: impl FnMut(u64, u64) -> bool,
     ) -> Vec<Arc<SegmentFile>> {
         let mut freed = Vec::new();
-        // Those freed by this very call pin as well: their removal is not durable yet.
+        // Segments that this call frees still pin later ones, because their removal is not durable yet.
         let epochs: Vec<u64> = self.segments.iter().map(|run| run.segment.epoch).collect();
         let newest = self.segments.len().saturating_sub(1);
         let mut position = 0;

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use super::segment::Spares;
 use super::shortage::CurrentShortage;
-use super::state::{FailureHook, Op, Settled, State, WorkHook};
+use super::state::{FailureHook, Op, State};
 use super::{Done, LogConfig, LogCounts, Record};
-use crate::disk::Disk;
+use crate::disk::{Disk, remove_file, sync_folder};
 use crate::error::StorageError;
 use crate::identity;
 
@@ -21,9 +21,8 @@ pub(crate) struct Shared {
     pub(crate) shortage: CurrentShortage,
     state: Mutex<State>,
     work: Condvar,
-    spares: Arc<Spares>,
-    payload_bytes_max: usize,
-    segment_bytes: u64,
+    pub(crate) spares: Arc<Spares>,
+    pub(crate) payload_bytes_max: usize,
     next_body_id: AtomicU64,
     /// Held while the folder's format is raised.
     raising: Mutex<()>,
@@ -56,7 +55,6 @@ impl Shared {
             work: Condvar::new(),
             spares,
             payload_bytes_max: config.payload_bytes_max(),
-            segment_bytes: config.segment_bytes,
             raising: Mutex::default(),
         })
     }
@@ -80,18 +78,10 @@ impl Shared {
         if let Err(reason) = state.check_append(&records, self.payload_bytes_max) {
             return Err((io::Error::new(io::ErrorKind::InvalidInput, reason), done));
         }
-        self.submit_locked(state, |state| state.append(records), done)
+        self.submit(state, |state| state.append(records), done)
     }
 
     pub(crate) fn submit(
-        &self,
-        change: impl FnOnce(&mut State) -> Option<Op>,
-        done: Done,
-    ) -> Result<(), Refused> {
-        self.submit_locked(self.lock(), change, done)
-    }
-
-    fn submit_locked(
         &self,
         mut state: MutexGuard<'_, State>,
         change: impl FnOnce(&mut State) -> Option<Op>,
@@ -112,7 +102,7 @@ impl Shared {
         Ok(())
     }
 
-    /// What one sync can carry, and what may be called committed once it is written.
+    /// Takes the operations for one sync, and the committed index that may be written with them.
     pub(crate) fn drain(&self, bytes_max: usize) -> (Vec<(Op, Done)>, Option<u64>) {
         let mut state = self.lock();
         let taken = state.drain(bytes_max);
@@ -120,11 +110,7 @@ impl Shared {
         (taken, committed)
     }
 
-    pub(crate) fn settle(&self, settled: Settled) {
-        self.lock().settle(settled);
-    }
-
-    /// Waits for work; with a limit, answers `Idle` when it passed.
+    /// Waits for work, and returns `Idle` if none comes within `idle_after`.
     pub(crate) fn wait(&self, idle_after: Duration) -> Waited {
         let mut state = self.lock();
         loop {
@@ -148,19 +134,15 @@ impl Shared {
     /// Stops the log for good; every waiting caller hears of it.
     pub(crate) fn fail(&self, error: &io::Error) {
         let mut state = self.lock();
-        let first = state.failure.is_none();
-        if first {
+        let mut hook = None;
+        if state.failure.is_none() {
             state.failure = Some((error.kind(), error.to_string()));
+            hook = state.failure_hook.take();
         }
         let waiting: Vec<_> = state.queue.drain(..).collect();
-        let hook = if first {
-            state.failure_hook.take()
-        } else {
-            None
-        };
         drop(state);
         self.work.notify_all();
-        // The owner first: it must not hear a late answer as "still running".
+        // The failure hook runs first, so that the log's owner cannot mistake a late answer for a sign that the log still runs.
         if let Some(hook) = hook {
             hook(error);
         }
@@ -215,33 +197,16 @@ impl Shared {
     pub(crate) fn remove_bodies(&self, ids: &[u64]) -> Result<usize, StorageError> {
         let gone = self.lock().bodies.take(ids);
         for segment in &gone {
-            let name = segment.file.name();
-            self.disk
-                .remove(&name)
-                .map_err(|error| StorageError::io("remove", &name, error))?;
+            remove_file(&*self.disk, &segment.file.name())?;
         }
         if !gone.is_empty() {
-            self.disk
-                .sync_dir()
-                .map_err(|error| StorageError::io("sync", ".", error))?;
+            sync_folder(&*self.disk)?;
         }
         Ok(gone.len())
     }
 
     pub(crate) fn next_body_id(&self) -> u64 {
         self.next_body_id.fetch_add(1, Ordering::Relaxed)
-    }
-
-    pub(crate) fn payload_bytes_max(&self) -> usize {
-        self.payload_bytes_max
-    }
-
-    pub(crate) fn segment_bytes(&self) -> u64 {
-        self.segment_bytes
-    }
-
-    pub(crate) fn spare_count(&self) -> usize {
-        self.spares.count()
     }
 
     pub(crate) fn on_failure(&self, hook: FailureHook) {
@@ -256,16 +221,12 @@ impl Shared {
         }
     }
 
-    pub(crate) fn on_work(&self, hook: WorkHook) {
-        self.lock().work_hook = Some(hook);
-    }
-
     /// Whether the log accepts no more writes beyond those already queued.
     pub(crate) fn is_closed(&self) -> bool {
         self.lock().closed
     }
 
-    fn close(&self) {
+    pub(crate) fn close(&self) {
         if let Ok(mut state) = self.state.lock() {
             state.closed = true;
         }
@@ -282,20 +243,10 @@ pub(crate) fn copy_of(error: &io::Error) -> io::Error {
 }
 
 /// Closes the log when the last handle is gone.
-pub(crate) struct Closer(Arc<Shared>);
-
-impl Closer {
-    pub(crate) fn new(shared: Arc<Shared>) -> Arc<Self> {
-        Arc::new(Self(shared))
-    }
-
-    pub(crate) fn close(&self) {
-        self.0.close();
-    }
-}
+pub(crate) struct Closer(pub(crate) Arc<Shared>);
 
 impl Drop for Closer {
     fn drop(&mut self) {
-        self.close();
+        self.0.close();
     }
 }

@@ -5,11 +5,11 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 /// What the log lacks at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LogShortage {
-    /// Why it writes nothing now: there is no space, or it may open no file. It goes on by itself.
+    /// Why the log cannot write now: it lacks disk space or file descriptors. It resumes by itself.
     pub waits_for: Option<String>,
-    /// Bytes that it is going to write over, and shares with a snapshot or a copy: it needs as much fresh space.
+    /// Bytes ahead of the log that are shared with a file system snapshot or a copy. Overwriting them takes as much fresh space.
     pub shared_bytes: u64,
-    /// How often it has found such bytes where it had none.
+    /// How often `shared_bytes` has risen from zero.
     pub times_shared: u64,
 }
 

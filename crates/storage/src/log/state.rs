@@ -20,7 +20,7 @@ pub(crate) enum Op {
     Truncate {
         from: u64,
     },
-    /// `forget`: what the log holds is not what was purged; none of it may be read any more.
+    /// With `forget`, the log's entries may differ from those that a snapshot covers, and none may be read any more.
     Purge {
         upto: LogPosition,
         forget: bool,
@@ -43,6 +43,7 @@ pub(super) type FailureHook = Box<dyn FnOnce(&io::Error) + Send>;
 pub(super) type WorkHook = Arc<dyn Fn() + Send + Sync>;
 
 /// The log as its callers see it. Lock order: this lock is never held during IO or a callback.
+#[derive(Default)]
 pub(crate) struct State {
     pub(crate) table: SegmentTable,
     pub(crate) bodies: BodyTable,
@@ -56,7 +57,7 @@ pub(crate) struct State {
     pub(crate) terms: TermRuns,
     pub(crate) purged: Option<LogPosition>,
     pub(crate) durable_purged: Option<LogPosition>,
-    /// First index that is held, where anything is or was.
+    /// The first index of the log; `None` if it is empty and was never purged.
     pub(crate) start: Option<u64>,
     pub(crate) last: Option<LogPosition>,
     /// Bodies before this index are not served: a purge made them doubtful, and may still be on its way to the disk.
@@ -76,28 +77,8 @@ pub(crate) struct State {
 impl State {
     pub(crate) fn new(config: &LogConfig) -> Self {
         Self {
-            table: SegmentTable::default(),
-            bodies: BodyTable::default(),
-            incoming: Vec::new(),
-            parts: Vec::new(),
-            unchecked: Vec::new(),
             cache: Cache::new(config.cache_bytes),
-            terms: TermRuns::default(),
-            purged: None,
-            durable_purged: None,
-            start: None,
-            last: None,
-            body_floor: 0,
-            committed: None,
-            durable_index: None,
-            vote: None,
-            queue: VecDeque::new(),
-            queued_bytes: 0,
-            appends: 0,
-            failure: None,
-            failure_hook: None,
-            work_hook: None,
-            closed: false,
+            ..Self::default()
         }
     }
 
@@ -126,8 +107,8 @@ impl State {
             && self.last_index().is_some_and(|last| index <= last)
     }
 
-    /// Whether what the table has of this index may be served. Beyond the last entry it may still have what a truncation on its
-    /// way to the disk has removed.
+    /// Whether the body that `table` has for this index may be served. The table still lists truncated entries until the
+    /// truncation is durable.
     pub(crate) fn may_serve_body(&self, index: u64) -> bool {
         index >= self.body_floor && self.last_index().is_some_and(|last| index <= last)
     }
@@ -145,13 +126,11 @@ impl State {
     }
 
     pub(crate) fn term_of(&self, index: u64) -> Option<u64> {
-        let purged = self.purged.filter(|purged| purged.index == index);
-        let held = || {
-            self.holds(index)
-                .then(|| self.terms.term_of(index))
-                .flatten()
-        };
-        purged.map(|purged| purged.term).or_else(held)
+        match self.purged {
+            Some(purged) if purged.index == index => Some(purged.term),
+            _ if self.holds(index) => self.terms.term_of(index),
+            _ => None,
+        }
     }
 
     pub(super) fn append(&mut self, records: Vec<Record>) -> Option<Op> {
@@ -258,14 +237,6 @@ impl State {
         !self.queue.is_empty()
     }
 
-    pub(crate) fn queued_bytes(&self) -> usize {
-        self.queued_bytes
-    }
-
-    pub(crate) fn cached_bytes(&self) -> usize {
-        self.cache.bytes()
-    }
-
     pub(super) fn refusal(&self) -> Option<io::Error> {
         if let Some((kind, reason)) = &self.failure {
             return Some(io::Error::new(*kind, format!("the log stopped: {reason}")));
@@ -292,13 +263,13 @@ impl State {
         taken
     }
 
-    /// The committed index, if all operations were taken: it may speak of entries that are still in the queue, behind a
-    /// truncation of others of the same index.
+    /// The committed index, but only if the queue is empty. Otherwise it might refer to queued entries, while the disk still has
+    /// others with the same indexes that are about to be truncated.
     pub(super) fn committed_as_written(&self) -> Option<u64> {
         self.committed.filter(|_| self.queue.is_empty())
     }
 
-    /// What became durable with a sync.
+    /// Records what a sync has made durable.
     pub(super) fn settle(&mut self, settled: Settled) {
         for change in settled.changes {
             self.table.apply(change);

@@ -38,7 +38,7 @@ pub(super) enum Supply {
     Moving,
 }
 
-/// One segment ahead, and who waits for it.
+/// Hands prepared segments from the preparing thread to the writer.
 pub(super) struct NextSegment {
     state: Mutex<NextSegmentState>,
     changed: Condvar,
@@ -46,10 +46,11 @@ pub(super) struct NextSegment {
     filled: AtomicU64,
 }
 
+#[derive(Default)]
 struct NextSegmentState {
     ready: VecDeque<Arc<SegmentFile>>,
     failure: Option<io::Error>,
-    /// Why the next one cannot be made now, for want of space or of open files; it is tried again and again.
+    /// Why the next segment cannot be made now: a lack of space or of file descriptors. The thread keeps retrying.
     shortage: Option<String>,
     /// A snapshot or a copy was made since the spares were looked at.
     spares_in_doubt: bool,
@@ -164,11 +165,7 @@ impl Supply {
         maker.leave_space();
         let state = NextSegmentState {
             ready,
-            failure: None,
-            shortage: None,
-            spares_in_doubt: false,
-            are_batches_large: false,
-            stopped: false,
+            ..NextSegmentState::default()
         };
         let next_segment = Arc::new(NextSegment {
             state: Mutex::new(state),
@@ -197,9 +194,9 @@ impl Supply {
         }
     }
 
-    /// Does a write into space that was written ahead. Where the file system wants fresh space for it all the same and has none, it
-    /// is done again until there is some, or the log is closed. So `write` must write all its bytes each time: a sync alone that is
-    /// repeated writes nothing. A writer without a thread of its own cannot wait.
+    /// Runs a write into preallocated space, which can still find the disk full on a copy-on-write file system. It is then
+    /// retried until it succeeds or the log is closed. `write` must write all its bytes each time, since repeating only a sync
+    /// writes nothing. A writer without its own thread does not retry.
     pub(super) fn with_space(
         &self,
         shared: &Shared,

@@ -68,7 +68,7 @@ pub(crate) struct Active {
     pub(crate) segment: Arc<SegmentFile>,
     /// Where the next batch starts.
     pub(crate) end: u64,
-    /// What it holds so far.
+    /// The index of the entries written so far.
     pub(crate) footer: Footer,
 }
 
@@ -134,7 +134,7 @@ impl LogWriter {
     fn reserve_again(&self) {
         let active = self.active.iter().map(|active| Arc::clone(&active.segment));
         for segment in active.chain(self.supply.ready()) {
-            // Without space now, the write that needs it waits for it.
+            // A full disk is ignored here: the write that needs the space waits for it.
             let _ = segment.file.reserve(segment.bytes);
         }
     }
@@ -198,7 +198,7 @@ impl LogWriter {
         };
         match result {
             Ok(settled) => {
-                self.shared.settle(settled);
+                self.shared.lock().settle(settled);
                 for done in answers {
                     done(Ok(()));
                 }
@@ -226,11 +226,7 @@ impl LogWriter {
     }
 
     fn write_marker(&mut self) -> io::Result<()> {
-        if self
-            .active
-            .as_ref()
-            .is_some_and(|active| active.fits_marker())
-        {
+        if self.active.as_ref().is_some_and(Active::fits_marker) {
             let committed = self.shared.lock().committed_as_written();
             self.watermarks.committed = committed.max(self.watermarks.committed);
             self.flush_durable(BatchKind::Marker)?;
@@ -249,8 +245,8 @@ impl LogWriter {
         }
         if dirty {
             self.make_space(0, 0, &mut settled)?;
-            // Only with the last of the operations: where a segment ends among them, a crash would leave a header that calls
-            // committed what a truncation behind it removes.
+            // The committed index goes only into the last batch. In an earlier one, a crash could leave entries marked as
+            // committed that a later truncation was to remove.
             self.watermarks.committed = committed.max(self.watermarks.committed);
             self.flush_durable(BatchKind::Data)?;
             self.mark_due = true;
@@ -381,7 +377,7 @@ impl LogWriter {
                 (active.segment.crc_seed, active.segment.epoch, active.end);
             self.batch.push(seed, epoch, RecordKind::Footer, &footer);
             self.flush(BatchKind::Seal)?;
-            // Before anything goes to the next segment: so a batch there proves that this one was complete.
+            // Synced before the next segment is written, so that a batch there proves this segment complete.
             self.sync()?;
             self.write_trailer(seal_at)?;
             settled.changes.push(TableChange::Seal);
@@ -389,8 +385,8 @@ impl LogWriter {
         self.activate(settled)
     }
 
-    /// Says where the seal is, which a start then takes for all that the segment holds: only behind the seal's sync. Not synced
-    /// itself, since nothing depends on it.
+    /// Writes the trailer, which points to the seal. The seal must be synced first, because a start trusts a segment that has a
+    /// trailer. The trailer needs no sync: without it, a start scans the segment.
     fn write_trailer(&self, seal_at: u64) -> io::Result<()> {
         let Some(active) = &self.active else {
             return Ok(());

@@ -18,7 +18,7 @@ impl<'a> Frames<'a> {
     pub(super) fn new(file: &'a dyn DiskFile, owner: Identity, file_name: &'a str) -> Self {
         Self {
             file,
-            crc_seed: crc_seed(owner),
+            crc_seed: owner.crc_seed(),
             file_name,
             offset: HEADER_BYTES as u64,
             frame: 0,
@@ -61,25 +61,17 @@ impl<'a> Frames<'a> {
         payload: &[u8],
         visit: &mut dyn FnMut(&[u8], &[u8]),
     ) -> Result<u64, StorageError> {
+        let misfit = || self.damaged("has a row that does not fit its frame");
         let mut rows = 0;
         let mut rest = payload;
         while !rest.is_empty() {
-            let lengths = rest
-                .get(..8)
-                .map(|head| (u32_at(head, 0) as usize, u32_at(head, 4) as usize));
-            let (key, value) =
-                lengths.ok_or_else(|| self.damaged("has a row that does not fit its frame"))?;
-            let row = rest
-                .get(8..8 + key + value)
-                .ok_or_else(|| self.damaged("has a row that does not fit its frame"))?;
+            let head = rest.get(..8).ok_or_else(misfit)?;
+            let (key, value) = (u32_at(head, 0) as usize, u32_at(head, 4) as usize);
+            let row = rest.get(8..8 + key + value).ok_or_else(misfit)?;
             visit(&row[..key], &row[key..]);
             rows += 1;
             rest = &rest[8 + key + value..];
         }
         Ok(rows)
     }
-}
-
-pub(super) fn crc_seed(owner: Identity) -> u32 {
-    crc32c::crc32c_append(owner.node_id as u32, &owner.cluster_id.to_le_bytes())
 }

@@ -14,7 +14,7 @@ use bytes::Bytes;
 
 use self::frames::Frames;
 pub use self::writer::SnapshotWriter;
-use crate::disk::{Disk, DiskFile};
+use crate::disk::{Disk, DiskFile, list_files, open_file};
 use crate::error::StorageError;
 use crate::header::{self, HEADER_BYTES, Identity, Magic, u32_at, u64_at};
 
@@ -100,8 +100,7 @@ pub fn write(
 
 /// The snapshot files of a group, newest first, unchecked.
 pub fn list(disk: &dyn Disk, group: u32) -> Result<Vec<SnapshotName>, StorageError> {
-    let names = disk.list().map_err(|e| StorageError::io("list", ".", e))?;
-    let mut found: Vec<_> = names
+    let mut found: Vec<_> = list_files(disk)?
         .iter()
         .filter_map(|name| SnapshotName::parse(name))
         .filter(|name| name.group == group)
@@ -120,10 +119,7 @@ pub fn open(
     name: &SnapshotName,
 ) -> Result<Snapshot, StorageError> {
     let file_name = name.file_name();
-    let file = disk
-        .open(&file_name)
-        .map_err(|e| StorageError::io("open", &file_name, e))?;
-    let snapshot = Snapshot::verified(file, owner, &file_name)?;
+    let snapshot = open_foreign(disk, owner, &file_name)?;
     let manifest = &snapshot.manifest;
     if (manifest.group, manifest.last_index, manifest.last_term)
         != (name.group, name.last_index, name.last_term)
@@ -146,10 +142,7 @@ pub fn open_foreign(
     owner: Identity,
     file_name: &str,
 ) -> Result<Snapshot, StorageError> {
-    let file = disk
-        .open(file_name)
-        .map_err(|e| StorageError::io("open", file_name, e))?;
-    Snapshot::verified(file, owner, file_name)
+    Snapshot::verified(open_file(disk, file_name)?, owner, file_name)
 }
 
 /// The newest file that passes its check, and why newer ones did not.

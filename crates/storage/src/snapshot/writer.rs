@@ -3,12 +3,11 @@
 use std::io;
 use std::sync::Arc;
 
-use super::frames::crc_seed;
 use super::{
     FRAME_BYTES, FRAME_BYTES_MAX, FRAME_HEADER_BYTES, KEPT, KIND_END, KIND_MANIFEST, KIND_ROWS,
     MAGIC, Manifest, NEW_PREFIX, Snapshot, SnapshotName, encode_manifest, list,
 };
-use crate::disk::{Disk, DiskFile};
+use crate::disk::{Disk, DiskFile, create_anew, remove_file, sync_folder};
 use crate::error::StorageError;
 use crate::header::{self, HEADER_BYTES, Identity};
 
@@ -39,10 +38,7 @@ impl<'a> SnapshotWriter<'a> {
         };
         let new_name = format!("{NEW_PREFIX}{:08x}", manifest.group);
         let create = || -> io::Result<Arc<dyn DiskFile>> {
-            if disk.list()?.contains(&new_name) {
-                disk.remove(&new_name)?;
-            }
-            let file = disk.create(&new_name)?;
+            let file = create_anew(disk, &new_name)?;
             file.write_at(&header::encode(MAGIC, owner, &[]), 0)?;
             Ok(file)
         };
@@ -107,22 +103,14 @@ impl<'a> SnapshotWriter<'a> {
     }
 
     fn remove_old(&self) -> Result<(), StorageError> {
-        let old: Vec<_> = list(self.disk, self.name.group)?
-            .into_iter()
-            .skip(KEPT)
-            .collect();
-        for name in &old {
-            let name = name.file_name();
-            self.disk
-                .remove(&name)
-                .map_err(|e| StorageError::io("remove", &name, e))?;
-        }
-        if old.is_empty() {
+        let names = list(self.disk, self.name.group)?;
+        if names.len() <= KEPT {
             return Ok(());
         }
-        self.disk
-            .sync_dir()
-            .map_err(|e| StorageError::io("sync", ".", e))
+        for old in &names[KEPT..] {
+            remove_file(self.disk, &old.file_name())?;
+        }
+        sync_folder(self.disk)
     }
 
     fn write_rows(&mut self) -> Result<(), StorageError> {
@@ -146,7 +134,7 @@ impl<'a> SnapshotWriter<'a> {
         bytes[8..12].copy_from_slice(&kind.to_le_bytes());
         bytes[12..20].copy_from_slice(&self.frame.to_le_bytes());
         bytes.extend_from_slice(payload);
-        let crc = crc32c::crc32c_append(crc_seed(self.owner), &bytes[4..]);
+        let crc = crc32c::crc32c_append(self.owner.crc_seed(), &bytes[4..]);
         bytes[..4].copy_from_slice(&crc.to_le_bytes());
         self.file
             .write_at(&bytes, self.offset)

@@ -47,7 +47,7 @@ pub(crate) struct Batcher<R: Runtime, S> {
     /// None once the stream has ended.
     requests: Option<S>,
     waited: Arc<AwaitedCommit>,
-    /// Nothing went out yet: openraft probes with what goes first.
+    /// Whether no request was sent yet. The first is never held, because openraft probes the peer with it.
     begins: bool,
     /// The newest commit that openraft has given.
     committed: u64,
@@ -125,7 +125,7 @@ impl<R: Runtime, S: Stream<Item = Append<R>> + Unpin> Batcher<R, S> {
             .as_ref()
             .is_some_and(|held| !held.is_before(&request))
         {
-            // openraft makes no such stream. If it did, each of the two would go by itself, and the second is due at once.
+            // openraft leaves no gap between requests. If it did, the two would be sent separately, the second without delay.
             let before = self.release();
             self.held = Some(Held::new(request, now));
             return before;

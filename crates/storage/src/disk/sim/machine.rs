@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use super::{Fault, OpKind, SECTOR_BYTES, SplitMix, StopPoint};
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(super) struct Inner {
     pub(super) files: BTreeMap<u64, FileState>,
     pub(super) names: BTreeMap<String, u64>,

@@ -11,7 +11,6 @@
 mod machine;
 mod rng;
 
-use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -72,21 +71,8 @@ impl SimDisk {
     pub fn new(seed: u64) -> Self {
         Self {
             inner: Arc::new(Mutex::new(Inner {
-                files: BTreeMap::new(),
-                names: BTreeMap::new(),
-                durable_names: BTreeMap::new(),
-                unsynced: Vec::new(),
-                next_file: 0,
-                ops: 0,
-                stop: None,
-                stopped: false,
-                capacity_bytes: None,
-                is_out_of_files: false,
-                faults: Vec::new(),
-                lies_of: None,
-                generation: 0,
-                locked: false,
                 rng: SplitMix(seed),
+                ..Inner::default()
             })),
         }
     }
@@ -353,9 +339,12 @@ impl SimFile {
         let charge = inner.begin(kind, &name)?;
         Ok((inner, charge))
     }
-}
 
-impl SimFile {
+    fn memory<'a>(&self, inner: &'a mut Inner) -> io::Result<&'a mut Vec<u8>> {
+        let state = inner.files.get_mut(&self.file);
+        Ok(&mut state.ok_or_else(|| not_found("(removed)"))?.memory)
+    }
+
     fn sync(&self, synced: Range<u64>) -> io::Result<()> {
         let (mut inner, charge) = match self.begin(OpKind::Sync) {
             Ok(begun) => begun,
@@ -377,12 +366,8 @@ impl SimFile {
 
 impl DiskFile for SimFile {
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
-        let (inner, _) = self.begin(OpKind::Read)?;
-        let memory = &inner
-            .files
-            .get(&self.file)
-            .ok_or_else(|| not_found("(removed)"))?
-            .memory;
+        let (mut inner, _) = self.begin(OpKind::Read)?;
+        let memory = self.memory(&mut inner)?;
         let start = (offset as usize).min(memory.len());
         let read = buf.len().min(memory.len() - start);
         buf[..read].copy_from_slice(&memory[start..start + read]);
@@ -392,18 +377,10 @@ impl DiskFile for SimFile {
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         let (mut inner, charge) = self.begin(OpKind::Write)?;
         let end = offset + bytes.len() as u64;
-        let grows = inner
-            .files
-            .get(&self.file)
-            .is_some_and(|state| (state.memory.len() as u64) < end);
-        if grows {
+        if (self.memory(&mut inner)?.len() as u64) < end {
             inner.check_space(self.file, end)?;
         }
-        let state = inner
-            .files
-            .get_mut(&self.file)
-            .ok_or_else(|| not_found("(removed)"))?;
-        write_into(&mut state.memory, offset, bytes);
+        write_into(self.memory(&mut inner)?, offset, bytes);
         inner.unsynced.push(Pending::Write {
             file: self.file,
             offset,
@@ -425,11 +402,7 @@ impl DiskFile for SimFile {
     fn set_len(&self, len: u64) -> io::Result<()> {
         let (mut inner, charge) = self.begin(OpKind::Write)?;
         inner.check_space(self.file, len)?;
-        let state = inner
-            .files
-            .get_mut(&self.file)
-            .ok_or_else(|| not_found("(removed)"))?;
-        state.memory.resize(len as usize, 0);
+        self.memory(&mut inner)?.resize(len as usize, 0);
         inner.unsynced.push(Pending::SetLen {
             file: self.file,
             len,
@@ -438,12 +411,7 @@ impl DiskFile for SimFile {
     }
 
     fn len(&self) -> io::Result<u64> {
-        let (inner, _) = self.begin(OpKind::Read)?;
-        Ok(inner
-            .files
-            .get(&self.file)
-            .ok_or_else(|| not_found("(removed)"))?
-            .memory
-            .len() as u64)
+        let (mut inner, _) = self.begin(OpKind::Read)?;
+        Ok(self.memory(&mut inner)?.len() as u64)
     }
 }

@@ -1,7 +1,7 @@
 //! Seeded numbers.
 
 /// A small seeded generator (splitmix64): enough for faults, and the same on every machine.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct SplitMix(pub u64);
 
 impl SplitMix {

@@ -11,7 +11,7 @@ use crate::disk::{Disk, DiskFile, read_up_to};
 use crate::error::StorageError;
 use crate::header::{self, HEADER_BYTES, Identity, u32_at, u64_at};
 use crate::log::format::{self, RECORD_HEADER_BYTES, RecordKind};
-use crate::log::segment::SegmentFile;
+use crate::log::segment::{SegmentFile, of_hex};
 
 /// Length of a file's trailer.
 pub(super) const TRAILER_BYTES: usize = 16;
@@ -41,7 +41,7 @@ impl BodyNames {
                 found.incoming.push(incoming);
             } else if let Some(part) = PartFile::of_name(name) {
                 found.parts.push(part);
-            } else if let Some(id) = id_of(name) {
+            } else if let Some(id) = name.strip_prefix(PREFIX).and_then(of_hex) {
                 found.finished.push(id);
             }
         }
@@ -50,13 +50,6 @@ impl BodyNames {
         found.parts.sort_unstable_by_key(|part| part.id);
         found
     }
-}
-
-fn id_of(name: &str) -> Option<u64> {
-    let digits = name
-        .strip_prefix(PREFIX)
-        .filter(|digits| digits.len() == 16)?;
-    u64::from_str_radix(digits, 16).ok()
 }
 
 /// The footer's payload; `offsets` has one more, the end of the last record.

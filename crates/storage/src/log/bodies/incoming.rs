@@ -1,15 +1,16 @@
 //! Body segments that came with a snapshot and wait for it to be installed.
 //!
-//! They lack what died between the state that is here and the snapshot's, and new body segments are read before old ones: so they
-//! are not read before that state is here. Until then they have a name that tells the snapshot's last entry. A start finds them by
-//! it, and the caller tells, by the state that it starts with, whether they are to be read or to be removed.
+//! These segments take precedence over older ones, but lack messages that are live only in the old state. So they must not be
+//! read before the install. Until then their file names carry the snapshot's last index. After a restart, the caller adopts or
+//! discards them, depending on the state that it restored.
 
-use std::io;
 use std::sync::Arc;
 
 use super::{BodySegment, file, name};
+use crate::disk::{remove_if_present, sync_folder};
 use crate::error::StorageError;
 use crate::header::Identity;
+use crate::log::segment::of_hex;
 use crate::log::shared::Shared;
 
 const PREFIX: &str = "body-of-";
@@ -24,7 +25,7 @@ pub(crate) struct Incoming {
 
 impl Incoming {
     pub(super) fn name(self) -> String {
-        format!("{PREFIX}{}-{}", hex(self.snapshot), hex(self.id))
+        format!("{PREFIX}{:016x}-{:016x}", self.snapshot, self.id)
     }
 
     pub(super) fn of_name(name: &str) -> Option<Self> {
@@ -34,16 +35,6 @@ impl Incoming {
             id: of_hex(id)?,
         })
     }
-}
-
-/// Formats a number for a file name.
-pub(super) fn hex(number: u64) -> String {
-    format!("{number:016x}")
-}
-
-pub(super) fn of_hex(digits: &str) -> Option<u64> {
-    let number = u64::from_str_radix(digits, 16).ok();
-    number.filter(|_| digits.len() == 16)
 }
 
 /// Body segments that belong to the log now, but are not read yet.
@@ -80,7 +71,7 @@ pub(crate) fn adopt(
         renamed.map_err(|error| StorageError::io("name", &name, error))?;
     }
     if !segments.is_empty() {
-        sync(shared)?;
+        sync_folder(&*shared.disk)?;
     }
     let mut state = shared.lock();
     state.incoming.retain(|waits| waits.snapshot != snapshot);
@@ -95,22 +86,11 @@ pub(crate) fn adopt(
 pub(crate) fn discard(shared: &Shared) -> Result<(), StorageError> {
     let waiting = shared.lock().incoming.clone();
     for incoming in &waiting {
-        let name = incoming.name();
-        match shared.disk.remove(&name) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                return Err(StorageError::io("remove", &name, error));
-            }
-            _ => {}
-        }
+        remove_if_present(&*shared.disk, &incoming.name())?;
         shared.lock().incoming.retain(|waits| waits != incoming);
     }
     if !waiting.is_empty() {
-        sync(shared)?;
+        sync_folder(&*shared.disk)?;
     }
     Ok(())
-}
-
-fn sync(shared: &Shared) -> Result<(), StorageError> {
-    let synced = shared.disk.sync_dir();
-    synced.map_err(|error| StorageError::io("sync", ".", error))
 }

@@ -4,15 +4,14 @@
 //! snapshot, so the next fetch resumes after that entry. They are never read before that. A state that has reached the snapshot's
 //! last entry needs none of them.
 
-use std::io;
 use std::sync::Arc;
 
 use super::BodySegment;
 use super::file::{self, BodyNames};
-use super::incoming::{hex, of_hex};
-use crate::disk::Disk;
+use crate::disk::{Disk, remove_if_present};
 use crate::error::StorageError;
 use crate::header::Identity;
+use crate::log::segment::of_hex;
 use crate::log::shared::Shared;
 
 const PREFIX: &str = "body-part-";
@@ -37,8 +36,8 @@ pub(crate) struct PartFile {
 
 impl PartFile {
     pub(super) fn name(self) -> String {
-        let [snapshot, id, behind] = [self.snapshot, self.id, self.behind].map(hex);
-        format!("{PREFIX}{snapshot}-{id}-{behind}")
+        let (snapshot, id, behind) = (self.snapshot, self.id, self.behind);
+        format!("{PREFIX}{snapshot:016x}-{id:016x}-{behind:016x}")
     }
 
     pub(super) fn of_name(name: &str) -> Option<Self> {
@@ -73,7 +72,7 @@ pub(crate) fn find_parts(
                 file: *file,
                 last_index: segment.last_index(),
             }),
-            None => remove(&**disk, *file)?,
+            None => remove_if_present(&**disk, &file.name())?,
         }
     }
     Ok(found)
@@ -87,16 +86,6 @@ pub(super) fn open_part(
     file::open(disk, owner, file.id, &file.name())
 }
 
-fn remove(disk: &dyn Disk, file: PartFile) -> Result<(), StorageError> {
-    let name = file.name();
-    match disk.remove(&name) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            Err(StorageError::io("remove", &name, error))
-        }
-        _ => Ok(()),
-    }
-}
-
 /// Removes the parts if the state has caught up with their snapshot by itself.
 pub(crate) fn discard_parts(shared: &Shared, applied: u64) -> Result<(), StorageError> {
     let mut state = shared.lock();
@@ -108,5 +97,5 @@ pub(crate) fn discard_parts(shared: &Shared, applied: u64) -> Result<(), Storage
     drop(state);
     parts
         .iter()
-        .try_for_each(|part| remove(&*shared.disk, part.file))
+        .try_for_each(|part| remove_if_present(&*shared.disk, &part.file.name()))
 }

@@ -1,4 +1,4 @@
-//! Reading on through everything that is stored, whichever file holds it.
+//! Reads ranges of bodies, whether they are in the cache, in log segments or in body segments.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -60,7 +60,7 @@ enum Found {
     At(EntryLocation),
 }
 
-/// What holds entries.
+/// A place in which entries are stored.
 enum Source<'a> {
     Memory,
     Log,

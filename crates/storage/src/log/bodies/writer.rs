@@ -6,20 +6,20 @@ use std::sync::Arc;
 use super::file::{self, TRAILER_BYTES, encode_footer, encode_trailer};
 use super::parts::{PartFile, open_part};
 use super::{BodySegment, Incoming, Part, name, new_name, seed};
-use crate::disk::DiskFile;
+use crate::disk::{DiskFile, sync_folder};
 use crate::error::StorageError;
 use crate::header::{HEADER_BYTES, Identity};
 use crate::log::format::{self, RECORD_HEADER_BYTES, RecordKind};
 use crate::log::segment::SegmentFile;
 use crate::log::shared::Shared;
 
-/// Written in pieces of about this size.
+/// A file is written in pieces of about this size.
 const WRITE_BYTES: usize = 256 << 10;
-/// Synced in pieces, so that the log's own syncs do not wait behind a whole file.
+/// A file is synced after this many bytes, so that the log's own syncs do not wait behind a whole file.
 const SYNC_BYTES: u64 = 1 << 20;
 
-/// Writes payloads of entries to body segments, as many files as it takes. Dropped unfinished, it leaves nothing behind but what
-/// the next one goes on with, where it is for a snapshot.
+/// Writes payloads of entries to as many body segments as needed. If dropped unfinished, it removes its files, except for a
+/// snapshot's complete parts, from which the next transfer resumes.
 pub struct BodyWriter {
     shared: Arc<Shared>,
     owner: Identity,
@@ -74,32 +74,26 @@ impl BodyWriter {
         }
     }
 
-    /// A writer for the bodies of a snapshot. It resumes from the parts of an earlier, interrupted transfer.
-    pub(crate) fn for_snapshot(
-        shared: Arc<Shared>,
-        owner: Identity,
-        segment_bytes: u64,
-        snapshot: u64,
-    ) -> Self {
-        let mut writer = Self::new(shared, owner, segment_bytes);
-        writer.snapshot = Some(snapshot);
-        let parts = std::mem::take(&mut writer.shared.lock().parts);
-        let disk = writer.shared.disk.clone();
+    /// Dedicates an unused writer to a snapshot's bodies. It resumes from the parts of an earlier, interrupted transfer.
+    pub(crate) fn for_snapshot(mut self, snapshot: u64) -> Self {
+        self.snapshot = Some(snapshot);
+        let parts = std::mem::take(&mut self.shared.lock().parts);
+        let disk = self.shared.disk.clone();
         let mut follows = true;
         for part in parts {
-            // A later snapshot lacks what died until then, and may be alive in this one.
+            // A part of a later snapshot is unusable: it lacks messages that may still be live in this snapshot.
             follows &= part.file.snapshot <= snapshot;
             // The parts were intact a moment ago. If one is not, everything from there on is fetched again.
-            let segment = open_part(&*disk, owner, part.file).ok();
+            let segment = open_part(&*disk, self.owner, part.file).ok();
             let Some(segment) = segment.filter(|_| follows) else {
                 follows = false;
                 // A start removes what cannot be removed now.
                 let _ = disk.remove(&part.file.name());
                 continue;
             };
-            writer.last_index = Some(part.last_index);
-            writer.bytes += segment.file.bytes;
-            writer.written.push(SyncedFile {
+            self.last_index = Some(part.last_index);
+            self.bytes += segment.file.bytes;
+            self.written.push(SyncedFile {
                 id: part.file.id,
                 name: part.file.name(),
                 file: segment.file.file.clone(),
@@ -108,7 +102,7 @@ impl BodyWriter {
                 offsets: segment.offsets,
             });
         }
-        writer
+        self
     }
 
     /// The last entry that was pushed, perhaps before a snapshot was cut off.
@@ -211,8 +205,7 @@ impl BodyWriter {
             self.named.push(name);
         }
         if !ids.is_empty() {
-            disk.sync_dir()
-                .map_err(|error| StorageError::io("sync", ".", error))?;
+            sync_folder(&*disk)?;
         }
         self.finished = true;
         Ok(ids)
@@ -241,7 +234,7 @@ impl BodyWriter {
         let id = current.id;
         let before = self.written.last();
         let behind = before.and_then(|before| before.indexes.last()).copied();
-        // Kept first, so that a failure does not leave the file behind.
+        // The file is listed before it is completed, so that `drop` removes it after a failure.
         self.written.push(SyncedFile {
             id,
             name: new_name(id),
@@ -279,7 +272,7 @@ impl Drop for BodyWriter {
         }
         let current = self.current.take().map(|current| new_name(current.id));
         let mut removed = std::mem::take(&mut self.named);
-        // Where some have their lasting names, the rest alone is of no use.
+        // Once some files have their final names, the remaining parts are useless.
         let keeps = removed.is_empty();
         let mut parts = Vec::new();
         for written in self.written.drain(..).skip(removed.len()) {

@@ -1,4 +1,4 @@
-//! What a start accepts.
+//! Recovers the log at startup.
 //!
 //! A complete segment is trusted: only its trailer and footer are read. The rest is read on demand, and by
 //! [`crate::Log::check_next_segment`] after the start. The others are read in order of epoch, batch by batch. Where a batch fails, everything behind it is searched for whole batches of
@@ -19,7 +19,7 @@ use super::segment::{DATA_START, SegmentFile, SegmentMaker, SegmentNames, Spares
 use super::state::State;
 use super::writer::{Active, WriterStart};
 use super::{LogConfig, LogPosition};
-use crate::disk::{Disk, DiskFile, read_up_to};
+use crate::disk::{Disk, create_anew, list_files, read_up_to, remove_file, sync_folder};
 use crate::error::StorageError;
 use crate::vote::{self, VoteFile};
 
@@ -69,15 +69,13 @@ const KEPT_ASIDE_BYTES_MAX: u64 = 16 << 20;
 const CUT_PREFIX: &str = "cut-";
 
 pub(crate) fn recover(disk: &Arc<dyn Disk>, config: &LogConfig) -> Result<Recovered, StorageError> {
-    let list = || disk.list().map_err(|e| StorageError::io("list", ".", e));
-    let found = list()?;
+    let found = list_files(&**disk)?;
     let (names, body_names) = (SegmentNames::of(&found), BodyNames::of(&found));
     let is_new = names.live.is_empty();
     for name in names.unfinished.iter().chain(&body_names.unfinished) {
-        disk.remove(name)
-            .map_err(|e| StorageError::io("remove", name, e))?;
+        remove_file(&**disk, name)?;
     }
-    if !list()?.iter().any(|name| name == vote::FILE) {
+    if !list_files(&**disk)?.iter().any(|name| name == vote::FILE) {
         if !is_new {
             return Err(StorageError::damaged(
                 vote::FILE,
@@ -217,7 +215,7 @@ impl Scan<'_> {
         Ok(())
     }
 
-    /// What was read may come from memory only, if the process died and the machine did not: it is durable from here on.
+    /// Makes the recovered batches durable. If only the process died, they may have been read from the page cache.
     #[allow(clippy::type_complexity)]
     fn sync_what_was_found(
         &self,
@@ -253,14 +251,12 @@ impl Scan<'_> {
             self.write_again(newest)
                 .map_err(|e| StorageError::io("write again", &newest.segment.name(), e))?;
         }
-        self.disk
-            .sync_dir()
-            .map_err(|e| StorageError::io("sync", ".", e))?;
+        sync_folder(&**self.disk)?;
         Ok((active, ready, synced))
     }
 
-    /// Writes and syncs what no mark says to be durable. A sync alone would not do: after one that failed, the system shows the
-    /// bytes, takes them for written, and never writes them. Segments before the newest were synced before it was begun.
+    /// Rewrites and syncs the batches after the newest mark. A sync alone is not enough: after a failed sync, the kernel treats
+    /// the pages as clean and never writes them. Older segments were synced before the newest was begun.
     fn write_again(&self, newest: &Scanned) -> std::io::Result<()> {
         let segment = &newest.segment;
         let from = match self.mark {
@@ -294,10 +290,7 @@ fn are_batches(segment: &SegmentFile, bytes: &[u8], from: u64) -> bool {
 }
 
 fn keep_aside(disk: &dyn Disk, name: &str, bytes: &[u8]) -> std::io::Result<()> {
-    if disk.list()?.iter().any(|existing| existing == name) {
-        disk.remove(name)?;
-    }
-    let file: Arc<dyn DiskFile> = disk.create(name)?;
+    let file = create_anew(disk, name)?;
     file.write_at(bytes, 0)?;
     file.sync_data()?;
     disk.sync_dir()

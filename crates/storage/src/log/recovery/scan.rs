@@ -1,4 +1,4 @@
-//! Reading the segments: what is whole, in order, and what lies behind the first thing that is not.
+//! Scans the segments in order for intact batches, and searches the bytes after the first broken batch.
 
 use std::io;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ pub(super) struct Scanned {
     pub(super) batches: u64,
     pub(super) end: u64,
     pub(super) sealed: bool,
-    /// What it holds, as far as it is whole.
+    /// The index of the entries in the intact batches.
     pub(super) footer: Footer,
     /// End of the last whole batch beyond `end`, if there is one: something between was lost.
     pub(super) beyond: Option<u64>,
@@ -39,7 +39,7 @@ pub(super) struct Scan<'a> {
     pub(super) mark: Option<Position>,
     /// Places where indexes jump, as (last before, first after, file, offset): only purged entries may be missing there.
     pub(super) gaps: Vec<(u64, u64, String, u64)>,
-    /// The run of the log's indexes as read so far.
+    /// The index that the next entry is expected to have.
     pub(super) next_index: Option<u64>,
     pub(super) entries: u64,
     pub(super) bytes: u64,
@@ -269,7 +269,8 @@ impl<'a> Scan<'a> {
     }
 }
 
-/// The seal of a segment that has a trailer; none where anything of them fails its check, and then a scan tells what is there.
+/// Reads a complete segment's seal and footer. Returns `None` if they or the trailer fail their check; the segment must then be
+/// scanned.
 fn read_seal(segment: &SegmentFile) -> io::Result<Option<(BatchHeader, Footer)>> {
     let (seed, epoch) = (segment.crc_seed, segment.epoch);
     let Some(trailer_at) = segment.bytes.checked_sub(TRAILER_BYTES) else {

@@ -31,11 +31,9 @@ impl Scan<'_> {
                 epoch,
                 offset: scanned.end,
             };
-            let name = scanned.segment.name();
             if epoch < newest_used && !scanned.sealed {
                 return Err(self.loss_at(
                     scanned,
-                    &name,
                     "the segment ends early, though a later one is in use",
                 ));
             }
@@ -43,41 +41,22 @@ impl Scan<'_> {
                 .mark
                 .is_some_and(|mark| mark.epoch == epoch && mark > end)
             {
-                return Err(self.loss_at(scanned, &name, "bytes that had been synced are damaged"));
+                return Err(self.loss_at(scanned, "bytes that had been synced are damaged"));
             }
         }
         Ok(())
     }
 
-    fn loss_at(&self, scanned: &Scanned, name: &str, reason: &str) -> StorageError {
-        let run = self
-            .state
-            .table
-            .segments
+    fn loss_at(&self, scanned: &Scanned, reason: &str) -> StorageError {
+        let (runs, epoch) = (&self.state.table.segments, scanned.segment.epoch);
+        let up_to_here = runs.iter().filter(|run| run.segment.epoch <= epoch);
+        let last_good = up_to_here.rev().find_map(|run| run.last_index());
+        let next_good = runs
             .iter()
-            .find(|run| run.segment.epoch == scanned.segment.epoch);
-        let earlier = self
-            .state
-            .table
-            .segments
-            .iter()
-            .rev()
-            .filter(|run| run.segment.epoch < scanned.segment.epoch);
-        let last_good = run
-            .and_then(|run| run.last_index())
-            .or_else(|| earlier.filter_map(|run| run.last_index()).next());
-        let later = self
-            .state
-            .table
-            .segments
-            .iter()
-            .filter(|run| run.segment.epoch > scanned.segment.epoch);
-        let next_good = later
-            .filter(|run| !run.places.is_empty())
-            .map(|run| run.first_index)
-            .next();
+            .find(|run| run.segment.epoch > epoch && !run.places.is_empty())
+            .map(|run| run.first_index);
         StorageError::DataLoss {
-            file: name.to_owned(),
+            file: scanned.segment.name(),
             offset: scanned.end,
             first_index: Some(last_good.map_or(0, |last| last + 1)),
             last_index: next_good.and_then(|next| next.checked_sub(1)),
