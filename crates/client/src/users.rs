@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use ticketrail_api::v1;
 
 use crate::client::Client;
-use crate::client::call::Repeat;
+use crate::client::call::{Repeat, all_pages};
 use crate::client::compatibility::USER_CALL;
 use crate::error::Result;
 use crate::overview::{ask_members, polling_options};
@@ -57,20 +57,15 @@ impl Client {
     ///
     /// What any call may end with: see [`Error`](crate::Error).
     pub async fn users(&self) -> Result<Vec<v1::User>> {
-        let (mut all, mut page_token) = (Vec::new(), String::new());
-        loop {
+        all_pages(|page_token| async {
             let request = v1::ListUsersRequest {
                 page_size: Some(PAGE_SIZE),
                 page_token,
             };
-            let page = self.call_newer(USER_CALL, Repeat::Always, request);
-            let page = page.await?;
-            all.extend(page.users);
-            page_token = page.next_page_token;
-            if page_token.is_empty() {
-                return Ok(all);
-            }
-        }
+            let page = self.call_newer(USER_CALL, Repeat::Always, request).await?;
+            Ok((page.users, page.next_page_token))
+        })
+        .await
     }
 
     /// Changes a user's rights, description or limit of connections, or disables it.

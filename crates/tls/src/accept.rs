@@ -75,7 +75,7 @@ impl NodeProtocol {
     }
 }
 
-/// What rustls needs, made of one set of certificates.
+/// The rustls configurations for one set of certificates.
 #[derive(Debug)]
 pub(crate) struct Configs {
     pub(crate) checked: Checked,
@@ -155,15 +155,15 @@ impl ResolvesServerCert for ByName {
     }
 }
 
-/// The turns to compute a handshake. When a node stops, thousands of clients come to the others at once. Their signatures must hold
-/// up neither the runtime, where Raft's heartbeats are, nor the handshake of a node.
+/// Limits how many handshakes are computed at a time. When a node stops, thousands of clients reconnect to the others at once.
+/// Their handshakes must delay neither Raft's heartbeats nor the handshakes between nodes.
 #[derive(Debug)]
-pub(crate) struct Turns {
+pub(crate) struct HandshakeTurns {
     of_clients: Arc<Semaphore>,
     of_nodes: Arc<Semaphore>,
 }
 
-impl Turns {
+impl HandshakeTurns {
     pub(crate) fn new() -> Self {
         let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
         Self {
@@ -267,7 +267,7 @@ where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let gone = || HandshakeError::new(HandshakeFailure::Connection, "the connection ended");
-    // A turn is taken only with the whole hello, so a slow client holds none.
+    // A turn is taken only after the whole ClientHello has arrived, so a slow client holds none.
     let mut hello = LazyConfigAcceptor::new(Acceptor::default(), ReadAhead::new(stream)).await?;
     let turn = timeout(limits::TURN_WAIT_MAX, Arc::clone(turns).acquire_owned()).await;
     let turn = turn.map_err(|_| gone())?;

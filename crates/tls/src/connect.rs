@@ -27,7 +27,7 @@ pub struct Connector {
     shown: Shown,
 }
 
-/// The certificate that it shows when a node asks for one.
+/// The certificate that a connector presents when a node asks for one.
 #[derive(Clone, Debug)]
 enum Shown {
     Nothing,
@@ -39,7 +39,7 @@ enum Shown {
 #[derive(Clone, Debug)]
 enum Source {
     Client(Arc<Mutex<Verifier>>),
-    /// It trusts what the node trusts at the moment.
+    /// The connector trusts the node's current CAs.
     Node(Certificates),
 }
 
@@ -132,7 +132,7 @@ impl Connector {
         }
     }
 
-    /// The cluster may have a new CA, which the file has got since it was read.
+    /// Reads the CA file again after an untrusted certificate, since the cluster may have a new CA.
     fn failed(&self, error: HandshakeError) -> HandshakeError {
         if error.failure() == HandshakeFailure::Untrusted
             && let Source::Client(shared) = &self.source

@@ -77,19 +77,15 @@ fn of_rustls(error: &io::Error) -> Option<&rustls::Error> {
 }
 
 fn is_about_a_certificate(alert: AlertDescription) -> bool {
-    use AlertDescription::{
-        BadCertificate, CertificateExpired, CertificateRevoked, CertificateUnknown, DecryptError,
-        UnknownCA, UnsupportedCertificate,
-    };
     matches!(
         alert,
-        BadCertificate
-            | CertificateExpired
-            | CertificateRevoked
-            | CertificateUnknown
-            | DecryptError
-            | UnknownCA
-            | UnsupportedCertificate
+        AlertDescription::BadCertificate
+            | AlertDescription::CertificateExpired
+            | AlertDescription::CertificateRevoked
+            | AlertDescription::CertificateUnknown
+            | AlertDescription::DecryptError
+            | AlertDescription::UnknownCA
+            | AlertDescription::UnsupportedCertificate
     )
 }
 

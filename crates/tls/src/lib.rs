@@ -1,8 +1,8 @@
 //! TLS for clients and nodes: reads certificates, checks them, shakes hands, and says in a sentence what is wrong. The only crate
 //! that knows rustls.
 //!
-//! `client` connects with a [`Connector`]. `server` and `console` accept with [`Certificates`], which can be replaced while they
-//! run. `cli` issues certificates with `Ca` (feature `issue`). This crate never decides whether a plain connection is allowed, and
+//! `client` connects with a [`Connector`]. A node and the console accept with [`Certificates`], which can be replaced while they
+//! run. The command line issues certificates with `Ca` (feature `issue`). This crate never decides whether a plain connection is allowed, and
 //! speaks no protocol above TLS.
 //!
 //! Start reading at `trust/verify.rs`, which has the rules of trust.

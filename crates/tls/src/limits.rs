@@ -9,22 +9,22 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 pub const CLUSTER_NAME: &str = "ticketrail";
 /// The name that makes a certificate that of a node, unless the settings give another.
 pub const NODE_NAME: &str = "ticketrail-node";
-/// How long nodes accept each other's certificates after these have expired. A forgotten date must not stop every confirm at once.
+/// How long nodes accept each other's certificates after these have expired. A forgotten renewal must not stop the cluster at once.
 pub const NODE_GRACE: Duration = Duration::from_secs(30 * DAY.as_secs());
 /// How far the clock of one node may be behind that of another that has just got a certificate.
 pub(crate) const NODE_CLOCK_SKEW: Duration = DAY;
 
 /// The largest file that is read. Debian's bundle of all public CAs has 220 KiB.
 pub(crate) const PEM_BYTES_MAX: u64 = 4 << 20;
-/// The base64 of the shortest private key. An error quotes no value that may be one.
+/// The length of the shortest private key in base64. An error never quotes a value that may be a key.
 pub(crate) const KEY_CHARS_MIN: usize = 64;
 /// The most names of one list that a sentence quotes.
-pub(crate) const NAMES_TOLD_MAX: usize = 8;
+pub(crate) const NAMES_QUOTED_MAX: usize = 8;
 /// The most certificates that are examined for the cause of a refusal. rustls allows six intermediate ones.
 pub(crate) const PATH_LENGTH_MAX: usize = 8;
 /// The most characters of a name that are kept. A stranger chooses them, and a log shows them.
 pub(crate) const NAME_CHARS_MAX: usize = 253;
-/// The most numbers of an object identifier that are kept, for the same reason.
+/// The most numbers of an object identifier that are kept. The other side chooses them, and a log shows them.
 pub(crate) const ID_NUMBERS_MAX: usize = 20;
 
 /// How long the addresses of a host may take to be looked up.
@@ -33,10 +33,10 @@ pub(crate) const LOOKUP_WAIT_MAX: Duration = Duration::from_secs(10);
 pub(crate) const CONNECT_WAIT_MAX: Duration = Duration::from_secs(2);
 /// How long a client waits for the handshake. It may wait behind thousands that connect at the same time.
 pub(crate) const HANDSHAKE_WAIT_MAX: Duration = Duration::from_secs(10);
-/// How long a handshake may wait for its turn at a node. Both sides must have time left to finish it, or a crowd would get nothing done.
+/// How long a handshake may wait for its turn at a node. Time must be left to finish it, or all handshakes would time out under load.
 pub(crate) const TURN_WAIT_MAX: Duration = Duration::from_secs(HANDSHAKE_WAIT_MAX.as_secs() / 2);
 /// How often an open connection looks whether the CAs have changed, or the clock has jumped.
-pub(crate) const VERDICT_LOOK: Duration = Duration::from_secs(10);
+pub(crate) const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The bytes that one read takes from a socket. rustls alone would take 4 KiB.
 pub(crate) const READ_BYTES: usize = 64 << 10;

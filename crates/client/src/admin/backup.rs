@@ -5,10 +5,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use ticketrail_api::v1;
 use ticketrail_api::v1::backup_response::Frame;
+use ticketrail_api::v1::cluster_service_client::ClusterServiceClient;
 use tokio::time::Instant;
 use tonic::{Code, Status, Streaming};
 
-use crate::client::Client;
+use crate::client::{Client, DECODE_BYTES_MAX};
 use crate::error::{Error, Result};
 use crate::transport::pool::Pick;
 
@@ -25,7 +26,7 @@ pub struct Backup {
     last_index: Option<u64>,
 }
 
-/// A part of a copy.
+/// A part of a backup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BackupPart {
     /// The next bytes of the state.
@@ -52,15 +53,14 @@ impl Client {
     }
 
     async fn backup_at(pick: Pick) -> Result<Backup> {
-        let failed = |status: &Status| Error::from_status(status, &pick.endpoint);
-        let mut service = Self::cluster_service(pick.channel.clone());
+        let failed = |status| Error::from_status(&status, &pick.endpoint);
+        let mut service = ClusterServiceClient::new(pick.channel.clone())
+            .max_decoding_message_size(DECODE_BYTES_MAX);
         let asked = in_time(service.backup(pick.request(v1::BackupRequest {}))).await;
-        let mut frames = asked.map_err(|status| failed(&status))?.into_inner();
-        let first = in_time(frames.message()).await;
-        match first.map_err(|status| failed(&status))? {
-            Some(v1::BackupResponse {
-                frame: Some(Frame::Begun(begun)),
-            }) => Ok(Backup {
+        let mut frames = asked.map_err(failed)?.into_inner();
+        let first = in_time(frames.message()).await.map_err(failed)?;
+        match first.and_then(|response| response.frame) {
+            Some(Frame::Begun(begun)) => Ok(Backup {
                 begun,
                 frames,
                 endpoint: pick.endpoint,

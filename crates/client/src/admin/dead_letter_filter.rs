@@ -1,4 +1,4 @@
-//! Dead letters that are chosen by their offsets or their failures, in a cluster whose nodes may not know that.
+//! Filters on the offsets or failures of dead letters, in a cluster that may have older nodes.
 //!
 //! A node of release 0.2.0 ignores these fields, and would take each dead letter that matches the rest of a request. So until all nodes
 //! are upgraded, a request with offsets is sent only if the rest selects the same dead letters, and one with failures is refused.
@@ -10,12 +10,12 @@ use crate::client::compatibility::not_yet;
 use crate::error::{Error, Result};
 
 impl Client {
-    /// A filter of dead letters as all nodes of this cluster understand it.
+    /// Rewrites a filter of dead letters so that all nodes of this cluster support it.
     ///
     /// # Errors
     ///
-    /// `NOT_YET`: only offsets or failures tell the letters from others, and the cluster is not upgraded.
-    pub(crate) async fn understood(
+    /// `NOT_YET`: the selection depends on offsets or failures, and the cluster is not upgraded.
+    pub(crate) async fn supported_filter(
         &self,
         queue: &str,
         filter: Option<MessageFilter>,

@@ -26,7 +26,7 @@ impl DeadLetterSummary {
     }
 }
 
-/// The pages so far.
+/// The sum of the pages that were read so far.
 #[derive(Debug, Default)]
 pub(crate) struct Pages {
     summary: DeadLetterSummary,

@@ -77,7 +77,9 @@ impl Client {
     pub async fn redrive(&self, mut request: v1::RedriveDeadLettersRequest) -> Result<v1::Job> {
         request.namespace = self.namespace.clone();
         self.check_group(&request.group).await?;
-        request.filter = self.understood(&request.queue, request.filter).await?;
+        request.filter = self
+            .supported_filter(&request.queue, request.filter)
+            .await?;
         let response = self.call(Repeat::IfNothingDone, request).await?;
         Ok(response.job.unwrap_or_default())
     }
@@ -173,7 +175,7 @@ impl ConsumerGroup {
         self.summarize(filter, true).await
     }
 
-    /// Begins to give up its parked messages that fit a filter, or all. The stream keeps them for other groups.
+    /// Begins to discard the group's parked messages that fit a filter, or all. The stream keeps them for other groups.
     ///
     /// # Errors
     ///
@@ -182,7 +184,7 @@ impl ConsumerGroup {
         self.client.check_group(&self.name).await?;
         let request = v1::DeleteDeadLettersRequest {
             namespace: self.client.namespace.clone(),
-            filter: self.client.understood(&self.stream, filter).await?,
+            filter: self.client.supported_filter(&self.stream, filter).await?,
             queue: self.stream.clone(),
             group: self.name.clone(),
         };
@@ -223,7 +225,9 @@ impl ConsumerGroup {
             offsets: vec![letter.offset],
             ..v1::MessageFilter::default()
         };
-        self.client.understood(&self.stream, Some(only)).await?;
+        self.client
+            .supported_filter(&self.stream, Some(only))
+            .await?;
         let letter = v1::ReplaceDeadLetterRequest {
             message_id: letter.message_id,
             offset: Some(letter.offset),
@@ -241,7 +245,7 @@ impl ConsumerGroup {
         self.client.check_group(&self.name).await?;
         let mut request = v1::SummarizeDeadLettersRequest {
             namespace: self.client.namespace.clone(),
-            filter: self.client.understood(&self.stream, filter).await?,
+            filter: self.client.supported_filter(&self.stream, filter).await?,
             queue: self.stream.clone(),
             group: self.name.clone(),
             page_token: String::new(),

@@ -20,15 +20,6 @@ pub enum HealthOf {
     Liveness,
 }
 
-impl HealthOf {
-    fn name(self) -> &'static str {
-        match self {
-            Self::Readiness => "readiness",
-            Self::Liveness => "liveness",
-        }
-    }
-}
-
 impl Client {
     /// Whether the node that answers is healthy. A client of one endpoint asks that node.
     ///
@@ -36,7 +27,10 @@ impl Client {
     ///
     /// `CONNECT_FAILED` and its like when no node answers in time.
     pub async fn health(&self, of: HealthOf) -> Result<bool> {
-        let service = of.name().to_owned();
+        let service = match of {
+            HealthOf::Readiness => "readiness".to_owned(),
+            HealthOf::Liveness => "liveness".to_owned(),
+        };
         let request = HealthCheckRequest { service };
         let answer = self.call_path(CHECK, Repeat::Always, Duration::ZERO, request);
         let answer: HealthCheckResponse = answer.await?.into_inner();

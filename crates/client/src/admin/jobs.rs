@@ -5,15 +5,14 @@ use std::time::Duration;
 use ticketrail_api::v1::{self, JobState};
 
 use crate::client::Client;
-use crate::client::call::Repeat;
+use crate::client::call::{Repeat, all_pages};
 use crate::error::Result;
+use crate::topology::PAGE_SIZE;
 
-/// How many jobs a page asks for.
-const PAGE_SIZE: u32 = 500;
 /// The first pause between polls of a job: most jobs are done at once.
-const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(50);
+const POLL_PAUSE_FIRST: Duration = Duration::from_millis(50);
 /// The maximum time between two polls.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_PAUSE_MAX: Duration = Duration::from_secs(1);
 
 impl Client {
     /// Shows a job. The last 1,000 of a cluster are remembered.
@@ -36,21 +35,16 @@ impl Client {
     ///
     /// `NAMESPACE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
     pub async fn jobs(&self) -> Result<Vec<v1::Job>> {
-        let mut all = Vec::new();
-        let mut page_token = String::new();
-        loop {
+        all_pages(|page_token| async {
             let request = v1::ListJobsRequest {
                 namespace: self.namespace.clone(),
                 page_size: Some(PAGE_SIZE),
                 page_token,
             };
             let page = self.call(Repeat::Always, request).await?;
-            all.extend(page.jobs);
-            page_token = page.next_page_token;
-            if page_token.is_empty() {
-                return Ok(all);
-            }
-        }
+            Ok((page.jobs, page.next_page_token))
+        })
+        .await
     }
 
     /// Waits until a job has ended, across changes of leader, and returns its final state. `seen` is called at each poll, about
@@ -60,7 +54,7 @@ impl Client {
     ///
     /// As [`job`](Client::job). The job goes on all the same.
     pub async fn follow_job(&self, job_id: u64, mut seen: impl FnMut(&v1::Job)) -> Result<v1::Job> {
-        let mut pause = LOOK_AGAIN_AFTER;
+        let mut pause = POLL_PAUSE_FIRST;
         loop {
             let job = self.job(job_id).await?;
             seen(&job);
@@ -68,7 +62,7 @@ impl Client {
                 return Ok(job);
             }
             tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(LOOK_EVERY);
+            pause = (pause * 2).min(POLL_PAUSE_MAX);
         }
     }
 
@@ -86,7 +80,7 @@ impl Client {
         Ok(response.job.unwrap_or_default())
     }
 
-    /// Lets a job go on.
+    /// Resumes a paused job.
     ///
     /// # Errors
     ///
@@ -100,7 +94,7 @@ impl Client {
         Ok(response.job.unwrap_or_default())
     }
 
-    /// Ends a job. What it did stays: see [`undo_redrive`](Client::undo_redrive).
+    /// Cancels a job. Messages that it has moved are not moved back: see [`undo_redrive`](Client::undo_redrive).
     ///
     /// # Errors
     ///

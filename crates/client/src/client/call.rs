@@ -24,16 +24,15 @@ use crate::transport::pool::Pick;
 use crate::transport::retry::{Backoff, Failover};
 use crate::transport::tls::TlsFailures;
 
-/// How long the first node may take before another is asked, for calls that can be repeated. Each further attempt that is not answered in time
-/// doubles it: the node may be fine, and the request large on a slow line.
+/// The timeout of a repeatable call's first attempt. It doubles after each timeout, since the request may be large and the line slow.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long the answer may come after the deadline that the server was told.
 const ANSWER_GRACE: Duration = Duration::from_millis(250);
-/// After a refusal for lack of room, another attempt needs this much time, or a quarter of the call's. One that is cut off would turn a
-/// certain refusal into an unknown outcome.
+/// The time that must be left to retry after `RESOURCE_EXHAUSTED`, capped at a quarter of the call's timeout.
+/// A retry that times out would turn a certain refusal into an unknown outcome.
 const LAST_ATTEMPT_TIME: Duration = Duration::from_millis(500);
 /// How long after an attempt with an unknown outcome a request id is still sent. The cluster forgets it after 5 minutes, and would then
-/// store the same again.
+/// store the messages again.
 const REQUEST_ID_KNOWN_FOR: Duration = Duration::from_secs(240);
 
 /// When a call may be repeated.
@@ -41,9 +40,9 @@ const REQUEST_ID_KNOWN_FOR: Duration = Duration::from_secs(240);
 pub(crate) enum Repeat {
     /// The call is idempotent.
     Always,
-    /// The call's request id is optional: as `WithOwnRequestId`, until the cluster remembers too many ids.
+    /// The client has added a request id. Like `WithOwnRequestId`, but not if the cluster has no room for more ids.
     WithRequestId,
-    /// The call has the caller's request id: as `Always`, while the cluster is sure to remember the id.
+    /// The caller has chosen a request id. The call is repeated only while the cluster is sure to remember that id.
     WithOwnRequestId,
     /// Only after failures that surely did nothing.
     IfNothingDone,
@@ -155,7 +154,8 @@ impl Client {
                 tokio::time::timeout(timeout + ANSWER_GRACE, send(pick.channel.clone(), framed));
             let error = match answer.await {
                 Ok(Ok(response)) => {
-                    attempts.succeeded(&pick);
+                    self.shared.pool.succeeded(pick.index);
+                    self.shared.budget.succeeded();
                     return Ok(response.into_inner());
                 }
                 Ok(Err(status)) => Error::from_status(&status, &pick.endpoint),
@@ -170,6 +170,20 @@ impl Client {
             tokio::time::sleep(pause).await;
         }
     }
+}
+
+/// Collects a whole listing. `fetch` takes a page's token, and returns the page's items and the next token.
+pub(crate) async fn all_pages<T, F>(fetch: impl Fn(String) -> F) -> Result<Vec<T>>
+where
+    F: Future<Output = Result<(Vec<T>, String)>>,
+{
+    let (mut all, mut page_token) = fetch(String::new()).await?;
+    while !page_token.is_empty() {
+        let (items, next_token) = fetch(page_token).await?;
+        all.extend(items);
+        page_token = next_token;
+    }
+    Ok(all)
 }
 
 /// The name of a request, such as `PublishRequest`.
@@ -228,7 +242,7 @@ impl<'a> Attempts<'a> {
         let now = Instant::now();
         let left = self.deadline.saturating_duration_since(now);
         if left.is_zero() {
-            return Err(self.over());
+            return Err(self.final_error());
         }
         self.sent = now;
         let timeout = match self.repeat {
@@ -239,11 +253,6 @@ impl<'a> Attempts<'a> {
             Repeat::IfNothingDone => left,
         };
         Ok((self.client.shared.pool.pick(now), timeout))
-    }
-
-    fn succeeded(&self, pick: &Pick) {
-        self.client.shared.pool.succeeded(pick.index);
-        self.client.shared.budget.succeeded();
     }
 
     /// How long to pause before the next attempt, or the error if there should be none.
@@ -301,7 +310,11 @@ impl<'a> Attempts<'a> {
             tracing::warn!(endpoint, reason, "too many calls fail: not trying again");
         }
         self.last = Some(error);
-        if again { Ok(pause) } else { Err(self.over()) }
+        if again {
+            Ok(pause)
+        } else {
+            Err(self.final_error())
+        }
     }
 
     fn is_all_unreachable(&self) -> bool {
@@ -309,7 +322,7 @@ impl<'a> Attempts<'a> {
     }
 
     /// The error to return when no attempt is left.
-    fn over(&mut self) -> Error {
+    fn final_error(&mut self) -> Error {
         // A failed handshake is more informative than a failure to reach another node.
         let last = self.tls_failures.anywhere().cloned().or(self.last.take());
         let error = match (self.answered.take(), last) {
@@ -325,14 +338,12 @@ impl<'a> Attempts<'a> {
     }
 
     fn may_repeat(&self, error: &Error) -> bool {
-        let invited = error.is_retryable() || error.code() == Code::DeadlineExceeded;
-        match self.repeat {
-            Repeat::Always | Repeat::WithOwnRequestId => invited,
-            Repeat::WithRequestId => {
-                invited && (self.outcome_unknown || !is_full_of_request_ids(error))
-            }
-            Repeat::IfNothingDone => invited && !error.is_outcome_unknown(),
-        }
+        let is_allowed = match self.repeat {
+            Repeat::Always | Repeat::WithOwnRequestId => true,
+            Repeat::WithRequestId => self.outcome_unknown || !is_full_of_request_ids(error),
+            Repeat::IfNothingDone => !error.is_outcome_unknown(),
+        };
+        is_allowed && error.is_transient()
     }
 }
 

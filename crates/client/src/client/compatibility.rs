@@ -1,5 +1,5 @@
 //! Asks whether all nodes run release 0.3.0 or later. An older node ignores fields that it does not know, so labels and newer filters
-//! are sent only after this question. A call that it does not know needs no question, because it refuses that.
+//! are sent only after this check. Newer calls need no check, because an older node refuses them.
 
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -83,7 +83,7 @@ impl Client {
         }
     }
 
-    /// Fails with `NOT_YET`, which names this field of a request, until the cluster is upgraded. It asks only until it has heard yes.
+    /// Fails with `NOT_YET`, which names this field of a request, until the cluster is upgraded. A positive answer is cached.
     pub(crate) async fn check_field(&self, field: &str) -> Result<()> {
         let is_known = &self.shared.knows_newer_fields;
         if !is_known.load(Relaxed) && !self.is_upgraded().await? {

@@ -35,7 +35,7 @@ impl FailedStreams {
         }
     }
 
-    /// The first silent node is left soon, since it may be frozen. The next ones get the time that a busy node needs.
+    /// The timeout is short at first, since a node may be frozen. After one timeout, it allows for a busy node's slow TLS handshake.
     pub(crate) fn open_timeout(&self, client: &Client) -> Duration {
         match self.has_timed_out && client.is_encrypted() {
             true => client.timeout.clamp(OPEN_TIMEOUT, BUSY_OPEN_TIMEOUT),

@@ -41,12 +41,12 @@ impl Client {
         options.connect_lazy(self.endpoints())
     }
 
-    /// Whether it logs in, in any way.
+    /// Whether the client has a token, a password or a certificate.
     pub fn has_login(&self) -> bool {
         self.login().is_some()
     }
 
-    /// How it logs in. [`who_am_i`](Self::who_am_i) asks the cluster which user that is.
+    /// The client's login. [`who_am_i`](Self::who_am_i) asks the cluster which user that is.
     pub fn login(&self) -> Option<&Login> {
         self.shared.pool.dialer().login()
     }

@@ -16,11 +16,7 @@ use std::time::Duration;
 
 use ticketrail_api::unary::Unary;
 use ticketrail_api::v1;
-use ticketrail_api::v1::cluster_service_client::ClusterServiceClient;
-use ticketrail_api::v1::consumer_service_client::ConsumerServiceClient;
-use ticketrail_api::v1::publisher_service_client::PublisherServiceClient;
 use tokio::time::Instant;
-use tonic::transport::Channel;
 
 use self::call::Repeat;
 use crate::error::{Error, Result, TLS_FAILED};
@@ -33,10 +29,9 @@ use crate::transport::tls::TlsOptions;
 
 /// How long a call may take with all its retries, unless said otherwise.
 const CALL_TIMEOUT: Duration = Duration::from_secs(15);
-/// How long to go on while no endpoint even accepts a connection, unless said otherwise: then the cluster is down, not failing
-/// over.
+/// The default time to retry while no endpoint accepts a connection. It is short, since the cluster is then down, not failing over.
 pub(crate) const UNREACHABLE_MAX: Duration = Duration::from_secs(4);
-/// Stands for a longer time, such as `Duration::MAX`: 30 years can be added to any clock, and sent as a deadline.
+/// The cap on timeouts. Unlike `Duration::MAX`, 30 years can be added to any clock, and sent as a deadline.
 pub(crate) const FOR_EVER: Duration = Duration::from_secs(30 * 365 * 24 * 60 * 60);
 /// The largest answer that is accepted; above what the server sends, so that it is the server that refuses.
 pub(crate) const DECODE_BYTES_MAX: usize = 20 * 1024 * 1024;
@@ -245,31 +240,15 @@ impl Client {
         }
     }
 
-    pub(crate) fn publisher(channel: Channel) -> PublisherServiceClient<Channel> {
-        PublisherServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
-    }
-
-    pub(crate) fn consumer_service(channel: Channel) -> ConsumerServiceClient<Channel> {
-        ConsumerServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
-    }
-
-    pub(crate) fn cluster_service(channel: Channel) -> ClusterServiceClient<Channel> {
-        ClusterServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
-    }
-
-    /// Says which endpoints did not answer, where one error stands for all of them.
+    /// Adds the list of endpoints to the last error, after none of them has answered.
     pub(crate) fn none_answered(&self, last: Error) -> Error {
         let endpoints: Vec<_> = self.endpoints().collect();
-        let message = match endpoints.as_slice() {
-            [_] => last.message().to_owned(),
-            // That node did answer.
-            _ if last.reason() == TLS_FAILED => last.message().to_owned(),
-            all => format!(
-                "none of {} answered; the last: {}",
-                all.join(", "),
-                last.message()
-            ),
-        };
+        // After a failed handshake, that node did answer.
+        if endpoints.len() == 1 || last.reason() == TLS_FAILED {
+            return last;
+        }
+        let all = endpoints.join(", ");
+        let message = format!("none of {all} answered; the last: {}", last.message());
         last.with_message(message)
     }
 }

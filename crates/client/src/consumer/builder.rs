@@ -20,7 +20,7 @@ const PREFETCH: u32 = 100;
 const JOB_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 /// How long handlers may take to end when their worker stops, unless said otherwise.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(15);
-/// How long a handler may go on after its message was taken away. A healthy one gets to its end, or notices `Job::lease_lost`.
+/// How long a handler may go on after its message was taken away. That lets it finish, or notice `Job::lease_lost`.
 const REVOKED_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Makes a [`Consumer`], which is a stream of deliveries, or a [`Worker`](crate::Worker), which calls a handler with each.
@@ -34,7 +34,7 @@ pub struct ConsumerBuilder {
     pub(crate) prefetch: Option<u32>,
     prefetch_bytes: Option<u64>,
     pub(crate) key_prefetch: Option<u32>,
-    /// Its deliveries are acknowledged in transactions.
+    /// Whether deliveries are acknowledged in transactions.
     pub(crate) transacts: bool,
     pub(super) priority: Option<i32>,
     pub(super) lease: Option<Duration>,
@@ -53,7 +53,29 @@ pub struct ConsumerBuilder {
 impl Client {
     /// Consumes a work queue, or a stream as a member of a [`group`](ConsumerBuilder::group). See [`crate::Consumer`].
     pub fn consumer(&self, queue: impl Into<String>) -> ConsumerBuilder {
-        ConsumerBuilder::new(self.clone(), queue.into())
+        ConsumerBuilder {
+            client: self.clone(),
+            queue: queue.into(),
+            group: String::new(),
+            exclusive: false,
+            name: String::new(),
+            prefetch: None,
+            prefetch_bytes: None,
+            key_prefetch: None,
+            transacts: false,
+            priority: None,
+            lease: None,
+            auto_extend: false,
+            give_up_after: Duration::MAX,
+            wait_for_ready: true,
+            concurrency: 1,
+            job_timeout: JOB_TIMEOUT,
+            drain_timeout: DRAIN_TIMEOUT,
+            revoked_timeout: REVOKED_TIMEOUT,
+            max_jobs: None,
+            idle_timeout: None,
+            failure_backoff: None,
+        }
     }
 
     /// Consumes a queue that is created for this consumer alone, with a name that the cluster generates: for replies to its requests,
@@ -80,32 +102,6 @@ impl Client {
 }
 
 impl ConsumerBuilder {
-    fn new(client: Client, queue: String) -> Self {
-        Self {
-            client,
-            queue,
-            group: String::new(),
-            exclusive: false,
-            name: String::new(),
-            prefetch: None,
-            prefetch_bytes: None,
-            key_prefetch: None,
-            transacts: false,
-            priority: None,
-            lease: None,
-            auto_extend: false,
-            give_up_after: Duration::MAX,
-            wait_for_ready: true,
-            concurrency: 1,
-            job_timeout: JOB_TIMEOUT,
-            drain_timeout: DRAIN_TIMEOUT,
-            revoked_timeout: REVOKED_TIMEOUT,
-            max_jobs: None,
-            idle_timeout: None,
-            failure_backoff: None,
-        }
-    }
-
     /// Consumes a stream as a member of this consumer group, which must [exist](Client::declare_group). A stream needs it, and a work
     /// queue refuses it. The group's settings then stand for the queue's.
     #[must_use]

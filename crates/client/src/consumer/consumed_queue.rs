@@ -9,7 +9,7 @@ use tokio::sync::watch;
 pub struct ConsumedQueue(watch::Receiver<String>);
 
 impl ConsumedQueue {
-    /// From now on every change of the name is another queue.
+    /// The current name counts as seen, so `replaced` reports only later ones.
     pub(super) fn new(mut names: watch::Receiver<String>) -> Self {
         names.mark_unchanged();
         Self(names)

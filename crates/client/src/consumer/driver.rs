@@ -13,11 +13,11 @@ use ticketrail_api::v1::consume_response::Frame as In;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
-use tonic::{Code, Status};
+use tonic::Status;
 
 use super::leases::extend_after;
 use super::ledger::Call;
-use super::session::{SILENCE_MAX, Session, Stopped, ended};
+use super::session::{SILENCE_MAX, Session, Stopped};
 use super::{ConsumerBuilder, Shared};
 use crate::client::Client;
 use crate::client::failed_streams::FailedStreams;
@@ -27,7 +27,7 @@ use crate::transport::pool::Pick;
 use crate::transport::retry::{Backoff, Failover};
 use crate::transport::tls::TlsFailures;
 
-/// How long settling by receipt may hold up taking the session over, whose grace is limited.
+/// How long settling by receipt may delay the next stream. The session expires if that stream opens too late.
 const SETTLE_FIRST_MAX: Duration = Duration::from_secs(2);
 /// How long the settlements of a call that reached no node wait for the next attempt.
 const SETTLE_PAUSE: Duration = Duration::from_millis(200);
@@ -42,7 +42,7 @@ pub(super) struct Driver {
     /// The name of the queue, sent again whenever the queue is replaced.
     queue: watch::Sender<String>,
     session_id: Bytes,
-    /// There was a stream before, or may have been one.
+    /// Whether an earlier attempt has opened a stream, or may have.
     has_tried: bool,
     lease: Duration,
     /// Settlements by receipt that are on their way.
@@ -117,7 +117,7 @@ impl Driver {
             };
             self.shared.lock().ledger.stream_broke();
             let cause = self.failed.cause(&error);
-            if down_since.elapsed() >= self.patience(&cause) {
+            if down_since.elapsed() >= self.outage_limit(&cause) {
                 let error = match cause.is_connection() {
                     true => self.options.client.none_answered(cause),
                     false => cause,
@@ -206,12 +206,12 @@ impl Driver {
             }
             let overdue_in = self.release_overdue(session);
             self.extend(session);
-            if session.is_leaving() {
+            if session.leaving_since.is_some() {
                 // Unsent settlements go to the next node; this node answers those already sent.
                 if session.has_left() || !self.shared.lock().ledger.is_waiting() {
                     return End::Left;
                 }
-            } else if let Err(error) = self.say(session).await {
+            } else if let Err(error) = self.send_pending(session).await {
                 return End::Broken(error);
             }
             let wake = session.wake().min(overdue_in.unwrap_or(Duration::MAX));
@@ -234,8 +234,7 @@ impl Driver {
         }
     }
 
-    /// Sends all pending frames on this stream.
-    async fn say(&mut self, session: &mut Session) -> Result<()> {
+    async fn send_pending(&mut self, session: &mut Session) -> Result<()> {
         if self.shared.lock().stopping {
             // Stop first: released messages would otherwise free credit for more deliveries.
             session.stop(Stopped::Settles).await?;
@@ -275,7 +274,6 @@ impl Driver {
         }
     }
 
-    /// Sends all settlements that are asked for.
     async fn send_settlements(&mut self, session: &mut Session) -> Result<()> {
         loop {
             let ranges = self.shared.lock().ledger.next_frame();
@@ -317,7 +315,7 @@ impl Driver {
             return;
         }
         let all = async { while self.by_receipt.join_next().await.is_some() {} };
-        // What is not done by then goes on in the background.
+        // Calls that outlast the timeout continue in the background.
         let _ = tokio::time::timeout(at_most, all).await;
     }
 
@@ -328,7 +326,7 @@ impl Driver {
     ) -> Option<End> {
         let response = match response {
             Ok(Some(response)) => response,
-            Ok(None) => return Some(End::Broken(ended(&session.pick))),
+            Ok(None) => return Some(End::Broken(Error::stream_ended(&session.pick.endpoint))),
             Err(status) => {
                 let error = Error::from_status(&status, &session.pick.endpoint);
                 return Some(self.ended_by(error));
@@ -355,7 +353,7 @@ impl Driver {
                 session.waiting_since = state.ledger.is_waiting().then(Instant::now);
             }
             Some(In::LeaseLost(lost)) => {
-                tell_lost(&self.shared, &lost, self.options.transacts);
+                log_lost_leases(&self.shared, &lost, self.options.transacts);
                 self.shared
                     .lock()
                     .ledger
@@ -364,7 +362,7 @@ impl Driver {
             Some(In::Cancelled(cancelled)) => {
                 return Some(match &cancelled.refusal {
                     Some(refusal) => self.ended_by(Error::from(refusal)),
-                    None => End::Broken(ended(&session.pick)),
+                    None => End::Broken(Error::stream_ended(&session.pick.endpoint)),
                 });
             }
             Some(In::GoAway(go_away)) => {
@@ -419,7 +417,8 @@ impl Driver {
 async fn settle(client: Client, queue: String, shared: Arc<Shared>, call: Call) {
     let is_last = shared.lock().closing;
     let result = client.settle_with_fates(queue, call.items).await;
-    let again = !is_last && result.as_ref().is_err_and(may_settle_later);
+    // Settlements are idempotent, so they are also repeated after an unknown outcome.
+    let again = !is_last && result.as_ref().is_err_and(Error::is_transient);
     if again {
         tokio::time::sleep(SETTLE_PAUSE).await;
     }
@@ -432,12 +431,7 @@ async fn settle(client: Client, queue: String, shared: Arc<Shared>, call: Call) 
     shared.asked.notify_one();
 }
 
-/// A settlement may be repeated, so that an unknown outcome is no obstacle.
-fn may_settle_later(error: &Error) -> bool {
-    error.is_retryable() || error.code() == Code::DeadlineExceeded
-}
-
-fn tell_lost(shared: &Shared, lost: &v1::ConsumeLeaseLost, transacts: bool) {
+fn log_lost_leases(shared: &Shared, lost: &v1::ConsumeLeaseLost, transacts: bool) {
     let (queue, group) = (&*shared.queue(), shared.group());
     let leases = match transacts {
         true => shared.lock().ledger.unexpected_ends(&lost.delivery_ids),

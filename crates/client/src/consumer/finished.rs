@@ -1,7 +1,7 @@
 //! The newest settlements that were confirmed.
 //!
-//! They are asked for only after a session has moved. A settlement may be committed just after the move, and then its lease is sent
-//! again, before all newer ones. So a settlement is only appended here, and the index exists for a while after a move.
+//! If a settlement is committed just after its session has moved to another stream, the lease is delivered again there, before all
+//! newer ones. This record recognizes those deliveries. To keep settling cheap, it is indexed only for a while after a move.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -11,7 +11,7 @@ use crate::data::settlement::Settlement;
 /// How many settlements are remembered: as many as a consumer can hold.
 const FINISHED_MAX: usize = 10_000;
 /// How many deliveries are looked up after a move: twice as many as a consumer can hold.
-const DOUBTED_MAX: usize = 2 * FINISHED_MAX;
+const LOOKUPS_MAX: usize = 2 * FINISHED_MAX;
 
 #[derive(Debug, Default)]
 pub(super) struct Finished {
@@ -43,7 +43,7 @@ impl Finished {
         }
     }
 
-    /// The session has moved to another stream.
+    /// Builds the index. Call it when the session has moved to another stream.
     pub(super) fn expect_repeats(&mut self) {
         let mut bytes = self.receipts.iter().copied();
         let with_receipt = |&(length, settlement): &(usize, Settlement)| {
@@ -51,11 +51,11 @@ impl Finished {
         };
         self.index = Some(Index {
             settlements: self.settlements.iter().map(with_receipt).collect(),
-            lookups_left: DOUBTED_MAX,
+            lookups_left: LOOKUPS_MAX,
         });
     }
 
-    /// How a lease that is delivered now was settled before.
+    /// The earlier settlement of this receipt, if its delivery is a repeat.
     pub(super) fn of(&mut self, receipt: &[u8]) -> Option<Settlement> {
         self.index.take_if(|index| index.lookups_left == 0);
         let index = self.index.as_mut()?;
@@ -86,7 +86,7 @@ mod tests {
         let mut finished = Finished::default();
         finished.expect_repeats();
         finished.add(&Receipt::from_bytes("late"), Settlement::Release);
-        for _ in 0..DOUBTED_MAX {
+        for _ in 0..LOOKUPS_MAX {
             assert_eq!(finished.of(b"late"), Some(Settlement::Release));
         }
         assert_eq!(finished.of(b"new"), None);

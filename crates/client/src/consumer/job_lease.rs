@@ -14,12 +14,11 @@ use crate::data::delivery::Receipt;
 use crate::data::settlement::{Settled, Settlement};
 use crate::error::Result;
 
-/// What a handler works on, to be settled by the worker that called it. Dropped without being settled, it is released if a drain
-/// interrupted its handler, and has failed otherwise.
+/// The lease of a running job. If it is dropped without a settlement, the message is nacked, or released if a drain has timed out.
 pub(crate) struct JobLease {
     lease: Lease,
     pub(crate) begun: Instant,
-    /// Goes with the settlement: see [`JobLease::answered`].
+    /// Gets the cluster's answer to the settlement: see [`JobLease::answered`].
     watcher: Option<oneshot::Sender<Result<Settled>>>,
     /// Any settlement is sent, even if the lease is known to be lost.
     pub(crate) always_sends: bool,
@@ -50,7 +49,7 @@ impl JobLease {
         answered
     }
 
-    /// Whether the lease lasts. It asks the cluster, by an extension, if `is_in_doubt` or if no stream would tell of its end.
+    /// Whether the lease is still valid. The cluster is asked, with an extension, if `is_in_doubt` or if the lease is not on the current stream.
     pub(crate) async fn is_current(&self, is_in_doubt: bool) -> bool {
         let (is_held, is_on_stream, lease) = {
             let ledger = &mut self.shared().lock().ledger;
@@ -94,7 +93,7 @@ impl JobLease {
         self.shared().lock().ledger.expect_end(self.lease.key);
     }
 
-    /// The transaction has acknowledged it, or has found that its lease was lost.
+    /// Records that the transaction has acknowledged the delivery, or has found its lease lost.
     pub(crate) fn end_transaction(mut self, outcome: Result<SettleOutcome>) {
         self.lease.settled = true;
         let mut state = self.lease.shared.lock();
@@ -118,7 +117,7 @@ impl JobLease {
     fn settle_once(&mut self, settlement: Settlement, reason: &str, panicked: bool) -> bool {
         self.lease.settled = true;
         let watcher = self.watcher.take();
-        // Made before the lock is taken: many handlers end at a time.
+        // The entry is built outside the lock, for which many handlers compete.
         let entry = self.entry(settlement, watcher).because(reason);
         self.shared()
             .settle_worked(entry, self.begun, panicked, self.always_sends)

@@ -39,13 +39,11 @@ pub(super) struct Lease {
 
 impl Leased {
     pub(super) fn new(key: Key, delivery: Delivery, shared: Arc<Shared>) -> Self {
-        let receipt = delivery.receipt().clone();
-        let settled = false;
         let lease = Lease {
             key,
-            receipt,
+            receipt: delivery.receipt().clone(),
             shared,
-            settled,
+            settled: false,
         };
         Self { delivery, lease }
     }
@@ -97,8 +95,8 @@ impl Leased {
         self.settle(Settlement::ReleaseAfter(delay))
     }
 
-    /// Settles it in this way; an [`Settlement::Extend`] only lets go of it. So does a duration that is out of its
-    /// bounds: the answer is `INVALID_FIELD` then.
+    /// Settles the delivery. [`Settlement::Extend`] only gives up this handle, and the message stays leased.
+    /// A duration that is out of bounds settles nothing, and is answered with `INVALID_FIELD`.
     pub fn settle(mut self, settlement: Settlement) -> Settling {
         self.lease.settled = settlement.check().is_ok();
         self.lease.settle_soon(settlement, "")
@@ -126,7 +124,7 @@ impl Leased {
         self.lease.shared.lease_lost(&self.lease.receipt)
     }
 
-    /// The delivery for a handler, and the lease for whoever calls it.
+    /// Separates the delivery, which a handler gets, from the lease, which the worker settles.
     pub(crate) fn split(self) -> (Delivery, JobLease) {
         (self.delivery, JobLease::new(self.lease))
     }
@@ -165,7 +163,7 @@ impl fmt::Debug for Leased {
 impl Drop for Lease {
     fn drop(&mut self) {
         if !self.settled {
-            self.shared.forget(self.key, &self.receipt);
+            self.shared.lock().ledger.forget(self.key, &self.receipt);
         }
     }
 }

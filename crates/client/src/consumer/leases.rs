@@ -21,7 +21,7 @@ pub(super) struct Leases {
     duration: Duration,
     renewals: Renewals,
     /// When to call [`Leases::overdue`] next; `None` if no lease is watched.
-    next_look: Option<Instant>,
+    next_check: Option<Instant>,
 }
 
 #[derive(Debug)]
@@ -38,19 +38,15 @@ struct Held {
 
 impl Leases {
     pub(super) fn add(&mut self, receipt: Bytes, key: Key, end: Instant) {
-        let (lost, revoked) = (None, None);
-        self.held.insert(
-            receipt,
-            Held {
-                key,
-                end,
-                lost,
-                revoked,
-            },
-        );
+        let held = Held {
+            key,
+            end,
+            lost: None,
+            revoked: None,
+        };
+        self.held.insert(receipt, held);
     }
 
-    /// How long leases of the current stream last.
     pub(super) fn set_duration(&mut self, duration: Duration) {
         self.duration = duration;
     }
@@ -86,16 +82,16 @@ impl Leases {
     }
 
     /// Tells the lease's watcher to stop working, although the lease is still held.
-    pub(super) fn tell(&self, receipt: &Receipt) {
+    pub(super) fn notify_lost(&self, receipt: &Receipt) {
         if let Some(held) = self.held.get(receipt.as_bytes()) {
-            held.tell();
+            held.notify_lost();
         }
     }
 
     /// Records that this lease ended on the server.
     pub(super) fn lose(&mut self, receipt: &Receipt) {
         if let Some(held) = self.held.remove(receipt.as_bytes()) {
-            held.tell();
+            held.notify_lost();
         }
     }
 
@@ -104,7 +100,7 @@ impl Leases {
         self.held.retain(|_, held| {
             let keep = !lost.contains(&held.key);
             if !keep {
-                held.tell();
+                held.notify_lost();
                 if revoked && let Some(watcher) = held.revoked.take() {
                     // The handler may have ended.
                     let _ = watcher.send(());
@@ -116,7 +112,7 @@ impl Leases {
 
     /// Records that all leases ended on the server.
     pub(super) fn lose_all(&mut self) {
-        self.held.drain().for_each(|(_, held)| held.tell());
+        self.held.drain().for_each(|(_, held)| held.notify_lost());
         self.renewals = Renewals::default();
     }
 
@@ -128,14 +124,14 @@ impl Leases {
             return (lost, false);
         };
         let end = held.end(&self.renewals);
-        let earlier = self.next_look.is_none_or(|look| end < look);
+        let earlier = self.next_check.is_none_or(|look| end < look);
         if earlier {
-            self.next_look = Some(end);
+            self.next_check = Some(end);
         }
         (held.lost.get_or_insert_default().clone(), earlier)
     }
 
-    /// Gets a value if an operator ends the lease. `None` if it is not held.
+    /// Returns a receiver that is notified if an operator ends the lease. `None` if the lease is not held.
     pub(super) fn watch_revocation(&mut self, receipt: &Receipt) -> Option<oneshot::Receiver<()>> {
         let (revoked, watcher) = oneshot::channel();
         self.held.get_mut(receipt.as_bytes())?.revoked = Some(revoked);
@@ -148,9 +144,9 @@ impl Leases {
         let watched = self.held.values().filter(|held| held.is_watched());
         let ends = watched.map(|held| (held.end(&self.renewals), held));
         let (over, going): (Vec<_>, Vec<_>) = ends.partition(|(end, _)| *end <= now);
-        over.into_iter().for_each(|(_, held)| held.tell());
-        self.next_look = going.into_iter().map(|(end, _)| end).min();
-        self.next_look
+        over.into_iter().for_each(|(_, held)| held.notify_lost());
+        self.next_check = going.into_iter().map(|(end, _)| end).min();
+        self.next_check
     }
 }
 
@@ -161,7 +157,7 @@ impl Held {
         renewed.map_or(self.end, |end| end.max(self.end))
     }
 
-    fn tell(&self) {
+    fn notify_lost(&self) {
         if let Some(lost) = &self.lost {
             lost.cancel();
         }

@@ -56,7 +56,6 @@ pub(super) enum Asker {
     WaitingWorker(oneshot::Sender<Result<Settled>>),
     /// A worker whose drain interrupted the handler.
     Drain,
-    /// Nobody.
     None,
 }
 
@@ -81,7 +80,7 @@ pub(super) struct Ledger {
     /// The deliveries that a transaction settles. The stream reports their leases as lost.
     expected_ends: HashSet<Key>,
     summary: WorkSummary,
-    /// The cluster does not know yet that a release may wait: it is not fully upgraded from release 0.1.0.
+    /// Delayed releases are sent without their delay, because the cluster is not fully upgraded from release 0.1.0.
     releases_at_once: bool,
 }
 
@@ -98,7 +97,6 @@ impl PendingSettlement {
         }
     }
 
-    /// Adds the reason why the work failed.
     pub(super) fn because(mut self, reason: &str) -> Self {
         self.reason = FailureReason::new(self.settlement, reason);
         self
@@ -136,12 +134,8 @@ impl Ledger {
         match self.finished.of(&delivery.receipt) {
             Some(settlement) => {
                 let receipt = Receipt::from_bytes(delivery.receipt);
-                self.settle_soon(PendingSettlement::new(
-                    key,
-                    receipt,
-                    settlement,
-                    Asker::None,
-                ));
+                let repeated = PendingSettlement::new(key, receipt, settlement, Asker::None);
+                self.settle_soon(repeated);
             }
             None => self
                 .buffer
@@ -155,14 +149,14 @@ impl Ledger {
         self.take_where(|_| true)
     }
 
-    /// The first delivery that is chosen, but never one before another of its key.
+    /// Takes the first buffered delivery that `is_chosen` accepts. Deliveries with the same group key are taken in order.
     pub(super) fn take_where(
         &mut self,
         is_chosen: impl Fn(&Delivery) -> bool,
     ) -> Option<(Key, Delivery)> {
         let waiting = || self.buffer.iter().map(|(_, delivery, _)| delivery);
         let chosen = waiting().position(is_chosen)?;
-        // A handler on another thread may have freed the key during the search, behind its first message.
+        // A handler on another thread may have freed the key after the search had passed the key's first message.
         let group_key = self.buffer[chosen].1.group_key();
         let of_that_key = |other: &Delivery| group_key.is_some() && other.group_key() == group_key;
         let place = waiting().take(chosen).position(of_that_key);
@@ -172,7 +166,6 @@ impl Ledger {
         Some((key, delivery))
     }
 
-    /// What a worker did with what it took.
     pub(super) fn summary(&mut self) -> &mut WorkSummary {
         &mut self.summary
     }
@@ -268,7 +261,7 @@ impl Ledger {
         let ranges = ranges::merge(
             frame
                 .iter()
-                .map(|(id, entry)| (*id, self.as_known(entry.settlement), entry.reason.as_str()))
+                .map(|(id, entry)| (*id, self.supported(entry.settlement), entry.reason.as_str()))
                 .collect(),
         );
         self.sent.push_back(frame);
@@ -290,12 +283,8 @@ impl Ledger {
         let items = go
             .iter()
             .map(|entry| {
-                let reason = entry.reason.as_str().to_owned();
-                (
-                    entry.receipt.clone(),
-                    self.as_known(entry.settlement),
-                    reason,
-                )
+                let (receipt, reason) = (entry.receipt.clone(), entry.reason.as_str().to_owned());
+                (receipt, self.supported(entry.settlement), reason)
             })
             .collect();
         self.calls.insert(number, go.into());
@@ -306,7 +295,7 @@ impl Ledger {
     pub(super) fn called(&mut self, number: u64, result: Result<Vec<Settled>>) {
         let pending = self.calls.remove(&number).unwrap_or_default();
         let mut settlements = pending.iter().map(|entry| entry.settlement);
-        if result.is_err() && !self.releases_at_once && settlements.any(waits) {
+        if result.is_err() && !self.releases_at_once && settlements.any(is_delayed_release) {
             self.releases_at_once = true;
             self.pending.extend(pending);
             return;
@@ -320,8 +309,7 @@ impl Ledger {
         }
     }
 
-    /// A call reached no node that could do it: its leases are still held, and settled by the next call or, where the
-    /// session comes along, on the next stream.
+    /// Queues the settlements of a failed call again. They go with the next call, or on the next stream if that resumes the session.
     pub(super) fn call_again(&mut self, number: u64) {
         let pending = self.calls.remove(&number).unwrap_or_default();
         let later = std::mem::take(&mut self.pending);
@@ -361,7 +349,7 @@ impl Ledger {
             let mut first: Option<(Key, Instant)> = None;
             for (delivery_id, entry) in frame {
                 let outcome = self.exceptions.outcome(self.first_frame, delivery_id);
-                if outcome.is_err() && waits(entry.settlement) {
+                if outcome.is_err() && is_delayed_release(entry.settlement) {
                     // Release the message without a delay instead, by receipt.
                     self.releases_at_once = true;
                     self.pending.push_back(entry);
@@ -385,9 +373,11 @@ impl Ledger {
         self.exceptions.forget_before(self.first_frame);
     }
 
-    pub(super) fn answer(&mut self, entry: PendingSettlement, mut answer: Result<Settled>) {
-        let fate = answer.as_mut().ok().and_then(|answer| answer.fate.take());
-        let outcome = answer.map(|answer| answer.outcome);
+    pub(super) fn answer(&mut self, entry: PendingSettlement, answer: Result<Settled>) {
+        let (outcome, fate) = match answer {
+            Ok(Settled { outcome, fate }) => (Ok(outcome), fate),
+            Err(error) => (Err(error), None),
+        };
         let is_over = matches!(
             outcome,
             Ok(SettleOutcome::LeaseLost | SettleOutcome::NotFound)
@@ -417,7 +407,7 @@ impl Ledger {
             Asker::Worker => self.summary.settled(entry.settlement, &outcome),
             Asker::WaitingWorker(watcher) => {
                 self.summary.settled(entry.settlement, &outcome);
-                // It may have been dropped by a drain.
+                // The receiver is gone if a drain has aborted the job, or if nobody waits any more.
                 let _ = watcher.send(outcome.map(|outcome| Settled { outcome, fate }));
             }
             Asker::Drain => self.summary.interruption_settled(&outcome),
@@ -436,7 +426,7 @@ impl Ledger {
         self.keys.clear();
     }
 
-    /// A new stream begins: its settlement frames are counted from 1. If the session did not come along, its
+    /// A new stream begins: its settlement frames are counted from 1. If the session was not resumed, its
     /// leases are over, and all of them will be delivered again to someone.
     pub(super) fn stream_opened(&mut self, resumed: bool) {
         self.first_frame = 1;
@@ -454,8 +444,8 @@ impl Ledger {
     }
 
     /// Converts a settlement to a form that the cluster supports.
-    fn as_known(&self, settlement: Settlement) -> Settlement {
-        match waits(settlement) && self.releases_at_once {
+    fn supported(&self, settlement: Settlement) -> Settlement {
+        match is_delayed_release(settlement) && self.releases_at_once {
             true => Settlement::Release,
             false => settlement,
         }
@@ -469,7 +459,7 @@ fn fate_of(delivery_id: u64, fates: &[v1::DeliveryFate]) -> Option<v1::Fate> {
     fates.iter().find(names_it)?.fate.clone()
 }
 
-fn waits(settlement: Settlement) -> bool {
+fn is_delayed_release(settlement: Settlement) -> bool {
     matches!(settlement, Settlement::ReleaseAfter(_))
 }
 

@@ -60,7 +60,7 @@ impl Consumer {
         self.next_where(|_| true).await
     }
 
-    /// The oldest delivery that is chosen. It looks again only when another delivery comes.
+    /// Waits for the oldest delivery that `is_chosen` accepts. Only a new delivery wakes the future.
     pub(crate) async fn next_where(
         &mut self,
         is_chosen: impl Fn(&Delivery) -> bool,
@@ -68,7 +68,7 @@ impl Consumer {
         std::future::poll_fn(move |context| self.poll_delivery(context, &is_chosen)).await
     }
 
-    /// The queue that it gets messages from: what others need to answer an [exclusive](ConsumerBuilder::exclusive) one.
+    /// The consumer's queue. Others need its name to reply to an [exclusive](ConsumerBuilder::exclusive) one.
     pub fn queue(&self) -> ConsumedQueue {
         self.queue.clone()
     }
@@ -112,10 +112,7 @@ impl Consumer {
             self.shared.end(None);
             return Err(Error::closed("consumer").with_queue(&self.shared.queue()));
         }
-        match self.shared.lock().error.take() {
-            Some(error) => Err(error),
-            None => Ok(()),
-        }
+        self.shared.lock().error.take().map_or(Ok(()), Err)
     }
 
     pub(crate) fn shared(&self) -> &Arc<Shared> {

@@ -17,11 +17,11 @@ const WORK_AHEAD_MAX: Duration = Duration::from_millis(400);
 const AHEAD_MAX: u32 = 256;
 /// The maximum bytes of the messages beyond the concurrency.
 const AHEAD_BYTES_MAX: u64 = 16 << 20;
-/// The bytes that are allowed for each running handler on top: the largest body, by default.
+/// The additional bytes for each running handler. This is a node's default limit for a body.
 const HANDLER_BYTES: u64 = 1 << 20;
-/// The fewest handlers that must have ended before a change.
+/// How many handlers must have ended before the prefetch changes.
 const SAMPLES_MIN: u32 = 8;
-/// The largest factor of one change.
+/// The largest factor by which the prefetch grows in one step.
 const GROWTH_MAX: u32 = 8;
 
 const _: () = assert!(WORK_AHEAD_MAX.as_millis() * 2 < WAIT_MAX.as_millis());
@@ -81,12 +81,12 @@ impl AdaptivePrefetch {
         std::mem::take(&mut self.limits_bytes)
     }
 
-    /// A settlement was answered after this time.
+    /// Records how long the answer to a settlement took.
     pub(super) fn answered(&mut self, round_trip: Duration) {
         self.round_trip = (self.round_trip * 7 + round_trip.min(WORK_AHEAD_MAX)) / 8;
     }
 
-    /// A handler ended after this time.
+    /// Records how long a handler took, and adjusts the prefetch once there are enough samples.
     pub(super) fn handled(&mut self, took: Duration) {
         self.samples += 1;
         self.worked = self.worked.saturating_add(took);

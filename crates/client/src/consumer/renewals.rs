@@ -1,4 +1,4 @@
-//! How long leases last because something that was delivered before them was settled.
+//! Tracks implicit renewals: settling a delivery renews the leases of all later deliveries on its stream.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -10,9 +10,7 @@ use super::ledger::Key;
 /// A renewal that adds less than 1/`PARTS` of a lease is not recorded, which keeps the list to about `PARTS` entries.
 const PARTS: u32 = 16;
 
-/// A settlement on a stream renews the leases of all that was delivered after the settled message. One entry says so
-/// for all of them: what was delivered after this key lasts at least until then. Keys grow from entry to entry, and
-/// so do the ends.
+/// An entry `(key, end)` means that the leases delivered after `key` last at least until `end`. Both keys and ends are ascending.
 #[derive(Debug, Default)]
 pub(super) struct Renewals(VecDeque<(Key, Instant)>);
 

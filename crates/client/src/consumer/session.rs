@@ -11,7 +11,7 @@ use tonic::Streaming;
 
 use super::leases::extend_after;
 use super::prefetch::Credit;
-use crate::error::{CONNECTION_BROKEN, Error, Result};
+use crate::error::{Error, Result};
 use crate::transport::pool::Pick;
 
 /// How long a settlement may wait for its answer before another node is asked.
@@ -26,7 +26,7 @@ pub(super) struct Session {
     pub(super) pick: Pick,
     /// The last credit sent to the node.
     credit: Credit,
-    /// The first settlement frame after it, or 0. A credit has no answer, but the answer to that frame shows that it is applied.
+    /// The first settlement frame after that credit, or 0. A credit has no answer, but the answer to that frame shows that it is applied.
     frame_after_credit: u64,
     /// Since when a settlement waits for an answer.
     pub(super) waiting_since: Option<Instant>,
@@ -44,7 +44,7 @@ pub(super) struct Session {
 pub(super) enum Stopped {
     /// They are settled one by one.
     Settles,
-    /// The node gives all back, uncounted.
+    /// The node releases them all, without using up a delivery.
     GivesBack,
 }
 
@@ -76,7 +76,7 @@ impl Session {
             Err(SendTimeoutError::Timeout(_)) => {
                 Err(Error::timed_out(&self.pick.endpoint, SILENCE_MAX))
             }
-            Err(SendTimeoutError::Closed(_)) => Err(ended(&self.pick)),
+            Err(SendTimeoutError::Closed(_)) => Err(Error::stream_ended(&self.pick.endpoint)),
         }
     }
 
@@ -120,10 +120,6 @@ impl Session {
         self.next_extension = due.map_or(self.next_extension, |due| due.min(self.next_extension));
     }
 
-    pub(super) fn is_leaving(&self) -> bool {
-        self.leaving_since.is_some()
-    }
-
     pub(super) fn has_left(&self) -> bool {
         self.leaving_since
             .is_some_and(|since| since.elapsed() >= LEAVE_MAX)
@@ -144,9 +140,4 @@ impl Session {
         };
         extension.min(longest).max(Duration::from_millis(10))
     }
-}
-
-pub(super) fn ended(pick: &Pick) -> Error {
-    let message = format!("{} ended the stream", pick.endpoint);
-    Error::new(tonic::Code::Unavailable, CONNECTION_BROKEN, message)
 }

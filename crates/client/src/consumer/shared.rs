@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::task::AtomicWaker;
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use super::health::ConsumerHealth;
@@ -42,7 +42,7 @@ pub(super) struct State {
     pub(super) adaptive: Option<AdaptivePrefetch>,
     /// Why there is no stream, now or for good.
     pub(super) trouble: Option<Error>,
-    /// The time of the drain is over: a handler that is dropped has not failed.
+    /// The drain has timed out, so the message of a dropped handler is released instead of nacked.
     pub(super) interrupting: bool,
     /// The messages of the handlers that still run were released: what these return is not settled.
     abandoned: bool,
@@ -80,7 +80,7 @@ impl State {
             return false;
         }
         adaptive.releasing(self.ledger.buffered_offsets());
-        self.ledger.pass_on_while(|_| true);
+        self.ledger.release_while(|_| true);
         true
     }
 
@@ -88,7 +88,7 @@ impl State {
     pub(super) fn keep_order(&mut self) {
         if let Some(adaptive) = &mut self.adaptive {
             self.ledger
-                .pass_on_while(|offset| adaptive.overtakes(offset));
+                .release_while(|offset| adaptive.overtakes(offset));
         }
     }
 }
@@ -124,7 +124,7 @@ impl Shared {
         ConsumerHealth(self.clone())
     }
 
-    /// The `Debug` of a handle with this name.
+    /// Writes the `Debug` output of a handle whose type is called `name`.
     pub(crate) fn describe(&self, name: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let state = self.lock();
         let (queue, prefetch, ended) = (state.queue.clone(), state.credit().messages, state.ended);
@@ -205,13 +205,8 @@ impl Shared {
         self.asked.notify_one();
     }
 
-    /// Nobody works on this delivery any more.
-    pub(super) fn forget(&self, key: Key, receipt: &Receipt) {
-        self.lock().ledger.forget(key, receipt);
-    }
-
-    /// Settles what a handler worked on; `false` where its lease was lost before. An ack and a reject are sent all the same: they
-    /// count as long as nobody else got the message.
+    /// Queues the settlement of a finished job. Returns `false` if its lease was already lost.
+    /// An ack or a reject is sent even then: it counts as long as nobody else got the message.
     pub(super) fn settle_worked(
         &self,
         entry: PendingSettlement,
@@ -235,9 +230,7 @@ impl Shared {
         summary.lost += u64::from(!is_sent);
         if is_sent {
             state.ledger.settle_soon(entry);
-        }
-        drop(state);
-        if is_sent {
+            drop(state);
             self.asked.notify_one();
         }
         is_held
@@ -260,15 +253,10 @@ impl Shared {
     pub(super) async fn watch_leases(&self) {
         loop {
             let next = self.lock().ledger.leases().overdue(Instant::now());
-            let due = async {
-                match next {
-                    Some(next) => sleep_until(next).await,
-                    None => std::future::pending().await,
-                }
-            };
-            tokio::select! {
-                () = due => {}
-                () = self.watched.notified() => {}
+            let watched = self.watched.notified();
+            match next {
+                Some(next) => timeout_at(next, watched).await.unwrap_or(()),
+                None => watched.await,
             }
         }
     }

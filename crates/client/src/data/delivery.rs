@@ -159,7 +159,7 @@ impl Delivery {
         last_death(&self.rest.deaths)
     }
 
-    /// The `Debug` of a type with this name that holds the delivery.
+    /// Writes the `Debug` output of a type that wraps the delivery and is called `name`.
     pub(crate) fn describe(
         &self,
         name: &str,
@@ -184,7 +184,7 @@ impl fmt::Debug for Delivery {
     }
 }
 
-/// The line of a history that says why the message is a dead letter now.
+/// The death record that says why the message is a dead letter now.
 pub fn last_death(deaths: &[v1::DeathRecord]) -> Option<&v1::DeathRecord> {
     let marked = deaths.iter().find(|death| death.is_last);
     // Release 0.1.0 marks none.

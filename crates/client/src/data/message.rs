@@ -223,11 +223,6 @@ impl Message {
         self.0.properties.as_ref()
     }
 
-    /// The bytes that the message takes on the wire, which is what the server counts against a stream's credit.
-    pub(crate) fn size(message: &v1::Message) -> usize {
-        prost::Message::encoded_len(message)
-    }
-
     fn value_of(&self, key: &str) -> Option<&Value> {
         let mut named = self.0.headers.iter().filter(|header| header.key == key);
         named.find_map(|header| header.value.as_ref()?.value.as_ref())

@@ -51,7 +51,7 @@ impl Settled {
 }
 
 impl Settlement {
-    /// Refuses what the server would refuse: on a stream that would end the stream, with all that it holds.
+    /// Checks the bounds of the duration before it is sent. The server's refusal would end the whole stream.
     pub(crate) fn check(self) -> Result<()> {
         let message = match self {
             Self::Nack(Some(delay)) | Self::ReleaseAfter(delay) if delay > DELAY_MAX => {

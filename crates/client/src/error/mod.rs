@@ -33,7 +33,7 @@ pub(crate) const TIMED_OUT: &str = "TIMED_OUT";
 pub(crate) const NOT_PROPOSED: &str = "NOT_PROPOSED";
 /// The node stops; nothing was done.
 pub(crate) const SHUTTING_DOWN: &str = "SHUTTING_DOWN";
-/// The server says that it cannot know whether it was done.
+/// The server cannot know whether the request took effect.
 pub(crate) const OUTCOME_UNKNOWN: &str = "OUTCOME_UNKNOWN";
 
 /// Why a call failed, or one message of a stream.
@@ -161,6 +161,11 @@ impl Error {
         self.is_retryable() && !self.is_outcome_unknown()
     }
 
+    /// Whether a request that is safe to repeat may succeed later.
+    pub(crate) fn is_transient(&self) -> bool {
+        self.is_retryable() || self.code() == Code::DeadlineExceeded
+    }
+
     /// A queue has no room now: for the message, its key or its deduplication id.
     pub(crate) fn waits_for_room(&self) -> bool {
         let reasons = [
@@ -228,13 +233,10 @@ impl Error {
         Self::new(Code::InvalidArgument, reason, message)
     }
 
-    /// The producer or consumer was closed before this was decided.
+    /// The producer or consumer was closed before the request was answered.
     pub(crate) fn closed(what: &str) -> Self {
-        let mut error = Self::new(
-            Code::Aborted,
-            "CLOSED",
-            format!("the {what} was closed before this was answered"),
-        );
+        let message = format!("the {what} was closed before this was answered");
+        let mut error = Self::new(Code::Aborted, "CLOSED", message);
         error.0.outcome_unknown = true;
         error
     }
@@ -242,6 +244,11 @@ impl Error {
     pub(crate) fn timed_out(endpoint: &str, after: Duration) -> Self {
         let message = format!("{endpoint} gave no answer within {after:.1?}");
         Self::new(Code::DeadlineExceeded, TIMED_OUT, message)
+    }
+
+    pub(crate) fn stream_ended(endpoint: &str) -> Self {
+        let message = format!("{endpoint} ended the stream");
+        Self::new(Code::Unavailable, CONNECTION_BROKEN, message)
     }
 
     /// Says that an earlier attempt of the same call may have been done.
@@ -266,7 +273,7 @@ impl Error {
         self
     }
 
-    /// Says which queue it is about, in the sentence and in the metadata.
+    /// Adds the queue's name to the error's text and metadata.
     pub(crate) fn with_queue(mut self, queue: &str) -> Self {
         if queue.is_empty() {
             return self;
@@ -309,20 +316,17 @@ impl Error {
             inner.refused = RefusedItems::from_status(status);
         }
         if let Some(request) = status.get_details_bad_request() {
-            let first = request.field_violations.first();
-            inner.field = first
-                .map(|first| first.field.clone())
-                .or(inner.field.take());
-            let violations = request.field_violations.into_iter();
-            inner
-                .violations
-                .extend(violations.map(|one| (one.field, one.description)));
+            for one in request.field_violations {
+                inner.violations.push((one.field, one.description));
+            }
+            if let Some((field, _)) = inner.violations.first() {
+                inner.field = Some(field.clone());
+            }
         }
         if let Some(failure) = status.get_details_precondition_failure() {
-            let violations = failure.violations.into_iter();
-            inner
-                .violations
-                .extend(violations.map(|one| (one.subject, one.description)));
+            for one in failure.violations {
+                inner.violations.push((one.subject, one.description));
+            }
         }
         error
     }
@@ -333,7 +337,7 @@ impl Error {
         if let Some(error) = handshake.and_then(|error| handshake::failure(error, endpoint)) {
             return error;
         }
-        if caused_by::<tonic::ConnectError>(status) {
+        if find::<tonic::ConnectError>(status).is_some() {
             let message = format!("cannot connect to {endpoint}: {}", root_cause(status));
             return Self::new(Code::Unavailable, CONNECT_FAILED, message);
         }
@@ -341,11 +345,12 @@ impl Error {
             let message = format!("{endpoint} closed the connection before this was sent");
             return Self::new(Code::Unavailable, CONNECT_FAILED, message);
         }
-        if find::<h2::Error>(status).is_some_and(passed_over) {
+        if find::<h2::Error>(status).is_some_and(is_skipped_by_go_away) {
             let message = format!("{endpoint} closed the connection before it looked at this");
             return Self::new(Code::Unavailable, CONNECT_FAILED, message);
         }
-        if status.code() == Code::DeadlineExceeded || caused_by::<tonic::TimeoutExpired>(status) {
+        let has_expired = find::<tonic::TimeoutExpired>(status).is_some();
+        if status.code() == Code::DeadlineExceeded || has_expired {
             let message = format!("{endpoint} gave no answer in time");
             return Self::new(Code::DeadlineExceeded, TIMED_OUT, message);
         }
@@ -354,14 +359,9 @@ impl Error {
             return Self::new(Code::Unavailable, CONNECTION_BROKEN, message);
         }
         let reason = format!("{:?}", status.code()).to_uppercase();
-        let mut error = Self::new(
-            status.code(),
-            &reason,
-            format!(
-                "{endpoint} answered without a Ticketrail error reason: {}",
-                status.message()
-            ),
-        );
+        let text = status.message();
+        let message = format!("{endpoint} answered without a Ticketrail error reason: {text}");
+        let mut error = Self::new(status.code(), &reason, message);
         error.0.outcome_unknown = matches!(
             status.code(),
             Code::Unknown | Code::Internal | Code::Cancelled
@@ -386,34 +386,22 @@ impl From<&Refusal> for Error {
 
 /// Whether a stopping server skipped the call. It announces the last call that it handles (RFC 9113, 6.8); later calls get this
 /// error, and earlier ones a different one if the connection breaks.
-fn passed_over(error: &h2::Error) -> bool {
+fn is_skipped_by_go_away(error: &h2::Error) -> bool {
     error.is_go_away() && error.is_remote() && error.reason() == Some(h2::Reason::NO_ERROR)
 }
 
-fn caused_by<E: StdError + 'static>(status: &Status) -> bool {
-    find::<E>(status).is_some()
+fn causes(status: &Status) -> impl Iterator<Item = &(dyn StdError + 'static)> {
+    std::iter::successors(status.source(), |&error| error.source())
 }
 
 /// The first cause of this type.
 fn find<E: StdError + 'static>(status: &Status) -> Option<&E> {
-    let mut source = status.source();
-    while let Some(error) = source {
-        if let Some(found) = error.downcast_ref() {
-            return Some(found);
-        }
-        source = error.source();
-    }
-    None
+    causes(status).find_map(|error| error.downcast_ref())
 }
 
 fn root_cause(status: &Status) -> String {
-    let mut source = status.source();
-    let mut text = status.message().to_owned();
-    while let Some(error) = source {
-        text = error.to_string();
-        source = error.source();
-    }
-    text
+    let root = causes(status).last();
+    root.map_or_else(|| status.message().to_owned(), |error| error.to_string())
 }
 
 impl fmt::Display for Error {

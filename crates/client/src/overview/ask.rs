@@ -40,7 +40,7 @@ pub async fn ask_members(client: &Client, timeout: Duration) -> Answers {
 #[derive(Debug)]
 pub(super) struct NodeClients {
     options: ClientOptions,
-    /// At any other node, the client of a socket would be `anonymous`.
+    /// The client is logged in through a Unix socket. Other nodes are not asked, since it would be `anonymous` there.
     only_sockets: bool,
     /// The endpoints as they were set, including those that this client cannot use.
     wanted: Vec<String>,

@@ -30,7 +30,7 @@ pub struct GroupRow {
 }
 
 impl GroupRow {
-    /// `row` makes the part that a work queue has, too.
+    /// `row` builds the fields that a group shares with a work queue.
     pub(super) fn new(group: Group, row: impl FnOnce(Queue, &QueueStats) -> QueueRow) -> Self {
         let queue = Queue {
             namespace: group.namespace,

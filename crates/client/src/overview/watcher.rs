@@ -49,7 +49,6 @@ struct Found {
 /// initial nodes are lost.
 #[derive(Debug)]
 pub struct Watcher {
-    namespace: String,
     configured: Vec<String>,
     nodes: NodeClients,
     /// One client of all nodes.
@@ -73,10 +72,8 @@ impl Watcher {
     /// `INVALID_ENDPOINT`, as where the client was made.
     pub fn new(client: &Client, queues_max: usize) -> Result<Self> {
         let configured: Vec<String> = client.endpoints().map(str::to_owned).collect();
-        let namespace = client.namespace().to_owned();
         let mut watcher = Self {
             queues: client_of_all(client, &configured)?,
-            namespace,
             nodes: NodeClients::new(client, NODE_TIMEOUT),
             configured,
             filter: String::new(),
@@ -86,7 +83,7 @@ impl Watcher {
             last: Overview::default(),
             queues_seen: Instant::now(),
         };
-        watcher.know(BTreeSet::new());
+        watcher.set_discovered(BTreeSet::new());
         Ok(watcher)
     }
 
@@ -152,11 +149,11 @@ impl Watcher {
             .iter()
             .map(|node| self.queues.endpoint_of(&node.client_address));
         let addresses = addresses.collect();
-        self.know(addresses)
+        self.set_discovered(addresses)
     }
 
     /// Adds these nodes to the polled ones, and drops discovered nodes that are no longer members. Returns whether anything changed.
-    fn know(&mut self, told: BTreeSet<String>) -> bool {
+    fn set_discovered(&mut self, told: BTreeSet<String>) -> bool {
         let told = told
             .into_iter()
             .filter(|endpoint| !self.configured.contains(endpoint));
@@ -176,7 +173,7 @@ impl Watcher {
         let namespaces = match self.everywhere {
             true => self.queues.list_namespaces().await?,
             false => vec![Namespace {
-                name: self.namespace.clone(),
+                name: self.queues.namespace().to_owned(),
                 ..Namespace::default()
             }],
         };
@@ -189,7 +186,7 @@ impl Watcher {
             match self.ask_namespace(&namespace.name, &mut found).await {
                 Ok(()) => {}
                 // Deleted or forbidden since it was listed.
-                Err(error) if self.everywhere && is_out_of_sight(&error) => {}
+                Err(error) if self.everywhere && is_deleted_or_forbidden(&error) => {}
                 Err(error) => return Err(error),
             }
         }
@@ -198,8 +195,8 @@ impl Watcher {
 
     async fn ask_namespace(&self, namespace: &str, found: &mut Found) -> Result<()> {
         let left = self.queues_max - found.queues.len();
-        let (queues, more) = self.ask_queues_of(namespace, left).await?;
         let client = self.queues.with_namespace(namespace);
+        let (queues, more) = self.ask_queues_of(&client, left).await?;
         let left = self.queues_max - found.groups.len();
         let (groups, more_groups) = super::group::ask(&client, &queues, left).await?;
         found.queues.extend(queues);
@@ -212,10 +209,9 @@ impl Watcher {
     /// The first `max` queues of one namespace that fit the filter, and whether there are more.
     async fn ask_queues_of(
         &self,
-        namespace: &str,
+        client: &Client,
         max: usize,
     ) -> Result<(Vec<(Queue, QueueStats)>, bool)> {
-        let client = self.queues.with_namespace(namespace);
         let mut fitting = Vec::new();
         let mut page_token = String::new();
         let mut more = true;
@@ -230,7 +226,6 @@ impl Watcher {
             }
         }
         fitting.truncate(max);
-        let client = &client;
         let counted: Vec<Option<(Queue, QueueStats)>> = stream::iter(fitting)
             .map(|mut queue| async move {
                 if let Some(stats) = queue.stats.take() {
@@ -299,7 +294,7 @@ impl Watcher {
     }
 }
 
-fn is_out_of_sight(error: &Error) -> bool {
+fn is_deleted_or_forbidden(error: &Error) -> bool {
     error.is(Reason::NamespaceNotFound) || error.is(Reason::NotAllowed)
 }
 

@@ -29,7 +29,8 @@ impl Claims {
         }
     }
 
-    /// Checks a producer's claim. One with the program's own sequences has none, and fences those whose next sequences it may take.
+    /// Checks a producer's claim. A producer with an explicit first sequence has no claim.
+    /// It fences all other users instead, because it may use their next sequences.
     pub(super) fn before_publish(&self, own: Option<&Claim>) -> Result<()> {
         if let Some(claim) = own {
             return claim.check();

@@ -8,6 +8,7 @@ use std::time::Duration;
 use ticketrail_api::v1;
 use ticketrail_api::v1::publish_stream_request::Frame as Out;
 use ticketrail_api::v1::publish_stream_response::Frame as In;
+use ticketrail_api::v1::publisher_service_client::PublisherServiceClient;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
@@ -17,8 +18,8 @@ use super::claim::Claim;
 use super::retry_counts::Counters;
 use super::window::{Progress, Window};
 use super::{Command, OpenedProducer, Reply};
-use crate::client::Client;
 use crate::client::failed_streams::FailedStreams;
+use crate::client::{Client, DECODE_BYTES_MAX};
 use crate::data::convert::millis;
 use crate::error::{Error, Result};
 use crate::publish::Published;
@@ -34,8 +35,7 @@ const FRAMES_MAX: usize = 4;
 const LEADER_OPEN_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long sent messages may go without any frame from the server before another node is asked.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
-/// How often the driver checks for timeouts.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const TIMEOUT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a clean end may take.
 const END_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -57,7 +57,7 @@ pub(super) struct Driver {
     failed: FailedStreams,
 }
 
-/// One open stream.
+/// One open publish stream.
 struct Session {
     /// The node's index among the endpoints.
     index: usize,
@@ -135,8 +135,12 @@ impl Driver {
         let mut failover = Failover::default();
         loop {
             // No stream is opened before there is something to send.
-            if self.window.is_empty() && !self.wait_for_work().await {
-                return;
+            if self.window.is_empty() {
+                self.stuck_since = None;
+                let Some(command) = self.commands.recv().await else {
+                    return;
+                };
+                self.accept(command);
             }
             let error = match self.session(&mut backoff).await {
                 End::Closed => return,
@@ -148,7 +152,8 @@ impl Driver {
                 }
             };
             let cause = self.failed.cause(&error);
-            if self.is_stuck_for_too_long() || !error_invites_retry(&error) {
+            let may_recover = error.is_retryable() || error.is_connection();
+            if self.is_stuck_for_too_long() || !may_recover {
                 return self.fail(cause);
             }
             self.setbacks.note(&error);
@@ -163,25 +168,13 @@ impl Driver {
         }
     }
 
-    /// Waits for a message to send. Returns `false` if no more will come.
-    async fn wait_for_work(&mut self) -> bool {
-        self.stuck_since = None;
-        match self.commands.recv().await {
-            Some(command) => {
-                self.accept(command);
-                true
-            }
-            None => false,
-        }
-    }
-
     fn accept(&mut self, command: Command) {
         self.stuck_since.get_or_insert_with(Instant::now);
         self.window.push(command.item, command.reply);
     }
 
     fn is_stuck_for_too_long(&self) -> bool {
-        self.stuck_since.is_some() && self.patience().is_zero()
+        self.stuck_since.is_some() && self.time_left().is_zero()
     }
 
     /// A message that a full queue refused is on its way again. Only the answer tells whether it is stored now.
@@ -206,11 +199,9 @@ impl Driver {
     async fn session(&mut self, backoff: &mut Backoff) -> End {
         let pick = self.client.shared.pool.pick(Instant::now());
         let mut index = pick.index;
-        let limit = self.failed.open_timeout(&self.client).min(self.patience());
-        let opened = match tokio::time::timeout(limit, self.open(pick.clone())).await {
-            Ok(opened) => opened,
-            Err(_) => Err(Error::timed_out(&pick.endpoint, limit)),
-        };
+        let limit = self.failed.open_timeout(&self.client).min(self.time_left());
+        let opened = tokio::time::timeout(limit, self.open(pick.clone())).await;
+        let opened = opened.unwrap_or_else(|_| Err(Error::timed_out(&pick.endpoint, limit)));
         let end = match opened {
             Ok(session) => {
                 let mut session = self.towards_leader(session).await;
@@ -251,7 +242,7 @@ impl Driver {
             return session;
         };
         let (index, endpoint) = (leader.index, leader.endpoint.clone());
-        let limit = LEADER_OPEN_TIMEOUT.min(self.patience());
+        let limit = LEADER_OPEN_TIMEOUT.min(self.time_left());
         let opened = tokio::time::timeout(limit, self.open(leader)).await;
         let refused = match opened {
             Ok(Ok(at_leader)) => return at_leader,
@@ -259,7 +250,7 @@ impl Driver {
             Err(_) => None,
         };
         let now = Instant::now();
-        pool.hesitates(index, now);
+        pool.opened_too_slowly(index, now);
         if let Some(error) = &refused {
             pool.note(index, error, now);
         }
@@ -268,7 +259,7 @@ impl Driver {
     }
 
     /// The time left for a confirm before the producer gives up.
-    fn patience(&self) -> Duration {
+    fn time_left(&self) -> Duration {
         let waited = self
             .stuck_since
             .map_or(Duration::ZERO, |since| since.elapsed());
@@ -290,43 +281,39 @@ impl Driver {
         outbound
             .try_send(first)
             .expect("the channel is new and empty");
-        let failed = |status: &tonic::Status| Error::from_status(status, &endpoint);
-        let mut inbound = Client::publisher(channel)
+        let failed = |status| Error::from_status(&status, &endpoint);
+        let mut inbound = PublisherServiceClient::new(channel)
+            .max_decoding_message_size(DECODE_BYTES_MAX)
             .publish_stream(request)
             .await
-            .map_err(|status| failed(&status))?
+            .map_err(failed)?
             .into_inner();
-        loop {
-            match inbound.message().await.map_err(|status| failed(&status))? {
-                Some(v1::PublishStreamResponse {
-                    frame: Some(In::Opened(opened)),
-                }) => {
-                    let pool = &self.client.shared.pool;
-                    pool.succeeded(index);
-                    return Ok(Session {
-                        _count: pool.count_stream(index),
-                        index,
-                        outbound,
-                        inbound,
-                        endpoint,
-                        leader_address: opened.leader_address,
-                        last_sequence: opened.last_sequence,
-                        credit_messages: opened.credit_messages as usize,
-                        credit_bytes: usize::try_from(opened.credit_bytes).unwrap_or(usize::MAX),
-                        body_max: match opened.body_bytes_max {
-                            0 => usize::MAX,
-                            max => usize::try_from(max).unwrap_or(usize::MAX),
-                        },
-                        blocked: false,
-                        not_before: None,
-                        last_frame: Instant::now(),
-                        last_refusal: None,
-                    });
-                }
-                Some(_) => {}
-                None => return Err(session_ended(&endpoint)),
+        while let Some(response) = inbound.message().await.map_err(failed)? {
+            if let Some(In::Opened(opened)) = response.frame {
+                let pool = &self.client.shared.pool;
+                pool.succeeded(index);
+                return Ok(Session {
+                    _count: pool.count_stream(index),
+                    index,
+                    outbound,
+                    inbound,
+                    endpoint,
+                    leader_address: opened.leader_address,
+                    last_sequence: opened.last_sequence,
+                    credit_messages: opened.credit_messages as usize,
+                    credit_bytes: usize::try_from(opened.credit_bytes).unwrap_or(usize::MAX),
+                    body_max: match opened.body_bytes_max {
+                        0 => usize::MAX,
+                        max => usize::try_from(max).unwrap_or(usize::MAX),
+                    },
+                    blocked: false,
+                    not_before: None,
+                    last_frame: Instant::now(),
+                    last_refusal: None,
+                });
             }
         }
+        Err(Error::stream_ended(&endpoint))
     }
 
     async fn drive(&mut self, session: &mut Session, backoff: &mut Backoff) -> End {
@@ -345,11 +332,8 @@ impl Driver {
                 return End::Fatal(error);
             }
             if self.is_stuck_for_too_long() && !self.awaits_last_answer(session) {
-                let error = session.last_refusal.take();
-                return End::Fatal(
-                    error
-                        .unwrap_or_else(|| Error::timed_out(&session.endpoint, self.give_up_after)),
-                );
+                let timed_out = || Error::timed_out(&session.endpoint, self.give_up_after);
+                return End::Fatal(session.last_refusal.take().unwrap_or_else(timed_out));
             }
             let now = Instant::now();
             let count = session.sendable(&self.window, now);
@@ -363,7 +347,7 @@ impl Driver {
                             return end;
                         }
                     }
-                    Ok(None) => return End::Broken(session_ended(&session.endpoint)),
+                    Ok(None) => return End::Broken(Error::stream_ended(&session.endpoint)),
                     Err(status) => return self.broken_by(Error::from_status(&status, &session.endpoint)),
                 },
                 command = self.commands.recv(), if window_is_open && !self.closing => {
@@ -389,7 +373,7 @@ impl Driver {
         }
     }
 
-    /// A node confirms all that it has taken before it ends a stream for a login or a right.
+    /// After an access error, the unconfirmed messages are surely not stored: a node confirms all that it accepted before it sends one.
     fn broken_by(&mut self, error: Error) -> End {
         if error.is_about_access() {
             self.window.not_taken();
@@ -496,28 +480,16 @@ impl Session {
         window.sendable(self.credit_messages, self.credit_bytes)
     }
 
-    /// When to look again if nothing happens.
+    /// How long the driver may sleep if no frame or command arrives.
     fn wake(&self, now: Instant) -> Duration {
         let pause = self
             .not_before
             .and_then(|until| until.checked_duration_since(now));
         let pause = pause.filter(|pause| !pause.is_zero());
-        pause.unwrap_or(LOOK_EVERY).min(LOOK_EVERY)
+        pause
+            .unwrap_or(TIMEOUT_CHECK_INTERVAL)
+            .min(TIMEOUT_CHECK_INTERVAL)
     }
-}
-
-/// Whether a stream that ended with this error may succeed at another node or later.
-fn error_invites_retry(error: &Error) -> bool {
-    error.is_retryable() || error.is_connection()
-}
-
-fn session_ended(endpoint: &str) -> Error {
-    let message = format!("{endpoint} ended the stream");
-    Error::new(
-        tonic::Code::Unavailable,
-        crate::error::CONNECTION_BROKEN,
-        message,
-    )
 }
 
 #[cfg(test)]

@@ -80,7 +80,15 @@ pub struct ProducerBuilder {
 impl Client {
     /// Publishes many messages with confirms, each stored once. See [`crate::Producer`].
     pub fn producer(&self) -> ProducerBuilder {
-        ProducerBuilder::new(self.clone())
+        ProducerBuilder {
+            client: self.clone(),
+            name: String::new(),
+            expected: ProducerExpectation::Unspecified,
+            opened: None,
+            first_sequence: None,
+            give_up_after: GIVE_UP_AFTER,
+            strict: false,
+        }
     }
 
     /// Publishes a batch as the messages `first_sequence`, `first_sequence` + 1 and so on of a producer, so that
@@ -114,18 +122,6 @@ impl Client {
 }
 
 impl ProducerBuilder {
-    fn new(client: Client) -> Self {
-        Self {
-            client,
-            name: String::new(),
-            expected: ProducerExpectation::Unspecified,
-            opened: None,
-            first_sequence: None,
-            give_up_after: GIVE_UP_AFTER,
-            strict: false,
-        }
-    }
-
     /// Keeps the identity under a name (1..255 bytes), so that a process that starts again can go on where the last one
     /// stopped, however long ago: until somebody [deletes](Client::delete_producer) the name. Whoever used it before is fenced.
     #[must_use]
@@ -319,11 +315,7 @@ impl Producer {
             reply,
         };
         if self.commands.send(command).await.is_err() {
-            return Err(self
-                .failure
-                .get()
-                .cloned()
-                .unwrap_or_else(|| Error::closed("producer")));
+            return Err(cause_of_end(&self.failure));
         }
         Ok(Confirm {
             receiver,
@@ -341,10 +333,7 @@ impl Producer {
         if self.task.await.is_err() {
             return Err(Error::closed("producer"));
         }
-        match self.failure.get() {
-            Some(error) => Err(error.clone()),
-            None => Ok(()),
-        }
+        self.failure.get().cloned().map_or(Ok(()), Err)
     }
 }
 
@@ -378,14 +367,12 @@ impl Future for Confirm {
     type Output = Result<Published>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        let failure = |this: &Self| {
-            this.failure
-                .get()
-                .cloned()
-                .unwrap_or_else(|| Error::closed("producer"))
-        };
-        Pin::new(&mut self.receiver)
-            .poll(context)
-            .map(|answer| answer.unwrap_or_else(|_| Err(failure(&self))))
+        let answer = Pin::new(&mut self.receiver).poll(context);
+        answer.map(|answer| answer.unwrap_or_else(|_| Err(cause_of_end(&self.failure))))
     }
+}
+
+fn cause_of_end(failure: &OnceLock<Error>) -> Error {
+    let failure = failure.get().cloned();
+    failure.unwrap_or_else(|| Error::closed("producer"))
 }

@@ -5,7 +5,7 @@ use ticketrail_api::v1::{self, ProducerExpectation};
 
 use super::{Claims, OpenedProducer};
 use crate::client::Client;
-use crate::client::call::Repeat;
+use crate::client::call::{Repeat, all_pages};
 use crate::error::{Error, Result};
 
 /// How many names a page of the listing asks for.
@@ -48,7 +48,7 @@ impl Client {
             last_sequence: response.last_sequence,
             claims: Claims::default(),
         };
-        as_expected(&name, expected, &opened)?;
+        check_expectation(&name, expected, &opened)?;
         Ok(opened)
     }
 
@@ -82,16 +82,11 @@ impl Client {
         name_prefix: impl Into<String>,
     ) -> Result<Vec<v1::NamedProducer>> {
         let name_prefix = name_prefix.into();
-        let mut all = Vec::new();
-        let mut page_token = String::new();
-        loop {
+        all_pages(|page_token| async {
             let page = self.list_producers_page(&name_prefix, page_token).await?;
-            all.extend(page.producers);
-            page_token = page.next_page_token;
-            if page_token.is_empty() {
-                return Ok(all);
-            }
-        }
+            Ok((page.producers, page.next_page_token))
+        })
+        .await
     }
 
     /// Forgets a named producer, and what it stored last: whoever uses it is refused, and the next one to open the name begins anew.
@@ -113,7 +108,11 @@ impl Client {
 }
 
 /// Checks the expectation in the client, too: nodes of release 0.1.0 ignore it.
-fn as_expected(name: &str, expected: ProducerExpectation, opened: &OpenedProducer) -> Result<()> {
+fn check_expectation(
+    name: &str,
+    expected: ProducerExpectation,
+    opened: &OpenedProducer,
+) -> Result<()> {
     let (reason, message) = match expected {
         ProducerExpectation::New if !opened.is_new() => {
             let told = "messages were stored under the producer name";
@@ -150,7 +149,7 @@ mod tests {
             (Known, 0, Some("PRODUCER_NOT_FOUND")),
             (Known, 7, None),
         ] {
-            let looked = as_expected("import", expected, &opened(last_sequence));
+            let looked = check_expectation("import", expected, &opened(last_sequence));
             let found = looked.err().map(|error| error.reason().to_owned());
             assert_eq!(found.as_deref(), reason, "{expected:?} {last_sequence}");
         }

@@ -13,7 +13,6 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use crate::data::message::Message;
 use crate::error::Error;
 use crate::publish::Published;
 use ticketrail_api::v1::{self, publish_exception::Kind};
@@ -23,7 +22,7 @@ const FRAME_MESSAGES_MAX: usize = 100;
 /// How many bytes one frame holds, unless a single message is larger.
 const FRAME_BYTES_MAX: usize = 192 * 1024;
 
-/// How many bytes beyond its body any node reads of a message. The node itself reports its limits on headers and properties.
+/// The size of a message without its body that every node is sure to decode. The node itself reports its limits on headers and properties.
 const BESIDE_BODY_MAX: usize = 1 << 20;
 
 /// Refusals of one sequence after which no later one can succeed.
@@ -42,7 +41,7 @@ struct Entry<R> {
     item: v1::PublishItem,
     bytes: usize,
     reply: R,
-    /// It was sent on a stream that broke: it may have been stored.
+    /// The message was sent on a stream that broke: it may have been stored.
     unsure: bool,
     /// Other messages had used up its frame's limit of copies. From then on it is the first of its frame.
     comes_first: bool,
@@ -115,7 +114,7 @@ pub(super) struct Window<R> {
 /// What a confirm did.
 #[derive(Debug)]
 pub(super) enum Progress {
-    /// Go on.
+    /// Sending may continue.
     Going,
     /// The server cannot take the first message now: send it again later.
     Later(Error),
@@ -163,7 +162,8 @@ impl<R> Window<R> {
     }
 
     pub(super) fn push(&mut self, item: v1::PublishItem, reply: R) {
-        let message = item.message.as_ref().map_or(0, Message::size);
+        // The server counts the encoded size against a stream's credit.
+        let message = item.message.as_ref().map_or(0, prost::Message::encoded_len);
         let bytes = message + item.routing_key.len() + item.exchange.len();
         self.entries.push_back(Entry {
             item,
@@ -180,7 +180,7 @@ impl<R> Window<R> {
     /// may have been stored.
     pub(super) fn restart(&mut self, body_max: usize) {
         self.body_max = body_max;
-        self.doubt();
+        self.mark_sent_as_unsure();
         self.send_again();
         self.give_up_too_large(0);
     }
@@ -195,8 +195,8 @@ impl<R> Window<R> {
         }
     }
 
-    fn doubt(&mut self) {
-        // Nothing is stored behind a gap, and no earlier stream can fill this one.
+    fn mark_sent_as_unsure(&mut self) {
+        // If the first message was denied and no earlier stream carried it, its sequence stays free. So no later message can be stored.
         let is_gap = |first: &Entry<R>| !first.unsure && first.refusal.is_none();
         let is_denied = self.refused.as_ref().is_some_and(Error::is_about_access);
         if is_denied && self.entries.front().is_some_and(is_gap) {
@@ -268,7 +268,7 @@ impl<R> Window<R> {
         }
     }
 
-    /// Takes what a confirm decides and answers it through `answer`.
+    /// Removes the messages that a confirm decides, and passes each outcome to `answer`.
     pub(super) fn confirm(
         &mut self,
         confirm: v1::PublishConfirm,
@@ -311,7 +311,7 @@ impl<R> Window<R> {
         }
     }
 
-    /// All that was under way is decided, and the first message of the window was refused.
+    /// Handles the refusal of the window's first message, once all sent messages are decided.
     fn rewind(&mut self, error: Error) -> Progress {
         self.send_again();
         if error.is_retryable() {
@@ -331,14 +331,13 @@ impl<R> Window<R> {
         Progress::Going
     }
 
-    /// Gives everything up. What was never sent, or was refused, surely has no effect; what a broken stream
-    /// carried may have been stored.
+    /// Fails all messages. The outcome is unknown only for those that were sent and got no answer.
     pub(super) fn fail(
         &mut self,
         error: &Error,
         mut answer: impl FnMut(R, Result<Published, Error>),
     ) {
-        self.doubt();
+        self.mark_sent_as_unsure();
         for entry in self.entries.drain(..) {
             let error = entry.refusal.unwrap_or_else(|| error.clone());
             answer(entry.reply, Err(error.with_outcome_unknown(entry.unsure)));
@@ -350,10 +349,8 @@ impl<R> Window<R> {
             .entries
             .pop_front()
             .expect("only entries that were sent are decided");
-        if self.sent > 0 {
-            self.sent -= 1;
-            self.sent_bytes -= entry.bytes;
-        }
+        self.sent -= 1;
+        self.sent_bytes -= entry.bytes;
         entry
     }
 }
@@ -395,23 +392,19 @@ impl Decisions {
         while self.ranges.front().is_some_and(over) {
             self.ranges.pop_front();
         }
-        let range = self
-            .ranges
-            .front()
-            .filter(|range| range.first_sequence <= sequence);
-        range.map_or(
-            Published {
-                sequence,
-                ..Default::default()
-            },
-            |range| Published {
+        match self.ranges.front() {
+            Some(range) if range.first_sequence <= sequence => Published {
                 message_id: range.first_message_id + (sequence - range.first_sequence),
                 queues: range.queues,
                 duplicate: false,
                 sequence,
                 position: range.position,
             },
-        )
+            _ => Published {
+                sequence,
+                ..Default::default()
+            },
+        }
     }
 }
 

@@ -19,17 +19,12 @@ const CANCELLED_MAX: usize = 1_000;
 
 /// One message and where it goes.
 #[derive(Debug, Clone)]
-pub struct Publication(v1::PublishItem);
+pub struct Publication(pub(crate) v1::PublishItem);
 
 impl Publication {
     /// A message for the queue of this name; refused with `UNROUTABLE` if it does not exist.
     pub fn to_queue(queue: impl Into<String>, message: impl Into<Message>) -> Self {
-        Self(v1::PublishItem {
-            exchange: String::new(),
-            routing_key: queue.into(),
-            mandatory: true,
-            message: Some(message.into().into()),
-        })
+        Self::to_exchange(String::new(), queue, message)
     }
 
     /// A message for each queue that this exchange's bindings lead to; refused with `UNROUTABLE` if there is none, unless it is
@@ -53,10 +48,6 @@ impl Publication {
     pub fn optional(mut self) -> Self {
         self.0.mandatory = false;
         self
-    }
-
-    pub(crate) fn item(&self) -> &v1::PublishItem {
-        &self.0
     }
 }
 
@@ -247,7 +238,7 @@ impl Client {
     }
 }
 
-/// Release 0.2.0 takes an empty id, so it cannot be refused.
+/// An empty id is only warned about, because release 0.2.0 of this crate accepted it.
 fn warn_of_an_empty_request_id() {
     static WARNED: Once = Once::new();
     WARNED.call_once(|| {

@@ -4,7 +4,7 @@ use ticketrail_api::v1;
 
 use super::StreamPosition;
 use crate::client::Client;
-use crate::client::call::Repeat;
+use crate::client::call::{Repeat, all_pages};
 use crate::error::{Error, Result};
 use crate::topology::{PAGE_SIZE, QueueOptions};
 
@@ -104,15 +104,10 @@ impl Client {
     /// Those of [`list_groups_page`](Client::list_groups_page).
     pub async fn list_groups(&self, stream: impl Into<String>) -> Result<Vec<v1::Group>> {
         let stream = stream.into();
-        let mut all = Vec::new();
-        let mut page_token = String::new();
-        loop {
+        all_pages(|page_token| async {
             let page = self.list_groups_page(&stream, page_token).await?;
-            all.extend(page.groups);
-            page_token = page.next_page_token;
-            if page_token.is_empty() {
-                return Ok(all);
-            }
-        }
+            Ok((page.groups, page.next_page_token))
+        })
+        .await
     }
 }

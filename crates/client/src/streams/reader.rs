@@ -191,7 +191,7 @@ impl StreamReader {
                 Err(error) if self.progress.is_none() && error.reason() == TLS_FAILED => {
                     return Err(error);
                 }
-                Err(error) if self.follows && may_pass(&error) => error,
+                Err(error) if self.follows && error.is_transient() => error,
                 answer => {
                     if let (Ok(_), Some(time)) = (&answer, outage.ended(Instant::now())) {
                         tracing::warn!(queue, outage_ms = millis(time), "reading again");
@@ -226,10 +226,6 @@ impl StreamReader {
         }
         page.messages
     }
-}
-
-fn may_pass(error: &Error) -> bool {
-    error.is_retryable() || error.code() == Code::DeadlineExceeded
 }
 
 impl fmt::Debug for StreamReader {

@@ -6,7 +6,7 @@ use ticketrail_api::v1::{self, HeadersMatch};
 
 use super::PAGE_SIZE;
 use crate::client::Client;
-use crate::client::call::Repeat;
+use crate::client::call::{Repeat, all_pages};
 use crate::data::message::HeaderValue;
 use crate::error::Result;
 
@@ -158,16 +158,11 @@ impl Client {
     ///
     /// As [`list_bindings_page`](Client::list_bindings_page).
     pub async fn list_bindings(&self, filter: Option<Filter>) -> Result<Vec<v1::Binding>> {
-        let mut all = Vec::new();
-        let mut page_token = String::new();
-        loop {
+        all_pages(|page_token| async {
             let page = self.list_bindings_page(filter.clone(), page_token).await?;
-            all.extend(page.bindings);
-            page_token = page.next_page_token;
-            if page_token.is_empty() {
-                return Ok(all);
-            }
-        }
+            Ok((page.bindings, page.next_page_token))
+        })
+        .await
     }
 
     /// Deletes the binding that is equal to this one.

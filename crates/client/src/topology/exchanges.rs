@@ -4,7 +4,7 @@ use ticketrail_api::v1;
 
 use super::{Labels, PAGE_SIZE};
 use crate::client::Client;
-use crate::client::call::Repeat;
+use crate::client::call::{Repeat, all_pages};
 use crate::error::Result;
 use crate::publish::Publication;
 
@@ -82,21 +82,16 @@ impl Client {
     ///
     /// `NAMESPACE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
     pub async fn list_exchanges(&self) -> Result<Vec<v1::Exchange>> {
-        let mut all = Vec::new();
-        let mut page_token = String::new();
-        loop {
+        all_pages(|page_token| async {
             let request = v1::ListExchangesRequest {
                 namespace: self.namespace.clone(),
                 page_size: Some(PAGE_SIZE),
                 page_token,
             };
             let page = self.call(Repeat::Always, request).await?;
-            all.extend(page.exchanges);
-            page_token = page.next_page_token;
-            if page_token.is_empty() {
-                return Ok(all);
-            }
-        }
+            Ok((page.exchanges, page.next_page_token))
+        })
+        .await
     }
 
     /// Sets an exchange's alternate exchange, which gets the messages that match no binding. `None` removes it.
@@ -163,7 +158,7 @@ impl Client {
         &self,
         publication: &Publication,
     ) -> Result<v1::ExplainRouteResponse> {
-        let item = publication.item();
+        let item = &publication.0;
         let headers = item.message.as_ref().map(|message| &message.headers);
         let request = v1::ExplainRouteRequest {
             namespace: self.namespace.clone(),

@@ -4,7 +4,7 @@ use ticketrail_api::v1;
 
 use super::{Labels, PAGE_SIZE};
 use crate::client::Client;
-use crate::client::call::Repeat;
+use crate::client::call::{Repeat, all_pages};
 use crate::error::Result;
 
 impl Client {
@@ -55,21 +55,16 @@ impl Client {
     ///
     /// What any call may end with: see [`Error`](crate::Error).
     pub async fn list_namespaces(&self) -> Result<Vec<v1::Namespace>> {
-        let mut all = Vec::new();
-        let mut page_token = String::new();
-        loop {
+        all_pages(|page_token| async {
             let request = v1::ListNamespacesRequest {
                 page_size: Some(PAGE_SIZE),
                 page_token,
                 ..Default::default()
             };
             let page = self.call(Repeat::Always, request).await?;
-            all.extend(page.namespaces);
-            page_token = page.next_page_token;
-            if page_token.is_empty() {
-                return Ok(all);
-            }
-        }
+            Ok((page.namespaces, page.next_page_token))
+        })
+        .await
     }
 
     /// Sets how much a namespace may hold, and returns it with its quota and use. An empty namespace in the request means that of this

@@ -234,7 +234,7 @@ impl From<QueueOptions> for v1::QueueSettings {
 impl Backoff {
     fn with_defaults(self) -> v1::RetryBackoff {
         let first = self.first.unwrap_or(BACKOFF_FIRST);
-        // Zero stands alone, as `none` does in a topology file: the queue is the same, whoever declared it.
+        // A first wait of zero gets no other defaults, so the settings equal those of `none` in a topology file.
         let waits = !first.is_zero();
         let max = self.max.or(waits.then(|| first.max(BACKOFF_MAX)));
         v1::RetryBackoff {

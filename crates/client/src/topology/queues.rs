@@ -4,7 +4,7 @@ use ticketrail_api::v1;
 
 use super::{Labels, PAGE_SIZE};
 use crate::client::Client;
-use crate::client::call::Repeat;
+use crate::client::call::{Repeat, all_pages};
 use crate::error::Result;
 
 impl Client {
@@ -113,16 +113,11 @@ impl Client {
     ///
     /// `NAMESPACE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
     pub async fn list_queues(&self) -> Result<Vec<v1::Queue>> {
-        let mut all = Vec::new();
-        let mut page_token = String::new();
-        loop {
+        all_pages(|page_token| async {
             let page = self.list_queues_page(page_token).await?;
-            all.extend(page.queues);
-            page_token = page.next_page_token;
-            if page_token.is_empty() {
-                return Ok(all);
-            }
-        }
+            Ok((page.queues, page.next_page_token))
+        })
+        .await
     }
 
     /// Changes those settings of a queue that `fields` names (the field names of [`v1::QueueSettings`], or of a part:

@@ -19,7 +19,7 @@ const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(20);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
 const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
-/// The largest frame of HTTP/2 that a node may send. Each frame is a write of its own there, and 16 KiB are the default.
+/// The largest frame of HTTP/2 that a node may send. The default of 16 KiB is slower, since the node writes each frame separately.
 const HTTP2_FRAME_BYTES_MAX: u32 = 256 * 1024;
 
 /// A client's TLS and login. They also apply to the nodes that it learns of from others.
@@ -37,7 +37,7 @@ impl Dialer {
     pub(crate) fn new(connector: Option<Connector>, login: Option<Login>) -> Result<Self> {
         let with_certificate = match (&connector, &login) {
             (Some(connector), Some(Login::Certificate { certificate, key })) => {
-                Some(showing(connector, certificate, key)?)
+                Some(with_identity(connector, certificate, key)?)
             }
             _ => None,
         };
@@ -105,7 +105,7 @@ fn tuned(transport: Endpoint) -> Endpoint {
         .expect("the user agent is made of visible ASCII")
 }
 
-fn showing(connector: &Connector, certificate: &Path, key: &Path) -> Result<Connector> {
+fn with_identity(connector: &Connector, certificate: &Path, key: &Path) -> Result<Connector> {
     if login::is_a_secret(certificate) || login::is_a_secret(key) {
         return Err(login::invalid(
             "a certificate and its key are given as the paths of PEM files, not as their text",

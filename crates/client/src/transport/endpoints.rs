@@ -111,14 +111,13 @@ pub(crate) fn parse(text: &str, wants_tls: bool) -> Result<Vec<String>> {
     Ok(endpoints)
 }
 
-/// `unix:7400` is a port of a host with that name.
+/// Whether the text names a Unix socket. `unix:7400` does not: it is port 7400 of the host `unix`.
 pub(crate) fn is_socket(text: &str) -> bool {
     let first = text.split(',').next().unwrap_or(text);
     let rest = first.strip_prefix(UNIX);
     rest.is_some_and(|rest| rest.trim().trim_end_matches('/').parse::<u16>().is_err())
 }
 
-/// What an endpoint begins with.
 pub(crate) fn scheme(is_encrypted: bool) -> &'static str {
     if is_encrypted { HTTPS } else { HTTP }
 }

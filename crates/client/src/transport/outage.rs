@@ -27,7 +27,7 @@ pub(crate) enum Warning {
 }
 
 impl Outage {
-    /// An attempt failed.
+    /// Records a failed attempt. Returns the warning to log, if one is due.
     pub(crate) fn failed(&mut self, now: Instant) -> Option<Warning> {
         let since = *self.since.get_or_insert(now);
         if self.quiet_until.is_some_and(|until| now < until) {

@@ -2,7 +2,7 @@
 //! A stopping node names other nodes, which join the rotation.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, RwLock, RwLockReadGuard};
+use std::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
 use ticketrail_api::Reason;
@@ -20,9 +20,9 @@ const AVOID_FIRST: Duration = Duration::from_millis(250);
 const AVOID_MAX: Duration = Duration::from_secs(5);
 
 /// How long a node is skipped after it reported that it is stopping.
-const LEAVING: Duration = Duration::from_secs(1);
+const AVOID_STOPPING: Duration = Duration::from_secs(1);
 /// How long producers keep away from a leader that did not open a stream in time.
-const HESITATES: Duration = Duration::from_secs(5);
+const AVOID_SLOW_LEADER: Duration = Duration::from_secs(5);
 /// How many publish streams are steered to the leader. A connection has 1,024 streams, and calls need some.
 const LEADER_STREAMS_MAX: usize = 256;
 /// The maximum number of endpoints, both configured and learned from nodes.
@@ -46,12 +46,12 @@ struct Node {
     streams: AtomicUsize,
 }
 
-#[derive(Debug, Default, Clone, Copy)]
+#[derive(Debug, Default)]
 struct Health {
     failures: u32,
     avoid_until: Option<Instant>,
     /// Until this time the node gets streams only in its turn, and is not preferred as the leader.
-    hesitates_until: Option<Instant>,
+    slow_until: Option<Instant>,
 }
 
 /// One endpoint, chosen for one attempt.
@@ -110,7 +110,7 @@ impl Pool {
         &self.dialer
     }
 
-    /// The socket is the login, so no other node takes its place.
+    /// Whether the endpoint is a Unix socket. Access to the socket is the login, so the client never fails over to another node.
     pub(crate) fn is_socket(&self) -> bool {
         self.endpoints().any(endpoints::is_socket)
     }
@@ -156,16 +156,14 @@ impl Pool {
         let health = node.health();
         let is_later = |until: Option<Instant>| until.is_some_and(|until| until > now);
         let takes_more = !is_later(health.avoid_until)
-            && !is_later(health.hesitates_until)
+            && !is_later(health.slow_until)
             && node.streams.load(Ordering::Relaxed) < LEADER_STREAMS_MAX;
         takes_more.then(|| node.pick(index, &self.dialer))
     }
 
     /// Records that the leader did not open a stream that another node had opened already.
-    pub(crate) fn hesitates(&self, index: usize, now: Instant) {
-        self.change(index, |health| {
-            health.hesitates_until = Some(now + HESITATES)
-        });
+    pub(crate) fn opened_too_slowly(&self, index: usize, now: Instant) {
+        self.nodes()[index].health().slow_until = Some(now + AVOID_SLOW_LEADER);
     }
 
     /// Counts a publish stream of this endpoint for as long as it lives.
@@ -176,14 +174,14 @@ impl Pool {
     }
 
     pub(crate) fn failed(&self, index: usize, now: Instant) {
-        self.change(index, |health| {
-            let avoid = AVOID_FIRST * (1 << health.failures.min(8));
-            health.failures = health.failures.saturating_add(1);
-            health.avoid_until = Some(now + avoid.min(AVOID_MAX));
-        });
+        let nodes = self.nodes();
+        let mut health = nodes[index].health();
+        let avoid = AVOID_FIRST * (1 << health.failures.min(8));
+        health.failures = health.failures.saturating_add(1);
+        health.avoid_until = Some(now + avoid.min(AVOID_MAX));
     }
 
-    /// Learns from an attempt that failed.
+    /// Avoids the node for a while, if the error shows that it is stopping or unreachable.
     pub(crate) fn note(&self, index: usize, error: &Error, now: Instant) {
         if error.reason() == SHUTTING_DOWN || error.names_others() {
             self.leaves(index, error.other_nodes(), now);
@@ -199,10 +197,11 @@ impl Pool {
         others: impl IntoIterator<Item = &'a str>,
         now: Instant,
     ) {
-        self.change(index, |health| {
-            let until = now + LEAVING;
-            health.avoid_until = Some(health.avoid_until.map_or(until, |old| old.max(until)));
-        });
+        {
+            let nodes = self.nodes();
+            let mut health = nodes[index].health();
+            health.avoid_until = health.avoid_until.max(Some(now + AVOID_STOPPING));
+        }
         if self.is_socket() {
             return;
         }
@@ -211,10 +210,7 @@ impl Pool {
             // The scheme is this client's, whatever the node says.
             let scheme = endpoints::scheme(self.dialer.connector().is_some());
             let told = format!("{scheme}{}", address_of(address));
-            let Ok(endpoint) = endpoints::parse_endpoints(&told) else {
-                continue;
-            };
-            for endpoint in endpoint {
+            for endpoint in endpoints::parse_endpoints(&told).unwrap_or_default() {
                 let known = nodes.iter().any(|node| node.endpoint == endpoint);
                 if !known
                     && nodes.len() < NODES_MAX
@@ -230,19 +226,10 @@ impl Pool {
         if let Some(authorization) = self.dialer.authorization() {
             authorization.accepted();
         }
-        self.change(index, |health| {
-            health.failures = 0;
-            health.avoid_until = None;
-        });
-    }
-
-    fn change(&self, index: usize, change: impl FnOnce(&mut Health)) {
         let nodes = self.nodes();
-        let mut health = nodes[index]
-            .health
-            .lock()
-            .expect("nothing panics under this lock");
-        change(&mut health);
+        let mut health = nodes[index].health();
+        health.failures = 0;
+        health.avoid_until = None;
     }
 
     fn nodes(&self) -> RwLockReadGuard<'_, Vec<Arc<Node>>> {
@@ -269,8 +256,8 @@ impl Node {
         }
     }
 
-    fn health(&self) -> Health {
-        *self.health.lock().expect("nothing panics under this lock")
+    fn health(&self) -> MutexGuard<'_, Health> {
+        self.health.lock().expect("nothing panics under this lock")
     }
 }
 
@@ -330,11 +317,11 @@ mod tests {
         pool.failed(1, now);
         assert!(pool.leader("127.0.0.1:2", now).is_none());
         pool.succeeded(1);
-        pool.hesitates(1, now);
+        pool.opened_too_slowly(1, now);
         pool.succeeded(1);
         assert!(pool.leader("127.0.0.1:2", now).is_none());
         assert!((0..4).any(|_| pool.pick(now).index == 1), "in its turn");
-        let later = now + HESITATES + Duration::from_millis(1);
+        let later = now + AVOID_SLOW_LEADER + Duration::from_millis(1);
         assert!(pool.leader("127.0.0.1:2", later).is_some());
     }
 

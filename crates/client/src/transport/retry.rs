@@ -10,7 +10,6 @@ use crate::error::Error;
 
 /// The longest that the first wait of a [`Backoff`] can be.
 const BACKOFF_FIRST: Duration = Duration::from_millis(50);
-/// The longest wait of a [`Backoff`].
 const BACKOFF_MAX: Duration = Duration::from_secs(2);
 /// How many retries a client may make in a burst.
 const BUDGET_MAX: f64 = 100.0;
@@ -81,7 +80,6 @@ impl Failover {
         (1..nodes).contains(&self.in_a_row)
     }
 
-    /// Resets the count after a successful attempt.
     pub(crate) fn reset(&mut self) {
         self.in_a_row = 0;
     }
@@ -89,9 +87,7 @@ impl Failover {
 
 /// A bucket of retries: every retry takes one, successes and time give some back.
 #[derive(Debug)]
-pub(crate) struct RetryBudget {
-    bucket: Mutex<Bucket>,
-}
+pub(crate) struct RetryBudget(Mutex<Bucket>);
 
 #[derive(Debug)]
 struct Bucket {
@@ -102,13 +98,11 @@ struct Bucket {
 
 impl RetryBudget {
     pub(crate) fn new(now: Instant) -> Self {
-        Self {
-            bucket: Mutex::new(Bucket {
-                tokens: BUDGET_MAX,
-                filled: now,
-                warned: None,
-            }),
-        }
+        Self(Mutex::new(Bucket {
+            tokens: BUDGET_MAX,
+            filled: now,
+            warned: None,
+        }))
     }
 
     /// Takes one retry; `false` means that there have been too many, and the failure should be shown.
@@ -140,9 +134,8 @@ impl RetryBudget {
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Bucket> {
-        self.bucket
-            .lock()
-            .expect("nothing panics while it holds this lock")
+        let locked = self.0.lock();
+        locked.expect("nothing panics while it holds this lock")
     }
 }
 

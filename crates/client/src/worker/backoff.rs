@@ -64,10 +64,10 @@ impl FailureBackoff {
         let has_room = self.failed.len() < self.messages.saturating_add(REMEMBERED_MAX);
         let is_new = has_room && self.failed.insert(message_id);
         match &mut self.slow {
-            // It is one of many that failed for the same reason at the same time.
+            // This handler began before the backoff did, so its failure does not lengthen the wait.
             Some(slow) if began < slow.since => false,
             Some(slow) => {
-                // Otherwise a few messages that always fail would be ready again after each wait, and keep all others waiting.
+                // Only a new message doubles the wait. Otherwise a few messages that always fail would slow all others down.
                 if is_new {
                     slow.wait = (slow.wait * 2).min(self.wait_max);
                 }

@@ -136,7 +136,7 @@ impl ConsumerBuilder {
         }
         let per_key = self.key_prefetch.filter(|messages| *messages > 1);
         if let Some(per_key) = per_key {
-            // An adaptive prefetch releases waiting messages, which would end the leases of their followers.
+            // An adaptive prefetch releases waiting messages, which would end the later leases of their keys.
             let enough = concurrency.saturating_mul(per_key).min(CONCURRENCY_MAX);
             self.prefetch.get_or_insert(enough);
         }

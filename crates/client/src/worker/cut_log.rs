@@ -7,16 +7,15 @@ use tokio::time::{sleep, timeout};
 use crate::streams::ConsumerGroup;
 
 /// The time between two polls of the group, and so between two log lines.
-const LOOK_PAUSE: Duration = Duration::from_secs(30);
-/// How long a poll waits for its answer.
-const LOOK_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_secs(30);
+const POLL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Logs until it is dropped. The first line has all losses, since most happen while no worker runs.
 pub(super) async fn follow(group: ConsumerGroup) {
     let mut told = 0_u64;
     loop {
         // The consumer reports an outage, and a group that is gone.
-        if let Ok(Ok(found)) = timeout(LOOK_TIMEOUT, group.get()).await {
+        if let Ok(Ok(found)) = timeout(POLL_TIMEOUT, group.get()).await {
             let cut = found.stats.map_or(0, |stats| stats.cut);
             if cut > told {
                 tracing::warn!(
@@ -29,6 +28,6 @@ pub(super) async fn follow(group: ConsumerGroup) {
                 told = cut;
             }
         }
-        sleep(LOOK_PAUSE).await;
+        sleep(POLL_INTERVAL).await;
     }
 }

@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 
 use super::failure_log::FailureLog;
-use super::handler::{About, Handler};
+use super::handler::{Handler, JobLog};
 use super::key_order::KeyOrder;
 use super::{Failure, Handling, Job, Output};
 use crate::client::Client;
@@ -113,12 +113,12 @@ where
         if let Some(mut backoff) = self.handler.backoff() {
             backoff.begun(Instant::now());
         }
-        let about = About::new(self.log.clone(), self.consumer.shared().queue(), &leased);
+        let log = JobLog::new(self.log.clone(), self.consumer.shared().queue(), &leased);
         let turn = self.keys.as_ref().and_then(|keys| keys.take_turn(&leased));
-        let span = about.span();
+        let span = log.span();
         // Split before spawning: a task that is dropped before it ran still has to give its message back.
         let (delivery, lease) = leased.split();
-        let work = self.handler.clone().work(delivery, lease, about, turn);
+        let work = self.handler.clone().work(delivery, lease, log, turn);
         self.running.spawn(work.instrument(span));
     }
 

@@ -85,7 +85,7 @@ impl Failure {
         }
     }
 
-    /// A failure that no line of the program has made.
+    /// A failure without a source location, such as a timeout or a panic.
     pub(super) fn without_location(reason: String) -> Self {
         Self {
             cause: reason.into(),
@@ -116,7 +116,7 @@ impl Failure {
         self.settlement
     }
 
-    /// Where the program made it, with `?` or a constructor.
+    /// Where the program created the failure, with `?` or a constructor.
     pub(super) fn location(&self) -> Option<&'static Location<'static>> {
         self.location
     }

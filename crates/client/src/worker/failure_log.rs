@@ -1,6 +1,6 @@
 //! The one line that a worker logs for each failure.
 //!
-//! The line names the message's fate, which is in the answer to the settlement. A task of its own waits for that, so no handler does.
+//! The line names the message's fate, which is in the answer to the settlement. The worker's task waits for that answer, so no handler does.
 
 use std::panic::Location;
 use std::sync::Arc;
@@ -52,7 +52,7 @@ pub(super) struct FailureLog {
 struct Line {
     failed: Failed,
     group: Option<Arc<str>>,
-    fate: Option<Fate>,
+    fate: Fate,
 }
 
 impl FailureLog {
@@ -61,18 +61,16 @@ impl FailureLog {
         let (lines, waiting) = mpsc::channel(WAITING_MAX);
         let closed = CancellationToken::new();
         let writing = write_all(waiting, closed.clone());
-        (
-            Self {
-                lines,
-                closed,
-                group,
-            },
-            writing,
-        )
+        let log = Self {
+            lines,
+            closed,
+            group,
+        };
+        (log, writing)
     }
 
     pub(super) fn add(&self, failed: Failed) {
-        let (group, fate) = (self.group.clone(), None);
+        let (group, fate) = (self.group.clone(), Fate::default());
         drop(self.lines.try_send(Line {
             failed,
             group,
@@ -80,7 +78,7 @@ impl FailureLog {
         }));
     }
 
-    /// Lines that wait are still written. Dropping the log would not do: a handler that blocks its thread keeps a clone.
+    /// Ends the writer after the waiting lines. Dropping the log would not end it: a handler that blocks its thread keeps a clone.
     pub(super) fn close(&self) {
         self.closed.cancel();
     }
@@ -94,28 +92,22 @@ async fn write_all(mut waiting: mpsc::Receiver<Line>, closed: CancellationToken)
         };
         let deadline = line.failed.at + ANSWER_TIMEOUT;
         if let Ok(Ok(Ok(settled))) = timeout_at(deadline, &mut line.failed.answer).await {
-            line.fate = settled.fate;
+            line.fate = settled.fate.unwrap_or_default();
         }
     }
 }
 
 impl Drop for Line {
     fn drop(&mut self) {
-        let fate = self.fate.take().unwrap_or_default();
-        self.failed.write(self.group.as_deref(), &fate);
-    }
-}
-
-impl Failed {
-    fn write(&self, group: Option<&str>, fate: &Fate) {
-        let (queue, reason) = (&*self.queue, self.reason.as_str());
-        let (message_id, delivery_count) = (self.message_id, self.delivery_count);
+        let (failed, group, fate) = (&self.failed, self.group.as_deref(), &self.fate);
+        let (queue, reason) = (&*failed.queue, failed.reason.as_str());
+        let (message_id, delivery_count) = (failed.message_id, failed.delivery_count);
         let attempt = match fate.max_deliveries {
             0 => format!("try {delivery_count}"),
             max => format!("try {delivery_count} of {max}"),
         };
-        let then = describe(fate, self.settlement);
-        if self.panicked {
+        let then = describe(fate, failed.settlement);
+        if failed.panicked {
             // The panic hook has already printed the location.
             tracing::error!(
                 queue,
@@ -133,7 +125,7 @@ impl Failed {
                 message_id,
                 delivery_count,
                 error = reason,
-                at = self.location.map(tracing::field::display),
+                at = failed.location.map(tracing::field::display),
                 then,
                 "handler failed, {attempt}"
             );

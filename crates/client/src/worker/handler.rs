@@ -39,12 +39,12 @@ struct Ended {
     /// The handler succeeded while it had the lease.
     is_acknowledged: bool,
     failure: Option<Failure>,
-    /// Set after a failure, and for a report.
+    /// The pending answer to the settlement. An ack has one only if the worker reports its jobs.
     answer: Option<Answer>,
 }
 
-/// Identifies a delivery in the log.
-pub(super) struct About {
+/// Writes the log lines about one job.
+pub(super) struct JobLog {
     log: FailureLog,
     queue: Arc<str>,
     message_id: u64,
@@ -80,7 +80,7 @@ where
         self: Arc<Self>,
         delivery: Delivery,
         mut lease: JobLease,
-        about: About,
+        log: JobLog,
         turn: Option<Turn>,
     ) -> bool {
         if let Some(turn) = &turn
@@ -95,11 +95,10 @@ where
         }
         let reporter = self.handling.reporter.as_ref();
         lease.always_sends = reporter.is_some();
-        let (message_id, delivery_count, begun) =
-            (about.message_id, about.delivery_count, lease.begun);
-        let ended = self.call(delivery, lease, about).await;
+        let (message_id, delivery_count, begun) = (log.message_id, log.delivery_count, lease.begun);
+        let ended = self.call(delivery, lease, log).await;
         let starts_backoff = self.update_backoff(message_id, begun, ended.failure.as_ref());
-        // A turn lasts until the answer, because only then does the cluster report the followers' leases correctly.
+        // The key stays busy until the answer. Before that, the cluster may confirm later leases of the key that this settlement ends.
         if let Some(answer) = ended.answer
             && (turn.is_some() || reporter.is_some())
         {
@@ -145,7 +144,7 @@ where
     }
 
     /// Calls the handler, and settles the delivery by its result.
-    async fn call(&self, delivery: Delivery, mut lease: JobLease, about: About) -> Ended {
+    async fn call(&self, delivery: Delivery, mut lease: JobLease, log: JobLog) -> Ended {
         let job = Job::new(delivery, lease.shared().clone());
         // The async block also covers a handler that panics before it returns its future.
         let called = async { (self.function)(job).await.map(O::publications) };
@@ -155,7 +154,7 @@ where
             biased;
             ended = timeout(job_timeout, called) => ended,
             true = lease.is_revoked(self.handling.revoked_timeout) => {
-                about.revoked();
+                log.revoked();
                 let answer = lease.answered().shared();
                 lease.settle(Settlement::Release, "", false);
                 return Ended::failed(Failure::not_now("the lease was ended", Duration::ZERO), answer);
@@ -170,7 +169,7 @@ where
                 let is_reported = self.handling.reporter.is_some();
                 let answer = is_reported.then(|| lease.answered().shared());
                 let is_acknowledged = lease.settle(Settlement::Ack, "", false);
-                about.handled(is_acknowledged);
+                log.handled(is_acknowledged);
                 Ended {
                     is_acknowledged,
                     failure: None,
@@ -178,22 +177,22 @@ where
                 }
             }
             // Boxed, so that the task of a plain handler stays small.
-            Ok(Ok(Some(output))) => Box::pin(self.commit(output, lease, about)).await,
-            Ok(Err(failure)) => fail(failure, false, lease, about),
+            Ok(Ok(Some(output))) => Box::pin(self.commit(output, lease, log)).await,
+            Ok(Err(failure)) => fail(failure, false, lease, log),
             Err(panic) => {
                 let failure = Failure::without_location(text_of(&*panic).to_owned());
-                fail(failure, true, lease, about)
+                fail(failure, true, lease, log)
             }
         }
     }
 
     /// Publishes the output and acknowledges the delivery.
-    async fn commit(&self, output: Vec<Publication>, lease: JobLease, about: About) -> Ended {
+    async fn commit(&self, output: Vec<Publication>, lease: JobLease, log: JobLog) -> Ended {
         lease.begin_transaction();
-        let committed = output::commit(&self.client, &about.queue, lease.receipt(), output).await;
+        let committed = output::commit(&self.client, &log.queue, lease.receipt(), output).await;
         let error = match committed {
             Ok(published) => {
-                about.committed(&published);
+                log.committed(&published);
                 lease.end_transaction(Ok(SettleOutcome::Ok));
                 return Ended {
                     is_acknowledged: true,
@@ -204,9 +203,9 @@ where
         };
         if error.refused_settlements().is_empty() {
             let failure = Failure::without_location(error.to_string());
-            return fail(failure, false, lease, about);
+            return fail(failure, false, lease, log);
         }
-        about.output_dropped(&error);
+        log.output_dropped(&error);
         lease.end_transaction(match error.is_outcome_unknown() {
             true => Err(error),
             false => Ok(SettleOutcome::LeaseLost),
@@ -215,7 +214,7 @@ where
     }
 }
 
-fn fail(failure: Failure, panicked: bool, mut lease: JobLease, about: About) -> Ended {
+fn fail(failure: Failure, panicked: bool, mut lease: JobLease, log: JobLog) -> Ended {
     let reason = match panicked {
         true => format!("panic: {failure}"),
         false => failure.chain(),
@@ -223,8 +222,8 @@ fn fail(failure: Failure, panicked: bool, mut lease: JobLease, about: About) -> 
     let (settlement, answer) = (failure.settlement(), lease.answered().shared());
     let is_settled = lease.settle(settlement, &reason, panicked);
     match settlement {
-        Settlement::ReleaseAfter(delay) => about.postponed(&failure, delay, is_settled),
-        _ => about.failed(&failure, panicked, is_settled, answer.clone()),
+        Settlement::ReleaseAfter(delay) => log.postponed(&failure, delay, is_settled),
+        _ => log.failed(&failure, panicked, is_settled, answer.clone()),
     }
     Ended::failed(failure, answer)
 }
@@ -239,7 +238,7 @@ impl Ended {
     }
 }
 
-impl About {
+impl JobLog {
     pub(super) fn new(log: FailureLog, queue: Arc<str>, delivery: &Delivery) -> Self {
         Self {
             log,
@@ -250,13 +249,8 @@ impl About {
     }
 
     pub(super) fn span(&self) -> tracing::Span {
-        let Self {
-            queue,
-            message_id,
-            delivery_count,
-            ..
-        } = self;
-        tracing::debug_span!("job", queue = &**queue, message_id, delivery_count)
+        let (message_id, delivery_count) = (self.message_id, self.delivery_count);
+        tracing::debug_span!("job", queue = &*self.queue, message_id, delivery_count)
     }
 
     fn handled(&self, is_settled: bool) {
@@ -273,7 +267,7 @@ impl About {
 
     fn committed(&self, published: &[Published]) {
         let (queue, message_id) = (&*self.queue, self.message_id);
-        // The results of a repeated transaction have the queues that stored them.
+        // A repeated transaction reports duplicates, too, but those have `queues` above 0.
         for dropped in published
             .iter()
             .filter(|one| one.duplicate && one.queues == 0)

@@ -160,7 +160,7 @@ impl Worker {
         }
     }
 
-    /// The queue that it works through: what others need to reach an [exclusive](crate::ConsumerBuilder::exclusive) one.
+    /// The worker's queue. Others need its name to reach an [exclusive](crate::ConsumerBuilder::exclusive) one.
     pub fn queue(&self) -> ConsumedQueue {
         self.queue.clone()
     }
@@ -170,7 +170,7 @@ impl Worker {
         self.shared.health()
     }
 
-    /// What it did so far.
+    /// The counts of the worker's jobs so far.
     pub fn summary(&self) -> WorkSummary {
         self.shared.summary()
     }
@@ -208,14 +208,12 @@ impl Worker {
     }
 
     async fn ended(&mut self) -> Result<()> {
-        if let State::Running(task) = &mut self.state {
-            let result = task.await.unwrap_or_else(|_| Err(Error::closed("worker")));
-            self.state = State::Ended(result);
-        }
-        match &self.state {
-            State::Ended(result) => result.clone(),
-            State::Running(_) => unreachable!("it was awaited"),
-        }
+        let result = match &mut self.state {
+            State::Running(task) => task.await.unwrap_or_else(|_| Err(Error::closed("worker"))),
+            State::Ended(result) => return result.clone(),
+        };
+        self.state = State::Ended(result.clone());
+        result
     }
 }
 

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
 use super::settings::Settings;
-use super::{Configs, Turns};
+use super::{Configs, HandshakeTurns};
 use crate::error::Error;
 use crate::identity::Identity;
 use crate::trust::Trust;
@@ -20,7 +20,7 @@ pub struct Certificates(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     state: Mutex<State>,
-    turns: Turns,
+    turns: HandshakeTurns,
 }
 
 #[derive(Debug)]
@@ -32,7 +32,7 @@ struct State {
     found: Option<Result<Settings, Error>>,
     failure: Option<Error>,
     /// A reload has already reported the failure of `found`.
-    has_told: bool,
+    is_reported: bool,
 }
 
 /// What a node uses a certificate for.
@@ -69,17 +69,17 @@ impl Certificates {
             settings,
             found: None,
             failure: None,
-            has_told: false,
+            is_reported: false,
         };
         Ok(Self(Arc::new(Shared {
             state: Mutex::new(state),
-            turns: Turns::new(),
+            turns: HandshakeTurns::new(),
         })))
     }
 
     /// Takes what the files contain now. Call it about once a second.
     ///
-    /// A change counts when two looks in a row have found it, because files are copied one after the other, and a chain that is
+    /// A change counts when two calls in a row have found it, because files are copied one after the other, and a chain that is
     /// cut between two certificates looks whole.
     pub fn reload(&self, found: Result<Settings, Error>) -> Reload {
         let old = {
@@ -89,7 +89,7 @@ impl Certificates {
                 return Reload::Unchanged;
             }
             if state.found.replace(found.clone()).as_ref() != Some(&found) {
-                state.has_told = false;
+                state.is_reported = false;
                 return Reload::Unchanged;
             }
             Arc::clone(&state.in_use)
@@ -110,7 +110,7 @@ impl Certificates {
             }
             Err(failure) => {
                 state.failure = Some(failure.clone());
-                match std::mem::replace(&mut state.has_told, true) {
+                match std::mem::replace(&mut state.is_reported, true) {
                     true => Reload::Unchanged,
                     false => Reload::Failed(failure),
                 }
@@ -187,7 +187,7 @@ impl Certificates {
         Arc::clone(&self.state().in_use)
     }
 
-    pub(crate) fn turns(&self) -> &Turns {
+    pub(crate) fn turns(&self) -> &HandshakeTurns {
         &self.0.turns
     }
 

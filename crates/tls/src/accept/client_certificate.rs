@@ -49,11 +49,11 @@ impl Certificates {
         let shown = judge(&configs.checked, &chain, now)?;
         let outdated = self
             .clone()
-            .until_other_than(shown.verdict(), chain, configs, now);
+            .until_verdict_changes(shown.verdict(), chain, configs, now);
         Some((shown, outdated))
     }
 
-    async fn until_other_than(
+    async fn until_verdict_changes(
         self,
         verdict: (bool, bool),
         chain: Vec<Certificate>,
@@ -71,7 +71,7 @@ impl Certificates {
                 match next.map_or(Ok(Duration::MAX), |next| {
                     next.duration_since(SystemTime::now())
                 }) {
-                    Ok(left) => sleep(left.min(limits::VERDICT_LOOK)).await,
+                    Ok(left) => sleep(left.min(limits::RECHECK_INTERVAL)).await,
                     Err(_) => break,
                 }
             }
@@ -94,7 +94,7 @@ impl ShownCertificate {
 fn judge(checked: &Checked, chain: &[Certificate], now: SystemTime) -> Option<ShownCertificate> {
     let (leaf, trust) = (chain.first()?, checked.trust_of_clients()?);
     let sentence = |why| format!("the certificate `{}` {why}", leaf.subject);
-    // First of all, since the client has not proved that it has the key of such a certificate: see `AnyClient`.
+    // Flaws are checked first: the handshake has not proved that the client has the key of a flawed certificate: see `AnyClient`.
     if let Some(why) = flaw(leaf) {
         return Some(ShownCertificate {
             names: Err(sentence(why)),

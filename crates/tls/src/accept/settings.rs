@@ -6,7 +6,7 @@ use crate::error::Error;
 use crate::identity::{Identity, KeyPair};
 use crate::limits;
 use crate::trust::Trust;
-use crate::trust::explain::{expired, not_valid_yet};
+use crate::trust::explain::{expired, out_of_date};
 use crate::trust::verify::{ExpectedName, Verifier, check_issuer, name_of};
 use crate::x509::certificate::{Certificate, quoted};
 use crate::x509::pem::Pem;
@@ -112,7 +112,7 @@ impl Checked {
         self.client_trust.as_ref().or(self.trust.as_ref())
     }
 
-    /// How a node without TLS between nodes checks the port for clients of another. That has a certificate like its own.
+    /// Verifies other nodes' client ports if TLS between nodes is off. Their certificates are expected to have the same CA as this node's.
     pub(crate) fn verifier_of_client_ports(&self) -> Verifier {
         let cas = self.trust.iter().flat_map(Trust::certificates);
         Verifier {
@@ -121,7 +121,7 @@ impl Checked {
         }
     }
 
-    /// The CA that issued the node's certificate. A bundle may have others, which are on their way in or out.
+    /// The CA that issued the node's certificate. During a change of CA, the bundle has others, too.
     pub(crate) fn ca(&self) -> Option<&Certificate> {
         let path = &self.identities().last()?.path;
         let has_issued = |ca: &&Certificate| path.iter().any(|one| one.issuer == ca.subject);
@@ -158,14 +158,16 @@ impl Checked {
             if new.leaf() == before.leaf() && new.chain.len() >= before.chain.len() {
                 continue;
             }
-            check_dates(new, now)?;
+            if let Some(why) = out_of_date(new.leaf().not_before, new.not_after(), now) {
+                return Err(refusal(new, &why));
+            }
             self.check_same_ca(new, old, before)?;
         }
         let (new, before) = (&self.for_clients, old.for_clients.leaf());
         let is_for_clients = |own: &&String| Some(*own) != old.node_name();
         let mut kept: Vec<&String> = before.names.iter().filter(is_for_clients).collect();
         if kept.len() > 1 {
-            // The file of another node has that name, too.
+            // Every node's certificate has the cluster's name, so that name cannot reveal a mixed-up file.
             kept.retain(|name| *name != limits::CLUSTER_NAME);
         }
         if !kept.is_empty() && !kept.iter().any(|name| new.leaf().has_name(name)) {
@@ -227,17 +229,6 @@ fn check_without_ca(new: &Identity, before: &Identity) -> Result<(), Error> {
 fn has_issued(trust: &Trust, identity: &Identity) -> bool {
     let valid = identity.path.iter().map(|one| one.not_before).max();
     valid.is_some_and(|when| check_issuer(trust, &identity.chain, when).is_ok())
-}
-
-fn check_dates(identity: &Identity, now: SystemTime) -> Result<(), Error> {
-    let (begin, end) = (identity.leaf().not_before, identity.not_after());
-    if end < now {
-        return Err(refusal(identity, &expired(end, now)));
-    }
-    match now < begin {
-        true => Err(refusal(identity, &not_valid_yet(begin, now))),
-        false => Ok(()),
-    }
 }
 
 fn refusal(identity: &Identity, why: &str) -> Error {

@@ -3,7 +3,7 @@
 /// Maximum bytes that are examined if the first line does not end.
 const HEAD_BYTES_MAX: usize = 64 * 1024;
 
-/// Characters below are those of Latin, Greek, Cyrillic, Hebrew, Arabic and their neighbours.
+/// Code points below this limit are those of Latin, Greek, Cyrillic, Hebrew, Arabic and their neighbours.
 const SMALL_CODES: u32 = 0x900;
 
 /// The byte order marks. A longer mark is listed before any that is its prefix.
@@ -67,7 +67,7 @@ impl Encoding {
             let mut orders = [Order::Little, Order::Big].into_iter();
             orders.find(|order| is_text(head, width, *order))
         };
-        // One byte too many is half of a character where the text is still written, or has whole lines of wide characters.
+        // An odd length is accepted only if the text is still being written, or has whole lines of wide characters.
         let fits = |order: &Order| {
             let mut numbers = head.chunks_exact(2).map(|pair| order.number(pair));
             head.len().is_multiple_of(2) || is_growing || numbers.any(|number| number == 0x0A)
@@ -107,9 +107,9 @@ impl Order {
     }
 }
 
-/// Whether these bytes are text in characters of this width. No number is a control character, and then either most are
-/// small, which as single bytes would be zeros and control characters between letters; or (Chinese, say) most line ends
-/// are as wide as that, in what is no UTF-8 either.
+/// Whether these bytes are text with `width` bytes per character. There must be no control character, and one of these must hold:
+/// * Most code points are small. Read as single bytes, they would have zeros and control characters between the letters.
+/// * Most line ends have this width, and the bytes are not UTF-8. This detects Chinese, for example.
 fn is_text(head: &[u8], width: usize, order: Order) -> bool {
     let (mut all, mut small, mut line_ends) = (0, 0, 0);
     for number in head.chunks_exact(width).map(|bytes| order.number(bytes)) {

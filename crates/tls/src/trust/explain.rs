@@ -48,7 +48,7 @@ pub(crate) fn explain(
 ) -> String {
     let leaf = &chain[0];
     let (path, root) = path(trust, chain);
-    if let Some(why) = flaw(leaf).or_else(|| out_of_date(leaf, now)) {
+    if let Some(why) = flaw(leaf).or_else(|| out_of_date(leaf.not_before, leaf.not_after, now)) {
         return why;
     }
     let top = path[path.len() - 1];
@@ -128,7 +128,7 @@ pub(crate) fn expired(not_after: SystemTime, now: SystemTime) -> String {
     format!("expired on {end}, and this machine's clock says {now}")
 }
 
-pub(crate) fn not_valid_yet(not_before: SystemTime, now: SystemTime) -> String {
+fn not_valid_yet(not_before: SystemTime, now: SystemTime) -> String {
     let (begin, now) = (time_text(not_before), time_text(now));
     format!("is valid only from {begin}, and this machine's clock says {now}")
 }
@@ -167,12 +167,11 @@ fn flaw_of_ca(ca: &Certificate, is_trusted: bool, now: SystemTime) -> Option<Str
     }
     match is_trusted {
         true => unsupported_key(ca),
-        false => flaw(ca).or_else(|| out_of_date(ca, now)),
+        false => flaw(ca).or_else(|| out_of_date(ca.not_before, ca.not_after, now)),
     }
 }
 
-fn out_of_date(certificate: &Certificate, now: SystemTime) -> Option<String> {
-    let (begin, end) = (certificate.not_before, certificate.not_after);
+pub(crate) fn out_of_date(begin: SystemTime, end: SystemTime, now: SystemTime) -> Option<String> {
     let too_late = (now > end).then(|| expired(end, now));
     too_late.or_else(|| (now < begin).then(|| not_valid_yet(begin, now)))
 }

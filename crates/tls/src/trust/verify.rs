@@ -108,8 +108,12 @@ pub(crate) fn check_issuer(
 ) -> Result<(), rustls::Error> {
     let leaf = &chain[0];
     if trust.certificates().contains(leaf) {
-        // It is trusted itself, as `openssl req -x509` makes them. rustls would refuse it for being a CA.
-        return check_dates(leaf, now);
+        // The certificate itself is trusted, such as a self-signed one from `openssl req -x509`. rustls would refuse it for being a CA.
+        return match (leaf.not_before..=leaf.not_after).contains(&now) {
+            true => Ok(()),
+            // `explain` says which of the two dates is violated.
+            false => Err(CertificateError::Expired.into()),
+        };
     }
     let others = intermediates(trust, chain);
     let leaf = ParsedCertificate::try_from(&leaf.der)?;
@@ -146,19 +150,6 @@ fn check_issuer_leniently(
     }
 }
 
-fn check_dates(certificate: &Certificate, now: SystemTime) -> Result<(), rustls::Error> {
-    let time = unix_time(now);
-    if now > certificate.not_after {
-        let not_after = unix_time(certificate.not_after);
-        return Err(CertificateError::ExpiredContext { time, not_after }.into());
-    }
-    if now < certificate.not_before {
-        let not_before = unix_time(certificate.not_before);
-        return Err(CertificateError::NotValidYetContext { time, not_before }.into());
-    }
-    Ok(())
-}
-
 pub(crate) fn unix_time(time: SystemTime) -> UnixTime {
     UnixTime::since_unix_epoch(time.duration_since(UNIX_EPOCH).unwrap_or_default())
 }
@@ -167,7 +158,7 @@ fn system_time(time: UnixTime) -> SystemTime {
     UNIX_EPOCH + Duration::from_secs(time.as_secs())
 }
 
-/// The proof that the other side has the key, which is the same for both traits of [`Verifier`].
+/// The methods that check handshake signatures. Both traits that [`Verifier`] implements have them.
 macro_rules! verify_signatures {
     () => {
         fn verify_tls12_signature(

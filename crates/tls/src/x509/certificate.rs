@@ -129,7 +129,7 @@ pub fn time_text(time: SystemTime) -> String {
 /// Names for a sentence: `` `a`, `b` and 3 more ``.
 pub(crate) fn quoted(names: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     let mut names = names.into_iter();
-    let told = names.by_ref().take(limits::NAMES_TOLD_MAX);
+    let told = names.by_ref().take(limits::NAMES_QUOTED_MAX);
     let told: Vec<String> = told.map(|name| format!("`{}`", name.as_ref())).collect();
     match (told.join(", "), names.count()) {
         (told, _) if told.is_empty() => "no name".to_owned(),

@@ -6,7 +6,6 @@ pub(crate) const BOOLEAN: u8 = 0x01;
 pub(crate) const UTC_TIME: u8 = 0x17;
 pub(crate) const SEQUENCE: u8 = 0x30;
 
-/// One value.
 #[derive(Clone, Copy)]
 pub(crate) struct Value<'a> {
     pub(crate) tag: u8,

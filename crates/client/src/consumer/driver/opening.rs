@@ -5,16 +5,17 @@ use ticketrail_api::Reason;
 use ticketrail_api::v1;
 use ticketrail_api::v1::consume_request::Frame as Out;
 use ticketrail_api::v1::consume_response::Frame as In;
+use ticketrail_api::v1::consumer_service_client::ConsumerServiceClient;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Code;
 
 use super::{Driver, End};
-use crate::client::Client;
+use crate::client::DECODE_BYTES_MAX;
 use crate::consumer::leases::extend_after;
 use crate::consumer::prefetch::AdaptivePrefetch;
-use crate::consumer::session::{Session, ended};
+use crate::consumer::session::Session;
 use crate::data::convert;
 use crate::error::{Error, Result};
 use crate::transport::pool::Pick;
@@ -55,7 +56,7 @@ impl Driver {
             return End::Broken(error);
         }
         let is_taken = error.is(Reason::SessionMoved);
-        // A deadline that passed, or a proxy that gave up: nobody has refused anything.
+        // A timeout or a proxy's error is no refusal by the cluster, so the consumer tries again.
         let is_undecided = error.is_outcome_unknown() || error.code() == Code::DeadlineExceeded;
         let goes_on = is_taken
             || error.is_retryable()
@@ -88,7 +89,7 @@ impl Driver {
         let (outbound, frames) = mpsc::channel(FRAMES_MAX);
         let queue = match self.session_id.is_empty() {
             true => self.options.queue.clone(),
-            // A session is taken over with its queue, whatever that is called.
+            // Resuming a session needs the actual name of its queue, which the cluster may have generated.
             false => self.queue.borrow().clone(),
         };
         let credit = self.shared.lock().credit();
@@ -112,26 +113,22 @@ impl Driver {
         outbound
             .try_send(first)
             .expect("the channel is new and empty");
-        let mut inbound = Client::consumer_service(pick.channel.clone())
+        let failed = |status| Error::from_status(&status, &pick.endpoint);
+        let mut inbound = ConsumerServiceClient::new(pick.channel.clone())
+            .max_decoding_message_size(DECODE_BYTES_MAX)
             .consume(pick.request(ReceiverStream::new(frames)))
             .await
-            .map_err(|status| Error::from_status(&status, &pick.endpoint))?
+            .map_err(failed)?
             .into_inner();
-        loop {
-            let response = inbound.message().await;
-            match response.map_err(|status| Error::from_status(&status, &pick.endpoint))? {
-                Some(v1::ConsumeResponse {
-                    frame: Some(In::Opened(opened)),
-                }) => {
-                    if self.options.exclusive && opened.queue.is_empty() {
-                        return Err(knows_no_exclusive(&pick));
-                    }
-                    return Ok((Session::new(outbound, inbound, pick, credit), opened));
+        while let Some(response) = inbound.message().await.map_err(failed)? {
+            if let Some(In::Opened(opened)) = response.frame {
+                if self.options.exclusive && opened.queue.is_empty() {
+                    return Err(exclusive_unsupported(&pick));
                 }
-                Some(_) => {}
-                None => return Err(ended(&pick)),
+                return Ok((Session::new(outbound, inbound, pick, credit), opened));
             }
         }
+        Err(Error::stream_ended(&pick.endpoint))
     }
 
     pub(super) fn begin(&mut self, session: &mut Session, opened: v1::ConsumeOpened) {
@@ -174,7 +171,7 @@ impl Driver {
 }
 
 /// The error for a node of release 0.1.0, which ignores `exclusive` and has delivered from a shared queue.
-fn knows_no_exclusive(pick: &Pick) -> Error {
+fn exclusive_unsupported(pick: &Pick) -> Error {
     let message = format!(
         "{} runs a release without exclusive queues; upgrade it",
         pick.endpoint

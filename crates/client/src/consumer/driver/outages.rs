@@ -15,8 +15,8 @@ impl Driver {
         self.opened.is_some() && !self.options.wait_for_ready
     }
 
-    /// How long it may go without a stream, if the last attempt failed in this way.
-    pub(super) fn patience(&self, error: &Error) -> Duration {
+    /// How long the consumer may be without a stream before it ends, given the last attempt's error.
+    pub(super) fn outage_limit(&self, error: &Error) -> Duration {
         let client = &self.options.client;
         let nodes = client.shared.pool.len();
         // At the start, TLS failures mean a wrong option. Later they mean a certificate that somebody will replace.

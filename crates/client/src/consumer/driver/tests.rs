@@ -1,3 +1,5 @@
+use tonic::Code;
+
 use super::super::Consumer;
 use super::*;
 use crate::client::ClientOptions;

@@ -25,8 +25,8 @@ impl Ledger {
         }
     }
 
-    /// Releases what the user has not taken, from the oldest on, for as long as its offset is chosen. The consumer goes on.
-    pub(in crate::consumer) fn pass_on_while(&mut self, mut is_chosen: impl FnMut(u64) -> bool) {
+    /// Releases buffered deliveries, oldest first, while `is_chosen` accepts their offsets. The worker's summary does not count them.
+    pub(in crate::consumer) fn release_while(&mut self, mut is_chosen: impl FnMut(u64) -> bool) {
         while let Some((key, delivery, _)) = self.buffer.front()
             && is_chosen(delivery.offset())
         {
@@ -38,7 +38,7 @@ impl Ledger {
     /// Releases a message whose handler did not get to its end. Work that outlives the handler is told to stop.
     pub(in crate::consumer) fn interrupt(&mut self, key: Key, receipt: Receipt) {
         if self.leases.is_held(&receipt) {
-            self.leases.tell(&receipt);
+            self.leases.notify_lost(&receipt);
             self.release(key, receipt, Asker::Drain);
         } else {
             self.summary.lost += 1;

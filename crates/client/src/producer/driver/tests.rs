@@ -97,5 +97,8 @@ async fn a_late_refusal_of_the_last_attempt_leaves_no_doubt() {
 async fn a_last_attempt_without_an_answer_is_not_waited_for_long() {
     let (error, waited) = given_up(Duration::from_secs(3_600)).await;
     assert!(error.is_outcome_unknown());
-    assert!(waited <= PATIENCE + SILENCE_MAX + LOOK_EVERY, "{waited:?}");
+    assert!(
+        waited <= PATIENCE + SILENCE_MAX + TIMEOUT_CHECK_INTERVAL,
+        "{waited:?}"
+    );
 }

@@ -1,4 +1,5 @@
 use super::*;
+use crate::data::message::Message;
 use bytes::Bytes;
 use proptest::prelude::*;
 use std::time::Duration;
