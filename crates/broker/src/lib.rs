@@ -64,7 +64,6 @@ mod streams;
 mod topology;
 mod users;
 
-pub use access::activity::{AccessCount, LoginActivity, SecretUse};
 pub use access::log_in::Credentials;
 pub use access::open_to::OpenTo;
 pub use access::source::Source;
@@ -83,20 +82,18 @@ pub use consuming::requests::{ClientInfo, ReceiveRequest};
 pub use consuming::workers::{
     QueueWorkers, ServedQueue, Worker, WorkerCounts, WorkerQuery, WorkerReport, WorkerScope,
 };
-pub use contents::events::{MessageEvent, MessageEventKind, MessageEvents};
 pub use contents::filter::MessageFilter;
-pub use contents::keys::{KeyOrder, KeyQuery, ListedKeys};
 pub use contents::leases::LeaseHolders;
 pub use contents::peek::{PeekPage, PeekQuery, PeekedMessage, PeekedPart};
 pub use contents::reader::PeekFilter;
-pub use contents::search::{MessageMatch, Offered, SearchCursor, SearchProgress, SearchScope};
+pub use contents::search::{Offered, SearchCursor, SearchProgress, SearchScope};
 pub use dead_letters::{DeadLetterGroup, DeadLetterSummary, FailureGroup, JobRequest, Replacement};
 pub use hub::recent_losses::{Loss, Losses};
 pub use input::batch::MessageLimits;
 pub use input::message::{NewMessage, read_message};
 pub use input::names::{GroupRef, Name, Namespace, QueueName, QueueRef};
 pub use input::namespace::namespace_or_default;
-pub use input::search_text::{SearchText, TextMatch};
+pub use input::search_text::SearchText;
 pub use input::settlement::delivery_ids_of;
 pub use input::trace::{Trace, is_traceparent, traceparent_of};
 pub use input::valid::{PageSize, Valid};
@@ -125,6 +122,5 @@ pub use topology::explain_route::ExplainedRoute;
 pub use topology::{ApplyOptions, DeclaredGroup, DeclaredTopology, DeletedQueue, Page, QueueInfo};
 pub use users::audit::{AuditPage, AuditQuery};
 pub use users::changes::{ChangedUser, NewUser};
-pub use users::explain::ExplainedAccess;
 pub use users::requests::SecretDelay;
 pub use users::secrets::{RequestedSecret, SecretRequest};

@@ -17,8 +17,7 @@ pub(crate) const HOLDERS_MAX: usize = 1_000;
 
 /// Bytes of an answer passed to HTTP/2 at a time: the initial window of clients.
 pub(crate) const ANSWER_PIECE_BYTES: usize = 64 << 10;
-/// Frames that wait for a slow client, per stream, beside what HTTP/2 takes; nothing more is read
-/// from the broker until they are gone.
+/// The most frames that a stream buffers for a slow client, beyond HTTP/2's own buffer. No more input is read until some are written.
 pub(crate) const FRAMES_WAITING_MAX: usize = 4;
 /// Maximum confirms that are sent together when several are available.
 pub(crate) const CONFIRMS_TOGETHER_MAX: usize = 64;
@@ -35,8 +34,8 @@ pub(crate) const WATCH_INTERVAL_DEFAULT: Duration = Duration::from_secs(1);
 /// The shortest watch interval that a client may request.
 pub(crate) const WATCH_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
-/// HTTP/2 window of a client's connection: above those of all its streams together, so that streams that
-/// wait for their share hold nothing else up, such as settles.
+/// The HTTP/2 window of a connection covers the windows of all its streams. So streams that wait for budget cannot block other calls, such
+/// as settlements.
 pub(crate) const CONNECTION_WINDOW_BYTES: u32 = CONNECTION_STREAMS_MAX * STREAM_WINDOW_BYTES;
 /// Largest answer that is encoded.
 pub(crate) const ENCODED_BYTES_MAX: usize = 64 << 20;

@@ -57,7 +57,7 @@ impl Protocol for Grpc {
         true
     }
 
-    // Inlined, it would make the program compile all services again.
+    // If this function were inlined, the `cli` crate would compile all services a second time.
     #[inline(never)]
     fn serve(&self, gateway: Arc<Gateway>, incoming: Incoming) -> BoxFuture<'static, ()> {
         let reflection = self.reflection;

@@ -5,14 +5,15 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 
-use ticketrail_core::{ANONYMOUS, Permission, SecretId, WallTime};
+use ticketrail_core::{ANONYMOUS, NodeId, SecretId, WallTime};
 use ticketrail_proto::error::RequiredRight;
+use ticketrail_proto::{public, v1};
 use tokio::time::Instant;
 
-use super::lock;
 use super::source::Source;
 use super::tallies::{Counted, Occurrences, Recent, Tallies};
 use crate::input::limits::ACTIVITY_ITEMS_MAX;
+use crate::runtime::lock;
 
 /// The same refusal is logged at most once in this many milliseconds.
 const TELL_EVERY_MS: u64 = 60_000;
@@ -20,53 +21,6 @@ const TELL_EVERY_MS: u64 = 60_000;
 const LINES_MAX: u32 = 100;
 /// Secrets whose last use is remembered, besides those that are in use.
 const SECRETS_MAX: usize = 20_000;
-
-/// What a node has seen since its start. Each list has the newest first.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LoginActivity {
-    /// When the node started.
-    pub since: WallTime,
-    /// The last use of each secret.
-    pub secret_uses: Vec<SecretUse>,
-    /// The rights that `anonymous` used while there were other users.
-    pub anonymous_uses: Vec<AccessCount>,
-    /// The calls and logins that it refused.
-    pub refusals: Vec<AccessCount>,
-}
-
-/// The last use of a secret.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SecretUse {
-    /// The secret's user.
-    pub user: String,
-    /// The secret's id.
-    pub secret: SecretId,
-    /// The time of the use; now while a connection that logged in with the secret is open.
-    pub last_at: WallTime,
-    /// The client's host.
-    pub host: String,
-}
-
-/// How often one user wanted one thing from one host.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AccessCount {
-    /// Empty for a failed login of a user that does not exist.
-    pub user: String,
-    /// The client's host.
-    pub host: String,
-    /// The program name that the client reports.
-    pub program: String,
-    /// `None` for a failed login.
-    pub wanted: Option<Permission>,
-    /// Why the login failed; else empty.
-    pub login_failure: &'static str,
-    /// The number of occurrences.
-    pub count: u64,
-    /// The first time.
-    pub first_at: WallTime,
-    /// The last time.
-    pub last_at: WallTime,
-}
 
 /// This node's record of used secrets, anonymous uses and refusals.
 pub(crate) struct Activity {
@@ -96,8 +50,13 @@ impl Activity {
         }
     }
 
-    /// Reports the activity of one user, or of all users if the name is empty.
-    pub(crate) fn report(&self, user: &str, now: WallTime) -> LoginActivity {
+    /// Reports the activity of one user, or of all users if the name is empty. Each list has the newest first.
+    pub(crate) fn report(
+        &self,
+        user: &str,
+        node: NodeId,
+        now: WallTime,
+    ) -> v1::GetLoginActivityResponse {
         let now_ms = self.now_ms();
         let time = |ms: u64| WallTime(now.0.saturating_sub(now_ms.saturating_sub(ms)));
         let is_asked = |name: &str| user.is_empty() || name == user;
@@ -105,29 +64,30 @@ impl Activity {
             let all = tallies.all().into_iter();
             let asked = all.filter(|tally| is_asked(&tally.user));
             let mut counts: Vec<_> = asked.map(|tally| count_of(&tally, time)).collect();
-            counts.sort_by_key(|count| Reverse(count.last_at));
+            counts.sort_by_key(|count| Reverse(count.last_at.map(|at| (at.seconds, at.nanos))));
             counts
         };
-        let secret_use = |(secret, used): (&SecretId, &Use)| SecretUse {
-            user: used.user.clone(),
-            secret: *secret,
-            last_at: if used.open > 0 {
-                now
-            } else {
-                time(used.last_ms)
-            },
-            host: used.host.clone(),
+        let last_use = |(secret, used): (&SecretId, &Use)| {
+            let last_ms = if used.open > 0 { now_ms } else { used.last_ms };
+            (time(last_ms), *secret, used.user.clone(), used.host.clone())
         };
-        let mut secret_uses: Vec<_> = {
+        let mut uses: Vec<_> = {
             let secrets = lock(&self.secrets);
             let asked = secrets.iter().filter(|(_, used)| is_asked(&used.user));
-            asked.map(secret_use).collect()
+            asked.map(last_use).collect()
         };
-        secret_uses.sort_by_key(|used| Reverse(used.last_at));
-        secret_uses.truncate(ACTIVITY_ITEMS_MAX);
-        LoginActivity {
-            since: time(0),
-            secret_uses,
+        uses.sort_by_key(|(last_at, ..)| Reverse(*last_at));
+        uses.truncate(ACTIVITY_ITEMS_MAX);
+        let secret_use = |(last_at, secret, user, host)| v1::SecretUse {
+            user,
+            secret_id: public::secret_id(secret),
+            last_at: Some(public::timestamp(last_at)),
+            host,
+        };
+        v1::GetLoginActivityResponse {
+            node_id: node.0,
+            since: Some(public::timestamp(time(0))),
+            secret_uses: uses.into_iter().map(secret_use).collect(),
             anonymous_uses: counts(&self.anonymous),
             refusals: counts(&self.refusals),
         }
@@ -153,7 +113,7 @@ impl Activity {
         secrets.insert(secret, used);
     }
 
-    /// That login is no longer in use.
+    /// Records that a login with this secret has ended.
     pub(super) fn secret_closed(&self, secret: SecretId) {
         if let Some(used) = lock(&self.secrets).get_mut(&secret) {
             (used.open, used.last_ms) = (used.open.saturating_sub(1), self.now_ms());
@@ -224,15 +184,16 @@ impl Activity {
     }
 }
 
-fn count_of(tally: &Occurrences, time: impl Fn(u64) -> WallTime) -> AccessCount {
-    AccessCount {
+fn count_of(tally: &Occurrences, time: impl Fn(u64) -> WallTime) -> v1::AccessCount {
+    let last_ms = tally.last_ms.load(Ordering::Relaxed);
+    v1::AccessCount {
         user: tally.user.clone(),
         host: tally.host.clone(),
         program: tally.program.clone(),
-        wanted: tally.wanted.clone(),
-        login_failure: tally.login_failure,
+        wanted: tally.wanted.as_ref().map(public::permission),
+        login_failure: tally.login_failure.to_owned(),
         count: tally.count.load(Ordering::Relaxed),
-        first_at: time(tally.first_ms),
-        last_at: time(tally.last_ms.load(Ordering::Relaxed)),
+        first_at: Some(public::timestamp(time(tally.first_ms))),
+        last_at: Some(public::timestamp(time(last_ms))),
     }
 }

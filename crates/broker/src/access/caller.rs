@@ -132,21 +132,19 @@ impl Caller {
         }
     }
 
-    /// Whether it has a right. Nothing is noted: this is for filters.
+    /// Whether the caller has a right. No use or refusal is recorded, so lists can filter by this.
     #[must_use]
     pub fn may(&self, right: Right, resource: Resource<'_>) -> bool {
         self.holds(|row| allows(row, right, resource))
     }
 
     /// Like `may`, for any name in a namespace.
-    #[must_use]
-    pub fn may_somewhere(&self, right: Right, namespace: &str) -> bool {
+    pub(crate) fn may_somewhere(&self, right: Right, namespace: &str) -> bool {
         self.holds(|row| row.may_somewhere(right, namespace_or_default(namespace)))
     }
 
     /// Like `may`, for all names and groups in a namespace.
-    #[must_use]
-    pub fn may_everywhere(&self, right: Right, namespace: &str) -> bool {
+    pub(crate) fn may_everywhere(&self, right: Right, namespace: &str) -> bool {
         self.holds(|row| row.may_everywhere(right, namespace_or_default(namespace)))
     }
 
@@ -171,8 +169,7 @@ impl Caller {
     }
 
     /// Whether `anonymous` has a right, whoever this caller is.
-    #[must_use]
-    pub fn anonymous_may(&self, right: Right, resource: Resource<'_>) -> bool {
+    pub(crate) fn anonymous_may(&self, right: Right, resource: Resource<'_>) -> bool {
         let current = self.0.access.directory.anonymous.current.load();
         allows(&current.row, right, resource)
     }
@@ -272,7 +269,7 @@ impl Caller {
         self.0.access.directory.changed(since).await;
     }
 
-    /// Whether its uses of rights are noted: it has no login, and the cluster has users.
+    /// Whether the caller's uses of rights are recorded: it is anonymous, and the cluster has users.
     pub(crate) fn is_noted(&self) -> bool {
         self.is_anonymous() && self.0.access.directory.has_users()
     }

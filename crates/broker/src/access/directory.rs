@@ -11,8 +11,8 @@ use arc_swap::ArcSwap;
 use ticketrail_core::{ANONYMOUS, Command, SecretId, SecretKind, State, UserRow, WallTime};
 use tokio::sync::Notify;
 
-use super::lock;
 use super::open_to::OpenTo;
+use crate::runtime::lock;
 
 /// This node's copy of the users, for logins and permission checks.
 pub(crate) struct Directory {

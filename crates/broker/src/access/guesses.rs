@@ -11,8 +11,8 @@ use std::time::Duration;
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::Instant;
 
-use super::lock;
 use crate::input::limits::{WRONG_PASSWORD_PAUSE_MAX, WRONG_PASSWORDS_FREE};
+use crate::runtime::lock;
 
 const PAUSE_FIRST: Duration = Duration::from_secs(1);
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(15 * 60);

@@ -14,8 +14,9 @@ use super::guesses::host_of;
 use super::password::{Salt, busy, salt_of};
 use super::source::Source;
 use super::token::{TOKEN_CHARS, TokenHash, is_meant_as_token};
-use super::{Access, is_same_secret, lock};
+use super::{Access, is_same_secret};
 use crate::input::limits::USER_NAME_BYTES_MAX;
+use crate::runtime::lock;
 
 /// The user that a new cluster begins with, and the name of whoever comes through the admin socket.
 pub(crate) const FIRST_ADMIN: &str = "admin";

@@ -19,7 +19,7 @@ pub(crate) mod source;
 mod tallies;
 pub(crate) mod token;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -95,9 +95,4 @@ pub fn is_same_secret(one: &[u8], other: &[u8]) -> bool {
     let pairs = one.iter().zip(other);
     let difference = pairs.fold(0, |found, (a, b)| found | (a ^ b));
     one.len() == other.len() && std::hint::black_box(difference) == 0
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // The guarded data is changed by single calls that do not panic halfway.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

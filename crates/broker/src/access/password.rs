@@ -14,8 +14,8 @@ use ticketrail_proto::error::Problem;
 use tokio::sync::{Semaphore, oneshot};
 use tokio::time::{Instant, timeout_at};
 
-use super::lock;
 use crate::input::limits::{PASSWORD_HASHES_MAX, PASSWORDS_OF_HOST_MAX, PASSWORDS_WAITING_MAX};
+use crate::runtime::lock;
 
 /// The number of the verifier format with these parameters. Other parameters need another number.
 const FORM: u8 = 1;

@@ -12,7 +12,7 @@ use ticketrail_proto::error::Problem;
 use tokio::sync::Notify;
 
 use super::directory::Account;
-use super::lock;
+use crate::runtime::lock;
 
 /// What stands for the address of a client on the node's admin socket.
 const ADMIN_SOCKET: &str = "admin socket";

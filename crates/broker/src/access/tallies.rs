@@ -9,9 +9,9 @@ use arc_swap::ArcSwapOption;
 use ticketrail_core::Permission;
 use ticketrail_proto::error::RequiredRight;
 
-use super::lock;
 use super::source::Source;
 use crate::input::limits::ACTIVITY_ITEMS_MAX;
+use crate::runtime::lock;
 
 /// How many recently counted lines a connection caches, to count them without the table.
 const RECENT_MAX: usize = 4;

@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use futures::FutureExt;
 use futures::channel::oneshot;
@@ -15,7 +15,7 @@ use futures::future::Shared;
 use ticketrail_raft::{Replica, Stretch};
 
 use super::Entry;
-use crate::runtime::Enclose;
+use crate::runtime::{Enclose, lock};
 
 /// Bytes of the first piece that is more than one entry, and of the largest.
 const PIECE_BYTES_MIN: usize = 32 << 10;
@@ -73,7 +73,7 @@ impl Cold {
 
     /// Returns an entry if it has already been read.
     pub(super) fn at_hand(&self, index: u64) -> Option<Entry> {
-        let piece = self.pieces().by_entry.get(&index).cloned()?;
+        let piece = lock(&self.pieces).by_entry.get(&index).cloned()?;
         let entries = piece.read.clone().now_or_never()?.ok()?.ok()?;
         self.take(&piece, &entries, index)
     }
@@ -90,7 +90,7 @@ impl Cold {
                 return Ok(entry);
             }
             // The damage may be a neighbour's: the next piece begins with this entry.
-            self.pieces().forget(&piece);
+            lock(&self.pieces).forget(&piece);
             if piece.indexes.first() == Some(&index) {
                 return Err(read.err().unwrap_or_default());
             }
@@ -99,7 +99,7 @@ impl Cold {
 
     fn piece_with(&self, index: u64) -> Option<Arc<Piece>> {
         let asked_bytes = {
-            let pieces = self.pieces();
+            let pieces = lock(&self.pieces);
             if let Some(piece) = pieces.by_entry.get(&index) {
                 return Some(Arc::clone(piece));
             }
@@ -127,7 +127,7 @@ impl Cold {
     /// Starts reading a stretch, unless a piece already contains its first entry.
     fn begin(&self, stretch: Stretch, asked_bytes: usize) -> Arc<Piece> {
         let indexes: Vec<u64> = stretch.indexes().collect();
-        let mut pieces = self.pieces();
+        let mut pieces = lock(&self.pieces);
         if let Some(known) = indexes.first().and_then(|first| pieces.by_entry.get(first)) {
             return Arc::clone(known);
         }
@@ -153,10 +153,6 @@ impl Cold {
         };
         tokio::spawn((self.enclose)(task.boxed()));
         piece
-    }
-
-    fn pieces(&self) -> MutexGuard<'_, Pieces> {
-        self.pieces.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -34,10 +34,10 @@ const LATE_RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// Finds the bytes of messages, in memory or on the disk.
 pub(crate) struct Bodies {
-    replica: Replica,
+    pub(crate) replica: Replica,
     recent: Arc<RecentEntries>,
     cold: Cold,
-    scanners: Scanners,
+    pub(crate) scanners: Scanners,
 }
 
 /// The messages of an entry of the log.
@@ -107,11 +107,6 @@ impl Bodies {
         }
     }
 
-    /// The scanners that searches use.
-    pub(crate) fn scanners(&self) -> &Scanners {
-        &self.scanners
-    }
-
     /// Returns an entry if it is available without waiting.
     pub(crate) fn at_hand(&self, index: u64) -> Option<Entry> {
         if let Some(entry) = self.recent.get(index) {
@@ -120,7 +115,7 @@ impl Bodies {
         let Some(payload) = self.replica.cached_body(index) else {
             return self.cold.at_hand(index);
         };
-        // It was decoded when it was applied.
+        // Decoding cannot fail, since it succeeded when the entry was applied.
         let entry = Entry::decode(payload, false).ok()?;
         self.recent.keep(index, entry.clone());
         Some(entry)

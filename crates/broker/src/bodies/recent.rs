@@ -1,11 +1,12 @@
 //! The messages of new entries, kept decoded for their readers.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use ticketrail_raft::AppliedEntry;
 
 use super::Entry;
+use crate::runtime::lock;
 
 /// Most entries that are kept.
 const ENTRIES_MAX: usize = 4 * 1_024;
@@ -43,7 +44,7 @@ impl RecentEntries {
     }
 
     pub(crate) fn get(&self, index: u64) -> Option<Entry> {
-        self.lock().entries.get(&index).cloned()
+        lock(&self.kept).entries.get(&index).cloned()
     }
 
     pub(super) fn bytes_max(&self) -> usize {
@@ -51,7 +52,7 @@ impl RecentEntries {
     }
 
     pub(super) fn keep(&self, index: u64, entry: Entry) {
-        let (mut kept, bytes) = (self.lock(), entry.bytes);
+        let (mut kept, bytes) = (lock(&self.kept), entry.bytes);
         if kept.entries.insert(index, entry).is_some() {
             return;
         }
@@ -65,9 +66,5 @@ impl RecentEntries {
                 kept.bytes -= bytes;
             }
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Kept> {
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

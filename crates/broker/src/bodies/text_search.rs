@@ -5,7 +5,7 @@
 //! for the next call of the search. So the log is read once, also where thousands of queues share its entries.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -19,6 +19,7 @@ use tokio::time::{Instant, timeout_at};
 use super::{NotRead, Unreadable};
 use crate::input::limits::SEARCHES_MAX;
 use crate::input::search_text::SearchText;
+use crate::runtime::lock;
 
 /// Bytes of one read. They take a core for about a tenth of a millisecond.
 const STRETCH_BYTES: usize = 128 << 10;
@@ -81,7 +82,7 @@ impl Scanners {
             let what = format!("{SEARCHES_MAX} searches at a time");
             return Err(Problem::overloaded(what, BUSY_RETRY_AFTER));
         };
-        let mut kept = self.kept();
+        let mut kept = lock(&self.kept);
         let known = kept.iter().position(|(of, _)| of == text.as_str());
         let notes = known.and_then(|at| kept.remove(at));
         Ok(Scanner {
@@ -96,10 +97,6 @@ impl Scanners {
     /// The number of searches that run now.
     pub(crate) fn in_use(&self) -> usize {
         SEARCHES_MAX - self.places.available_permits()
-    }
-
-    fn kept(&self) -> MutexGuard<'_, VecDeque<(String, Notes)>> {
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -140,7 +137,7 @@ impl Scanner<'_> {
 
     /// Keeps the notes for the next call of the same search.
     pub(crate) fn keep(self) {
-        let mut kept = self.scanners.kept();
+        let mut kept = lock(&self.scanners.kept);
         kept.push_back((self.text.as_str().to_owned(), self.notes));
         if kept.len() > SEARCHES_MAX {
             kept.pop_front();
@@ -152,7 +149,7 @@ impl Scanner<'_> {
         let stretch = stretch.filter(|stretch| stretch.indexes().next() == Some(index));
         let text = Arc::clone(&self.text);
         let scan = move |stretch: Stretch| {
-            // The damage may be a neighbour's.
+            // The damage may be in a later entry of the stretch, so retry with the first entry alone.
             let records = stretch.read().or_else(|_| stretch.first_only().read());
             let records = records.map_err(|error| error.to_string())?.into_iter();
             Scanned::of(records.map(|record| (record.index, record.payload)), &text)

@@ -5,12 +5,14 @@
 //! comes. An operator's fixed rate replaces the low rate and the bursts.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use bytes::Bytes;
 use ticketrail_core::{Command, LeaseTime, QueueId};
 use tokio::time::Instant;
+
+use crate::runtime::lock;
 
 /// The time from one burst to the next. The lease clock counts it, so the bursts of all nodes coincide: a confirm needs several nodes.
 const BURST_EVERY_MS: u64 = 1_000;
@@ -74,7 +76,7 @@ impl BacklogThrottle {
         fixed_rate: Option<u64>,
         now: Instant,
     ) -> Option<Instant> {
-        let mut rates = self.rates();
+        let mut rates = lock(&self.0);
         let (at, lease_time) = rates
             .published_at
             .filter(|(at, _)| now < *at + QUIET_AFTER)?;
@@ -94,7 +96,7 @@ impl BacklogThrottle {
         if bytes == 0 {
             return;
         }
-        let mut rates = self.rates();
+        let mut rates = lock(&self.0);
         rates.published_at = Some((now, lease_now));
         rates.published_bytes += bytes;
         let passed = now - *rates.measured_at.get_or_insert(now);
@@ -103,10 +105,6 @@ impl BacklogThrottle {
             (rates.published_bytes, rates.measured_at) = (0, Some(now));
             rates.due.retain(|_, due| *due + PAUSE_MIN > now);
         }
-    }
-
-    fn rates(&self) -> MutexGuard<'_, Rates> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

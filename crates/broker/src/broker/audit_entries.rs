@@ -1,6 +1,6 @@
 //! What the audit log says of each administrative command: the name of its call, what it is about, and a few words.
 //!
-//! The words have names and numbers. They never have a part of a message, so no text of a filter, and no value of a header or a label.
+//! An entry contains names and numbers, but never content: no text of a filter, and no value of a header or a label.
 
 use ticketrail_core::command::{
     Holder, RemoveMessages, SetQuota, StartJob, UpdateLabels, UpdateQueue,
@@ -12,11 +12,11 @@ use ticketrail_core::{
 };
 
 use super::authorized::AuthorizedBroker;
-use super::required_rights::{pauses, plain_command, target_name};
+use super::required_rights::{pauses, target_name};
 use crate::access::resource::Resource;
 use crate::log::visibility::name_of;
 
-/// An act without its user. `name` is joined for a group.
+/// An audit entry without its user. For a consumer group, `name` is the joined name.
 struct Description {
     action: &'static str,
     namespace: String,
@@ -118,7 +118,7 @@ fn description(command: &Command) -> Option<Description> {
             Description::new("DeleteBinding", &c.namespace, name_of(&c.binding.to))
                 .with([binding(&c.binding)])
         }
-        Command::CreateLabelled(c) => return description(&plain_command(c.creation.clone())),
+        Command::CreateLabelled(c) => return description(&Command::from(c.creation.clone())),
         Command::UpdateLabels(c) => labels(c),
         Command::EndLeases(c) => {
             let of = match c.holder {

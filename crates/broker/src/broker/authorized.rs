@@ -11,8 +11,8 @@ use super::Broker;
 use super::state::{Committed, done};
 use crate::access::caller::Caller;
 use crate::log::Log;
-use crate::log::route::Urgency;
-use crate::log::submit::{tell_act, unexpected};
+use crate::log::submit::log_act;
+use crate::log::suggestions::ANY_NAMESPACE;
 use crate::overload::Admission;
 
 /// The calls that a client causes. Each checks the caller's rights. It is all that a protocol gets, and it leads neither to the [`Broker`]
@@ -62,7 +62,7 @@ impl AuthorizedBroker {
     /// Puts an act that has no command into the audit log. While the cluster is being upgraded, only this node's log gets it.
     pub(crate) async fn note(&self, act: Act, deadline: Instant) -> Result<(), Problem> {
         if !self.log().keeps_acts() {
-            tell_act(&act);
+            log_act(&act);
             return Ok(());
         }
         let noted = self.write_audited(act, Command::Note, deadline, done);
@@ -77,16 +77,7 @@ impl AuthorizedBroker {
         deadline: Instant,
         take: impl FnOnce(&Outcome) -> Option<T>,
     ) -> Result<Committed<T>, Problem> {
-        let log = self.log();
-        let applied = log.applied_audited(Some(&act), &command, &[], Urgency::Now, deadline);
-        let (position, outcome) = applied.await?;
-        if let Outcome::Rejected(rejection) = &outcome {
-            return Err(self.problem_for(rejection));
-        }
-        let value = take(&outcome).ok_or_else(|| unexpected(&outcome))?;
-        Ok(Committed {
-            position: Some(position),
-            value,
-        })
+        self.write_checked(ANY_NAMESPACE, Some(act), &command, deadline, take)
+            .await
     }
 }

@@ -8,8 +8,7 @@ use ticketrail_raft::HistogramCounts;
 use super::Broker;
 use crate::hub::recent_losses::Losses;
 
-/// A broker in numbers, at one moment; counted since the start of the process where nothing else
-/// is said.
+/// The metrics of a broker. Histograms count from the start of the process.
 #[derive(Clone, Debug)]
 pub struct BrokerFigures {
     /// From a publish frame's arrival to its confirm, ns.
@@ -39,7 +38,7 @@ impl Broker {
     #[must_use]
     pub fn figures(&self) -> BrokerFigures {
         let log = self.log();
-        let counts = log.hub.counts();
+        let counts = &log.hub.counts;
         BrokerFigures {
             publishes: counts.publishes.counts(),
             settles: counts.settles.counts(),
@@ -60,8 +59,8 @@ impl Broker {
         self.log().wall_median_ms()
     }
 
-    /// The time of day as the cluster would say it now: that median, never behind replicated time,
-    /// which itself stands still while nothing is written.
+    /// The cluster's time of day: the median of the nodes' clocks, but never less than replicated time. Replicated time alone stands still
+    /// while nothing is written.
     #[must_use]
     pub fn wall_now_ms(&self) -> u64 {
         self.log().wall_now().0
@@ -71,6 +70,6 @@ impl Broker {
     #[must_use]
     pub fn recent_losses(&self) -> Losses {
         let now = WallTime(self.wall_now_ms());
-        self.log().hub.losses().at(now)
+        self.log().hub.losses.at(now)
     }
 }

@@ -1,8 +1,8 @@
 //! [`Broker`], the node's own handle, and [`AuthorizedBroker`], the one that protocols get.
 //! The broker contains the parts of the folders before this one, and no part knows it.
 //!
-//! The calls here pass on to a part (`consuming`, `workers`, `cluster`, `figures`), or read and write the state (`state`). The folders after this one have no
-//! state of their own. They add their calls to [`Broker`], and build them from those in `state`.
+//! The calls here delegate to a part (`consuming`, `workers`, `cluster`, `figures`), or read and write the state (`state`). Later folders
+//! add their calls to [`AuthorizedBroker`], and build them from those in `state`.
 
 mod audit_entries;
 pub(crate) mod authorized;

@@ -34,8 +34,8 @@ impl AuthorizedBroker {
         Receipts::new(cluster_id, self.caller().key(), namespace, queue)
     }
 
-    /// Reads a receipt of any queue. One that was made without a login is good for a user, too, while
-    /// `anonymous` may consume its queue: a program that begins to log in finishes its work.
+    /// Decodes a receipt of any queue. A logged-in user may also present an unsigned receipt, while `anonymous` may consume its queue. So a
+    /// program that starts to log in can finish its earlier work.
     pub(crate) fn read_receipt(&self, receipt: &[u8]) -> Result<Receipt, Problem> {
         let cluster_id = self.broker().parts.cluster.cluster_id;
         let plain = || Receipt::decode(cluster_id, receipt).ok();
@@ -65,8 +65,8 @@ impl AuthorizedBroker {
         Ok(receipt)
     }
 
-    /// Reads a receipt on a stream that consumes the queue `own`. It may be of another group, or of a queue that had the name before.
-    /// The stream's right says nothing about these.
+    /// Decodes a receipt on a stream that consumes the queue `own`. The receipt may be of another group, or of a deleted queue with the
+    /// same name. The stream's right does not cover these, so they are checked here.
     pub(crate) fn read_receipt_on_stream(
         &self,
         receipts: &Receipts,
@@ -81,15 +81,16 @@ impl AuthorizedBroker {
         let judge = |state: &State| verdict(state, &user, receipt.queue);
         match self.replica().with_state(judge) {
             Verdict::Allowed => {}
-            // A stream does not wait to find out. It is answered as for a queue that is gone.
+            // A stream cannot wait for this node to catch up, so an unknown queue counts as deleted.
             Verdict::Unknown => receipt.queue = NO_QUEUE,
             Verdict::Refused(namespace, queue) => self.check_consumer(&namespace, &queue)?,
         }
         Ok(receipt)
     }
 
-    /// Refuses a caller who can settle nothing in this queue or stream, before the lookup. Without a queue, it checks whether a caller
-    /// with unreadable receipts also lacks the permission, which is reported first; an empty namespace then means any.
+    /// Refuses a caller who may settle nothing in this queue or stream. It runs before any lookup.
+    /// With an empty `queue`, any queue counts; if `namespace` is empty too, any namespace. That form is used after an invalid receipt,
+    /// because a missing right is reported first.
     pub(crate) async fn require_to_settle(
         &self,
         namespace: &str,
@@ -119,7 +120,7 @@ impl AuthorizedBroker {
             "" => caller.require_somewhere(Right::Consume, namespace).await,
             _ => (caller.require(Right::Consume, Resource::name(namespace, queue))).await,
         };
-        // This node has caught up meanwhile.
+        // The check made this node catch up, which may have brought another right that suffices.
         required.or_else(|problem| may().then_some(()).ok_or(problem))
     }
 

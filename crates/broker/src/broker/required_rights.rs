@@ -1,6 +1,6 @@
 //! The rights that each administrative command needs: one table for single calls and for the parts of a topology.
 
-use ticketrail_core::command::{CreateBinding, Creation, UpdateQueue};
+use ticketrail_core::command::{CreateBinding, UpdateQueue};
 use ticketrail_core::{
     Binding, Command, DeadLetter, Destination, JobTask, Labelled, QueueChanges, Right, State,
     join_group, split_group,
@@ -34,7 +34,6 @@ impl RequiredRights {
         Self::of(namespace, Requirement::On(right, name.to_owned()))
     }
 
-    /// Adds another required right.
     pub(crate) fn and(mut self, right: Right, name: &str) -> Self {
         self.all.push(Requirement::On(right, name.to_owned()));
         self
@@ -63,7 +62,8 @@ impl RequiredRights {
         }
     }
 
-    /// Messages are sent to a place of the caller's choice. He may be able to read them there, so he must be able to read them here.
+    /// Adds the rights to send messages from `source` to `target`. The caller may be able to read the target, so it must also be allowed to
+    /// read the source.
     fn sending(self, source: &str, target: Option<&str>) -> Self {
         let Some(target) = target else {
             return self;
@@ -121,23 +121,19 @@ impl RequiredRights {
 }
 
 impl AuthorizedBroker {
-    /// What a command needs. One that has no line here is for administrators.
+    /// The rights that a command needs. A command that is not listed here needs `admin`.
     pub(crate) fn rights_for(&self, command: &Command) -> RequiredRights {
         let operate =
             |namespace: &str, name: &str| RequiredRights::on(Right::Operate, namespace, name);
         match command {
-            Command::CreateQueue(c) => RequiredRights::to_create_queue(
-                &c.namespace,
-                &c.queue,
-                c.settings.dead_letter.as_ref(),
-            ),
+            Command::CreateQueue(c) => {
+                let target = c.settings.dead_letter.as_ref();
+                RequiredRights::to_create_queue(&c.namespace, &c.queue, target)
+            }
             Command::CreateGroup(c) => {
                 let name = join_group(&c.stream, &c.group);
-                RequiredRights::to_create_queue(
-                    &c.namespace,
-                    &name,
-                    c.settings.dead_letter.as_ref(),
-                )
+                let target = c.settings.dead_letter.as_ref();
+                RequiredRights::to_create_queue(&c.namespace, &name, target)
             }
             Command::UpdateQueue(c) => RequiredRights::to_update(c),
             Command::DeleteQueue(c) => RequiredRights::to_manage(&c.namespace, &c.queue),
@@ -161,7 +157,7 @@ impl AuthorizedBroker {
                 RequiredRights::on_either_end(Right::Configure, &c.namespace, &c.binding)
             }
             // The right to create something includes setting its first labels.
-            Command::CreateLabelled(c) => self.rights_for(&plain_command(c.creation.clone())),
+            Command::CreateLabelled(c) => self.rights_for(&Command::from(c.creation.clone())),
             Command::UpdateLabels(c) => RequiredRights::to_label(&c.namespace, &c.subject),
             Command::PurgeQueue(c) => operate(&c.namespace, &c.queue),
             Command::SeekGroup(c) => operate(&c.namespace, &c.name),
@@ -181,7 +177,7 @@ impl AuthorizedBroker {
         }
     }
 
-    /// Whether the caller has all of them, as far as this node knows. Nothing is noted.
+    /// Whether the caller has all these rights, as far as this node knows. No refusal is recorded.
     pub(crate) fn has(&self, rights: &RequiredRights) -> bool {
         let (caller, namespace) = (self.caller(), rights.namespace.as_str());
         let may = |right: Right, name: &str| caller.may(right, Resource::queue(namespace, name));
@@ -193,7 +189,7 @@ impl AuthorizedBroker {
         })
     }
 
-    /// Refuses a caller who lacks one of them.
+    /// Refuses a caller who lacks one of these rights.
     pub(crate) async fn require_all(&self, rights: &RequiredRights) -> Result<(), Problem> {
         let (caller, namespace) = (self.caller(), rights.namespace.as_str());
         for requirement in &rights.all {
@@ -219,7 +215,7 @@ impl AuthorizedBroker {
         Ok(())
     }
 
-    /// No permission can name an exclusive queue whose name the broker chose. Its user binds it by his right on the exchange alone.
+    /// No permission can name an exclusive queue whose name the broker chose. So its owner needs only `consume` on the exchange to bind it.
     fn rights_to_bind(&self, create: &CreateBinding) -> RequiredRights {
         let (namespace, binding) = (&create.namespace, &create.binding);
         match self.owns(namespace, &binding.to) {
@@ -242,21 +238,11 @@ impl AuthorizedBroker {
     }
 }
 
-/// The right to start such a job, and to pause, resume or cancel it.
+/// The right to start, pause, resume or cancel a job with this task.
 pub(crate) fn right_for_job(task: &JobTask) -> Right {
     match task {
         JobTask::Redrive { .. } | JobTask::Undo { .. } => Right::Redrive,
         JobTask::Delete => Right::Operate,
-    }
-}
-
-/// The command that makes something without labels.
-pub(crate) fn plain_command(creation: Creation) -> Command {
-    match creation {
-        Creation::Namespace(c) => Command::CreateNamespace(c),
-        Creation::Queue(c) => Command::CreateQueue(c),
-        Creation::Exchange(c) => Command::CreateExchange(c),
-        Creation::Binding(c) => Command::CreateBinding(c),
     }
 }
 

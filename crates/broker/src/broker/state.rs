@@ -1,7 +1,6 @@
 //! Reading the replicated state and changing it by one command: what most calls are made of.
 //!
-//! For a caller, a right is checked before anything is looked up. So the answer about a name that he may not see is the same whether
-//! it exists or not.
+//! Rights are checked before any lookup. So a caller who may not see a name gets the same answer whether or not the name exists.
 
 use bytes::Bytes;
 use ticketrail_core::{Act, Command, Outcome, Position, QueueView, Rejection, Right, State};
@@ -14,6 +13,7 @@ use crate::access::resource::Resource;
 use crate::input::namespace::namespace_or_default;
 use crate::log::route::Urgency;
 use crate::log::submit::unexpected;
+use crate::log::suggestions::ANY_NAMESPACE;
 use crate::log::visibility::Visibility;
 
 /// The answer to a mutation: its position in the log, and its result.
@@ -47,21 +47,6 @@ impl Broker {
         self.log().read_barrier(deadline).await?;
         Ok(self.replica().with_state(read))
     }
-
-    /// Submits a command. `take` finds the result in its outcome.
-    pub(crate) async fn write<T>(
-        &self,
-        command: Command,
-        deadline: Instant,
-        take: impl FnOnce(&Outcome) -> Option<T>,
-    ) -> Result<Committed<T>, Problem> {
-        let (position, outcome) = self.log().submit(&command, &[], deadline).await?;
-        let value = take(&outcome).ok_or_else(|| unexpected(&outcome))?;
-        Ok(Committed {
-            position: Some(position),
-            value,
-        })
-    }
 }
 
 impl AuthorizedBroker {
@@ -77,8 +62,8 @@ impl AuthorizedBroker {
         Position { index, place: 0 }
     }
 
-    /// A linearizable read of a queue, or of a group by its joined name, on which the caller needs a right. To watch the exclusive
-    /// queue of one of his own consumers he needs none: no permission can name it.
+    /// A linearizable read of a queue, or of a group by its joined name, on which the caller needs `right`. Callers may always watch the
+    /// exclusive queues of their own consumers, since no permission can name those.
     pub(crate) async fn read_queue<T>(
         &self,
         right: Right,
@@ -135,7 +120,7 @@ impl AuthorizedBroker {
     /// Why a command was refused, without the names that the caller may not watch. Where the namespace is known,
     /// [`Self::problem_in`] can name more.
     pub(crate) fn problem_for(&self, rejection: &Rejection) -> Problem {
-        self.log().problem_for(&self.visibility(), rejection)
+        self.problem_in(ANY_NAMESPACE, rejection)
     }
 
     /// Why a command in this namespace was refused, without names that are hidden from the caller.
@@ -210,7 +195,7 @@ impl AuthorizedBroker {
         deadline: Instant,
     ) -> Result<(Position, Outcome), Problem> {
         let log = self.log();
-        let applied = log.applied_audited(act.as_ref(), command, messages, Urgency::Now, deadline);
+        let applied = log.applied(act.as_ref(), command, messages, Urgency::Now, deadline);
         match applied.await? {
             (_, Outcome::Rejected(rejection)) => Err(self.problem_in(namespace, &rejection)),
             applied => Ok(applied),
@@ -218,7 +203,7 @@ impl AuthorizedBroker {
     }
 }
 
-/// For [`Broker::write`]: the outcome of a command that has no result.
+/// The `take` argument for a command that has no result.
 pub(crate) fn done(outcome: &Outcome) -> Option<()> {
     matches!(outcome, Outcome::Done).then_some(())
 }

@@ -49,7 +49,8 @@ impl Fit {
 }
 
 impl AuthorizedBroker {
-    /// Makes sure that a declaration goes on fitting. It needs only `watch`, which the caller has checked: it changes no setting.
+    /// Records a declaration in the log, so that it still fits after the queue's next change. This changes no setting, so the right
+    /// `watch`, which is already checked, is enough.
     pub(crate) async fn note_fit(&self, fit: &Fit, deadline: Instant) -> Result<(), Problem> {
         if let Some(declaration) = &fit.to_note {
             let command = Command::NoteDeclaration(declaration.clone());

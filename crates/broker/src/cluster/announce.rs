@@ -47,7 +47,7 @@ pub(crate) async fn announce(cluster: Arc<Cluster>, access: Arc<Access>, entropy
     let booted = Command::NodeBooted(NodeBooted { node, boot });
     while let Err(error) = cluster
         .log
-        .submit(&booted, &[], Instant::now() + START_ATTEMPT)
+        .submit(&booted, Instant::now() + START_ATTEMPT)
         .await
     {
         tracing::debug!(%error, "boot not announced yet");
@@ -58,9 +58,10 @@ pub(crate) async fn announce(cluster: Arc<Cluster>, access: Arc<Access>, entropy
 }
 
 impl Cluster {
-    /// Proposes the first entry of a cluster, in a term that this node leads. The newest version of the state machine comes with it:
-    /// some of the first members may not be there for long, and what is made by an older one keeps what that decided.
-    /// So does the first user: there is no moment in which the cluster is open.
+    /// Proposes the first entry of a cluster, in a term that this node leads.
+    /// The entry sets the newest version of the state machine. An upgrade would wait for absent members, and what is created meanwhile
+    /// would keep the old version's defaults.
+    /// The entry also creates the first user, if one is configured, so that the cluster is never open.
     async fn found(&self, term: u64, first_admin: Option<TokenHash>, entropy: &Entropy) {
         if first_admin.is_some() {
             // After a restart the first entry may be in the log, and not applied yet. A second `Bootstrap` does nothing, but the

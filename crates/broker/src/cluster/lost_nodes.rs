@@ -65,7 +65,7 @@ pub(crate) async fn watch_for_lost_nodes(log: Arc<Log>) {
             if !alive {
                 tracing::info!(%node, %boot, "a node's process is gone; its sessions have their grace");
                 let lost = Command::SessionsLost(SessionsLost { node, boot });
-                if let Err(error) = log.submit(&lost, &[], Instant::now() + GONE_AFTER).await {
+                if let Err(error) = log.submit(&lost, Instant::now() + GONE_AFTER).await {
                     tracing::debug!(%error, "sessions of a lost node could not be ended yet");
                 }
             }

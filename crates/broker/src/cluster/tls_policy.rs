@@ -6,6 +6,7 @@ use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
 use super::Cluster;
+use crate::log::route::Urgency;
 use crate::log::submit::unexpected;
 
 impl Cluster {
@@ -18,11 +19,9 @@ impl Cluster {
     ) -> Result<bool, Problem> {
         let cluster_id = self.cluster_id;
         let command = Command::SetTlsPolicy(SetTlsPolicy { cluster_id, policy });
-        match self
-            .log
-            .submit_audited(Some(act), &command, &[], deadline)
-            .await?
-        {
+        let log = &self.log;
+        let submitted = log.submit_with(Some(act), &command, &[], Urgency::Now, deadline);
+        match submitted.await? {
             (_, Outcome::TlsPolicySet { changed }) => Ok(changed),
             (_, other) => Err(unexpected(&other)),
         }

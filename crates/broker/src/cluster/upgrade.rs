@@ -47,7 +47,7 @@ pub(crate) async fn raise_version(cluster: Arc<Cluster>, admission: Arc<Admissio
         let raise = Command::SetVersion(SetVersion { version: known });
         if let Err(error) = cluster
             .log
-            .submit(&raise, &[], Instant::now() + ATTEMPT_MAX)
+            .submit(&raise, Instant::now() + ATTEMPT_MAX)
             .await
         {
             tracing::debug!(%error, "the version is not raised yet");

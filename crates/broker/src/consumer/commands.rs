@@ -60,7 +60,7 @@ impl Commands {
         self.running.is_empty()
     }
 
-    /// Whether a further settlement would start at once. Those that stay unread meanwhile go together later.
+    /// Whether a further settlement would start at once. If not, input stays unread and is batched later.
     pub(super) fn has_room(&self) -> bool {
         !self.changes_credit
             && (!self.settles_in_order || self.is_empty())

@@ -147,7 +147,7 @@ impl Consumer {
         })
     }
 
-    /// What is on its way to the log must get there before the session ends, or an acknowledged message would come again.
+    /// Finishes the commands in flight. They must commit before the session ends, or an acknowledged message would be redelivered.
     async fn next_in_flight(&mut self) -> Option<ConsumerEvent> {
         while let Some(Ok(done)) = self.commands.next().await {
             if let Some(event) = self.on_done(done) {

@@ -133,10 +133,12 @@ impl Consumer {
         }
     }
 
-    /// Acks delay no delivery while the consumer has spare credit, since all ready messages were delivered before they arrived.
-    /// A client that waits for the answer then waits a few milliseconds longer. An ack is urgent if it may unblock another message:
-    /// the next message of a key waits for it, a redelivered message may have been granted alone, a consumer that let leases expire
-    /// gets one message at a time, and under a byte limit the next message may be waiting for the freed bytes.
+    /// Acks may wait a few milliseconds for a shared log entry while the consumer has spare credit: then no delivery waits for them. They
+    /// are urgent if they may unblock another message:
+    /// - the next message of a key waits for the ack;
+    /// - a redelivered message may have been granted alone;
+    /// - a consumer that let leases expire gets one message at a time;
+    /// - under a byte limit, the next message may be waiting for the freed bytes.
     fn urgency(&mut self, ranges: &[SettleRange], redelivered: bool) -> Urgency {
         let next_waits = mem::take(&mut self.has_lapsed) || redelivered || self.has_keys;
         let out = self.settlements.held.unsettled() + self.settling;
@@ -170,18 +172,18 @@ impl Consumer {
     }
 
     /// Stops deliveries after those that are granted already. With `release_unsettled` the session ends instead, and all that it holds
-    /// goes back uncounted. Only the first call has an effect.
-    pub fn drain(&mut self, release_unsettled: bool) {
+    /// goes back uncounted. Only the first call has an effect. Returns the ids of deliveries that another call has settled.
+    pub fn drain(&mut self, release_unsettled: bool) -> Vec<u64> {
         self.flush();
         let is_first = matches!(self.phase, Phase::Delivering | Phase::Leaving | Phase::Left);
         if !is_first || self.ending.is_some() {
-            return;
+            return Vec::new();
         }
         self.phase = match release_unsettled {
             true => Phase::Releasing,
             false => Phase::Draining { stopped: false },
         };
-        self.forget_settled_elsewhere();
+        let settled_elsewhere = self.forget_settled_elsewhere();
         let unsettled = u32::try_from(self.settlements.held.unsettled()).unwrap_or(u32::MAX);
         let handle = self.attachment.handle.clone();
         let deadline = Instant::now() + limits::STREAM_COMMAND_WAIT_MAX;
@@ -193,6 +195,7 @@ impl Consumer {
             let released = release_unsettled.then_some(unsettled);
             Ok(Done::Stopped { released })
         }));
+        settled_elsewhere
     }
 
     /// The client says goodbye, so it is not blamed for messages that it had not begun. Events go on until all its input is answered;

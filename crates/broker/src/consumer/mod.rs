@@ -255,7 +255,7 @@ impl Consumer {
             held.sent(delivery.offset, delivery.fence, delivery.delivery_count);
         }
         if self.auto_ack {
-            // They are acknowledged already, and a settlement of them is told so.
+            // Auto-ack has settled these deliveries. Recording that gives a later settlement by the client the right answer.
             held.leases(first_id, held.next_id() - 1, true);
         }
         let deliveries = self.receipts.deliveries(batch, first_id..)?;

@@ -60,7 +60,7 @@ const FAILURES_BYTES: usize = 24 + REASON_BYTES_MAX;
 
 /// The maximum size of a message in an answer. `published`: the bytes of its exchange and its routing key.
 pub(crate) fn answer_bytes(message: &[u8], published: usize, deaths: &[Death]) -> usize {
-    // A death tells what the message was published with, or the key that it had after that.
+    // A death record contains either the original exchange and key, or a later routing key.
     let death =
         |death: &Death| DEATH_BYTES + death.queue.len() + death.routing_key.len().max(published);
     let deaths: usize = deaths.iter().map(death).sum();
@@ -71,8 +71,7 @@ pub(crate) fn answer_bytes(message: &[u8], published: usize, deaths: &[Death]) -
 impl Delivery {
     /// Its maximum size in an answer, on any protocol. It never varies, so that a repeated attempt gets the same
     /// messages.
-    #[must_use]
-    pub fn answer_bytes(&self) -> usize {
+    pub(crate) fn answer_bytes(&self) -> usize {
         let published = self.exchange.len() + self.routing_key.len();
         answer_bytes(&self.message, published, &self.deaths)
     }
@@ -163,7 +162,8 @@ impl Seen {
         self.left(grant.deadline) <= whole / 2
     }
 
-    /// Until when the disk is waited for: what it has not read goes back before the lease ends, which would count against the messages.
+    /// The deadline for reading a grant from the disk. It leaves time to release the lease, since an expired lease counts as a failed
+    /// delivery.
     pub(crate) fn reads_until(&self, grant: &Grant) -> Instant {
         let wait = match grant.first_fence {
             Fence(0) => DISK_WAIT_MAX,
@@ -188,14 +188,13 @@ impl Seen {
         let due = deliverer
             .log
             .hub
-            .throttle()
+            .throttle
             .pause(grant.queue, cost, rate, now)?;
         let whole = Duration::from_millis(grant.deadline.0.saturating_sub(self.lease_now.0));
         Some(due.min(self.at + whole / 4)).filter(|until| *until > now)
     }
 
-    /// Whether a grant's lease is over, so that somebody else may have its messages. What is shown only
-    /// has none.
+    /// Whether a grant's lease has expired. A grant with fence 0 only shows messages, and has no lease.
     pub(crate) fn is_over(&self, grant: &Grant) -> bool {
         grant.first_fence != Fence(0) && self.left(grant.deadline).is_zero()
     }
@@ -324,7 +323,7 @@ impl Answer {
         self.deliveries.iter().map(Delivery::answer_bytes).sum()
     }
 
-    /// The messages, and what is left over. Those of a backlog keep its pace, but no longer than `until`.
+    /// Returns the deliveries, and the grants that did not fit. Messages from the disk are throttled, but not beyond `until`.
     pub(crate) async fn finish(
         self,
         deliverer: &Deliverer,
@@ -337,7 +336,7 @@ impl Answer {
         if let Some(due) = seen.pause(deliverer, grant, &self.deliveries) {
             sleep_until(due.min(until)).await;
         }
-        // The disk and the pause took some of the leases.
+        // Leases may have expired during the read and the pause.
         let seen = seen.caught_up(deliverer.log.hub.lease_now());
         let still_leased = |(mut delivery, deadline): (Delivery, LeaseTime)| {
             delivery.lease_left = seen.left(deadline);

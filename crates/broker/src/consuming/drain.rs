@@ -9,21 +9,12 @@ use tokio::time::{Instant, timeout_at};
 use super::Deliverer;
 
 /// What a stop waits for.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Drain {
     /// Nobody waits for messages any more.
     begun: watch::Sender<bool>,
     /// Ends of connections, and leases that no client has seen, on their way to the log.
     detaching: watch::Sender<usize>,
-}
-
-impl Default for Drain {
-    fn default() -> Self {
-        Self {
-            begun: watch::Sender::new(false),
-            detaching: watch::Sender::new(0),
-        }
-    }
 }
 
 impl Drain {

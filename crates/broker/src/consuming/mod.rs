@@ -22,7 +22,7 @@ pub(crate) mod unseen;
 pub(crate) mod workers;
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use ticketrail_core::{Owner, SessionId};
 
@@ -31,7 +31,7 @@ use self::workers::roster::Roster;
 use crate::bodies::Bodies;
 use crate::log::Log;
 use crate::overload::Admission;
-use crate::runtime::{Enclose, Entropy};
+use crate::runtime::{Enclose, Entropy, lock};
 
 /// What the consumers and long polls of this node share.
 pub(crate) struct Deliverer {
@@ -54,7 +54,7 @@ impl Deliverer {
         enclose: Enclose,
     ) -> Self {
         Self {
-            bodies: Bodies::new(log.replica.clone(), &enclose, Arc::clone(log.hub.recent())),
+            bodies: Bodies::new(log.replica.clone(), &enclose, Arc::clone(&log.hub.recent)),
             roster: Mutex::new(Roster::new(log.wall_now())),
             log,
             admission,
@@ -67,7 +67,7 @@ impl Deliverer {
 
     /// The workers that this node serves. Whoever needs the state, too, locks that first.
     pub(crate) fn roster(&self) -> MutexGuard<'_, Roster> {
-        self.roster.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.roster)
     }
 
     /// A fresh connection of this process.
@@ -79,7 +79,6 @@ impl Deliverer {
         }
     }
 
-    /// A fresh session.
     fn fresh_session(&self) -> SessionId {
         SessionId((self.entropy)())
     }

@@ -66,10 +66,10 @@ pub(crate) fn death_records(
     exchange: &str,
     routing_key: &str,
 ) -> Vec<v1::DeathRecord> {
-    // The last death is in the last record, so the first death may be in any. A full history has lost it.
+    // Records are not ordered by their first death, so search for it. A full history may have dropped that record.
     let first = deaths.iter().min_by_key(|death| death.first_time);
     let first = first.filter(|_| deaths.len() < DEATHS_MAX);
-    // So it is from version 2 of the state machine on; in older histories it may be in any.
+    // From version 2 of the state machine on, the last record has the latest death. In older histories any record may have it.
     let last = deaths.iter().max_by_key(|death| death.last_time);
     let record = |death: &Death| {
         let (exchange, routing_key) = match first {

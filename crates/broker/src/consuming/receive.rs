@@ -109,8 +109,8 @@ impl Deliverer {
                 {
                     call.got(&deliveries);
                 }
-                // What an attempt was answered with may be settled or expired since: that is its
-                // answer for as long as it is remembered, whatever else is ready.
+                // A repeated attempt keeps its first answer while the state remembers it, even if those leases have ended and other
+                // messages are ready.
                 if !deliveries.is_empty() || Instant::now() >= until || self.was_answered(request) {
                     return Ok((Some(position), deliveries));
                 }
@@ -159,7 +159,7 @@ impl Deliverer {
         }
     }
 
-    /// Enters a call as work on this incarnation of its queue, unless it is entered there already. A call that leases nothing is no work.
+    /// Registers the call in the roster of workers, once for each incarnation of its queue. A call that leases nothing is not registered.
     fn enter<'a, 'b>(
         &'a self,
         entered: &'b mut Option<CallGuard<'a>>,
@@ -168,11 +168,7 @@ impl Deliverer {
     ) -> Option<&'b CallGuard<'a>> {
         let is_entered = entered.as_ref().is_some_and(|call| call.queue() == queue);
         if !is_entered && request.lease_ms != Some(0) {
-            let caller = self.new_worker(
-                &request.consumer_name,
-                &request.client.program,
-                request.client.address,
-            );
+            let caller = self.new_worker(&request.consumer_name, &request.client);
             *entered = Some(CallGuard::new(self, queue, caller));
         }
         entered.as_ref()
@@ -215,7 +211,7 @@ impl Deliverer {
             let idle = idle.map(|idle| (idle, view.unused_at.unwrap_or_default().0));
             let left = idle.map(|(idle, unused_at)| {
                 let left = unused_at.saturating_sub(state.lease_now().0);
-                // With three quarters of the time to spare.
+                // Use the queue again when a quarter of its idle time has passed.
                 Duration::from_millis(left.saturating_sub(idle / 4 * 3)).saturating_sub(passed)
             });
             Some(Look {
@@ -239,7 +235,7 @@ impl Deliverer {
         caller: &Caller,
         deadline: Instant,
     ) -> Result<(Position, Deliveries), Problem> {
-        // Leases begin after this. A process that stood still since applies their grants before it hears how late it is.
+        // Read the clocks before the leases begin. A process that is paused afterwards would otherwise overestimate their remaining time.
         let before = Seen {
             lease_now: self.log.hub.lease_now(),
             at: Instant::now(),
@@ -256,7 +252,7 @@ impl Deliverer {
         let (deliveries, rest) = match check_right(caller, request).and(read) {
             Ok(read) => read,
             Err(problem) => {
-                // First: a client that asks again with the same attempt must not get what goes back.
+                // Release before answering, or a retry of this attempt could get the leases that are being released.
                 unseen.give_back(half_way(deadline)).await;
                 return Err(problem);
             }
@@ -310,7 +306,7 @@ impl Deliverer {
         if !request.attempt.is_empty() {
             return self.ask(&command, true, deadline).await;
         }
-        // Nobody can ask for this answer again: it is waited for also when the call has ended, and goes back then.
+        // Without an attempt id the client cannot ask again. So a task awaits the grant, and releases it if the call was cancelled.
         let (answer, answered) = oneshot::channel();
         let deliverer = Arc::clone(self);
         let task = async move {
@@ -334,7 +330,7 @@ impl Deliverer {
         may_repeat: bool,
         deadline: Instant,
     ) -> Result<Granted, Problem> {
-        let (position, outcome) = self.log.submit(command, &[], deadline).await?;
+        let (position, outcome) = self.log.submit(command, deadline).await?;
         let Outcome::Received { grants } = outcome else {
             return Err(unexpected(&outcome));
         };

@@ -19,8 +19,8 @@ pub(crate) struct ConsumerRight {
     pub(crate) namespace: String,
     /// The joined name for a consumer group.
     pub(crate) queue: String,
-    /// The queue is one that the broker named for this consumer. Whoever may publish somewhere may have such a queue for the answers, and
-    /// whoever may consume somewhere for a copy of an exchange's messages.
+    /// The broker named this exclusive queue. Any `publish` right in the namespace allows one, for replies. So does any `consume` right,
+    /// for a copy of an exchange's messages.
     is_for_answers: bool,
 }
 
@@ -48,7 +48,7 @@ impl ConsumerRight {
         Resource::queue(&self.namespace, &self.queue)
     }
 
-    /// Whether the caller has it now. Nothing is noted.
+    /// Whether the caller has the right now. No use or refusal is recorded.
     pub(crate) fn holds(&self) -> bool {
         let caller = &self.caller;
         let somewhere = |right| caller.may_somewhere(right, &self.namespace);
@@ -67,7 +67,7 @@ impl ConsumerRight {
                 false => Right::Publish,
             };
             return match caller.require_somewhere(right, namespace).await {
-                // This node has caught up meanwhile.
+                // The check made this node catch up, which may have brought another right that suffices.
                 Err(_) if self.holds() => Ok(()),
                 required => required,
             };
@@ -95,7 +95,7 @@ impl ConsumerRight {
         }
     }
 
-    /// Resolves when the caller has lost it.
+    /// Resolves when the caller has lost the right.
     pub(crate) async fn lost(self) -> Problem {
         loop {
             let revision = self.caller.revision();

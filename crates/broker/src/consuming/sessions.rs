@@ -20,7 +20,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 type Served = (SessionId, u64);
 
 /// Periodically reconciles the state's sessions with the streams.
-pub(crate) async fn keep_true(log: Arc<Log>) {
+pub(crate) async fn reconcile(log: Arc<Log>) {
     let mut look = tokio::time::interval(LOOK_EVERY);
     let mut before = BTreeSet::new();
     loop {
@@ -87,7 +87,7 @@ async fn detach(log: &Log, (session, connection): Served) -> bool {
         release: false,
     });
     let deadline = Instant::now() + LOOK_EVERY;
-    match log.submit(&command, &[], deadline).await {
+    match log.submit(&command, deadline).await {
         Ok(_) => {
             tracing::info!(%session, "a session had lost its stream; it has its grace");
             true

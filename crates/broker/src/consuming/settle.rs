@@ -98,12 +98,9 @@ impl Deliverer {
         urgency: Urgency,
         deadline: Instant,
     ) -> Result<Settled, Problem> {
-        let command = Command::Settle(settle);
-        match self
-            .log
-            .submit_with(&command, &[], urgency, deadline)
-            .await?
-        {
+        let (log, command) = (&self.log, Command::Settle(settle));
+        let submitted = log.submit_with(None, &command, &[], urgency, deadline);
+        match submitted.await? {
             (position, Outcome::Settled { exceptions, fates }) => Ok(Settled {
                 position,
                 exceptions,

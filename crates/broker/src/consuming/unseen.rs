@@ -1,4 +1,4 @@
-//! What a `Receive` was granted and its client has not seen: it goes back, uncounted.
+//! Releases the leases of a `Receive` that never reached its client, without counting a delivery.
 
 use std::mem;
 use std::sync::Arc;
@@ -37,7 +37,7 @@ impl Unseen {
         }
     }
 
-    /// The client is about to see them.
+    /// Keeps the leases, because the client is about to get their messages.
     pub(crate) fn seen(mut self) {
         self.leases.clear();
     }
@@ -91,15 +91,20 @@ fn leased(grants: &[Grant]) -> Vec<SettleRange> {
             {
                 last.count += grant.count;
             }
-            _ => ranges.push(SettleRange {
-                queue: grant.queue,
-                first_offset: grant.first_offset,
-                count: grant.count,
-                first_fence: grant.first_fence,
-                kind: SettleKind::Release { delay_ms: 0 },
-                reason: None,
-            }),
+            _ => ranges.push(release_of(grant)),
         }
     }
     ranges
+}
+
+/// The settlement that releases all leases of a grant.
+pub(super) fn release_of(grant: &Grant) -> SettleRange {
+    SettleRange {
+        queue: grant.queue,
+        first_offset: grant.first_offset,
+        count: grant.count,
+        first_fence: grant.first_fence,
+        kind: SettleKind::Release { delay_ms: 0 },
+        reason: None,
+    }
 }

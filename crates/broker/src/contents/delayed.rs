@@ -115,17 +115,11 @@ impl AuthorizedBroker {
                 queue: queue.clone(),
                 messages,
             });
-            let committed =
-                self.write_checked(
-                    namespace,
-                    None,
-                    &command,
-                    deadline,
-                    |outcome| match outcome {
-                        Outcome::Cancelled { missing } => Some(missing.clone()),
-                        _ => None,
-                    },
-                );
+            let take = |outcome: &Outcome| match outcome {
+                Outcome::Cancelled { missing } => Some(missing.clone()),
+                _ => None,
+            };
+            let committed = self.write_checked(namespace, None, &command, deadline, take);
             let Committed { position, value } = committed.await?;
             missing.extend(value);
             if rest.is_empty() {

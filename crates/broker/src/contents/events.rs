@@ -1,17 +1,15 @@
 //! What happened to one message, as far as this node's ring of events knows.
 //!
-//! A settlement is in the ring by queue and offset, without ids. So the ring is read twice: once for the locations that the message had,
-//! and once for all events at these locations. Others have their turn after each block. In a group of a stream, a message and its
-//! correction take turns at one location.
+//! The ring records a settlement by queue and offset, without message ids. So it is read twice: first for the locations of the message,
+//! then for all events at those locations. The task yields after each block.
+//! In a consumer group, a corrected message reuses the location of the original.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::net::SocketAddr;
 use std::sync::Arc;
 
-use ticketrail_core::{
-    DeathReason, FailureKind, MessageId, Offset, QueueId, Right, State, WallTime,
-};
+use ticketrail_core::{MessageId, Offset, QueueId, Right, State, WallTime};
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::{public, v1};
 use tokio::task::{consume_budget, yield_now};
 use tokio::time::Instant;
 
@@ -20,62 +18,6 @@ use crate::hub::event_ring::{Block, Event, EventKind};
 use crate::input::limits::LISTED_EVENTS_MAX;
 use crate::input::names::{Namespace, QueueName};
 use crate::log::visibility::Visibility;
-
-/// The past of a message.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MessageEvents {
-    /// The latest events, oldest first.
-    pub events: Vec<MessageEvent>,
-    /// The number of older events.
-    pub omitted: u64,
-    /// This node knows all events from this time on.
-    pub known_since: WallTime,
-}
-
-/// Something that happened to a message.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MessageEvent {
-    /// When it happened.
-    pub time: WallTime,
-    /// The queue that contained the message.
-    pub queue: QueueName,
-    /// Its offset there.
-    pub offset: Offset,
-    /// What happened.
-    pub kind: MessageEventKind,
-}
-
-/// [`ticketrail_core::Happened`], with texts. The name of a target queue is empty if that was deleted since, or is hidden.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum MessageEventKind {
-    /// A consumer got it.
-    Delivered {
-        /// The number of its deliveries, this one included.
-        delivery_count: u32,
-        /// The consumer's name; may be empty.
-        consumer_name: String,
-        /// The consumer's address.
-        client: Option<SocketAddr>,
-    },
-    /// The consumer acknowledged it.
-    Acknowledged,
-    /// The delivery failed, with the consumer's reason.
-    Failed(FailureKind, String),
-    /// It went back, and the delivery does not count.
-    Released,
-    /// The queue gave it up and kept it.
-    Parked(DeathReason),
-    /// It moved to this queue as a dead letter.
-    DeadLettered(DeathReason, String),
-    /// The queue gave it up and deleted it.
-    Dropped(DeathReason),
-    /// An operator moved it to this queue.
-    Moved(QueueName),
-    /// An operator deleted it.
-    Deleted,
-    /// An operator replaced it with this message. The text is the SHA-256 of its own body.
-    Replaced(MessageId, String),
-}
 
 /// Where the copies of a message are, or were.
 #[derive(Default)]
@@ -98,14 +40,14 @@ impl AuthorizedBroker {
         Namespace(namespace): Namespace<'_>,
         message: MessageId,
         deadline: Instant,
-    ) -> Result<MessageEvents, Problem> {
+    ) -> Result<v1::ListMessageEventsResponse, Problem> {
         if message == MessageId(0) {
             let must = "the id of a message; ids begin at 1";
             return Err(Problem::invalid_field("message_id", must));
         }
         let seen = |_: &State, visibility: &Visibility| visibility.clone();
         let visibility = self.read_namespace(namespace, deadline, seen).await?;
-        let remembered = self.log().hub.events().remembered();
+        let remembered = self.log().hub.events.remembered();
         let locations = self
             .locations(&visibility, &remembered.blocks, namespace, message)
             .await;
@@ -144,26 +86,25 @@ impl AuthorizedBroker {
         }
         let events = last.into_iter().map(|(block, event, (queue, offset))| {
             let queue = locations.names.get(&queue).cloned().unwrap_or_default();
-            let mut kind = self.event_kind(&visibility, block, event.what);
-            if let MessageEventKind::Failed(_, text) | MessageEventKind::Replaced(_, text) =
-                &mut kind
-                && !visibility.may(Right::Peek, namespace, &queue)
-            {
-                text.clear();
+            let mut shown = self.describe_event(&visibility, block, event.what);
+            if !visibility.may(Right::Peek, namespace, &queue) {
+                shown.failure_reason.clear();
+                shown.old_body_sha256.clear();
             }
-            MessageEvent {
-                time: block.time_of(event),
-                queue: QueueName(queue),
-                offset,
-                kind,
-            }
+            (shown.queue, shown.group) = QueueName(queue).into_fields();
+            shown.time = Some(public::timestamp(block.time_of(event)));
+            shown.offset = offset.0;
+            shown
         });
         let events = events.collect();
         let now = || WallTime(self.broker().wall_now_ms());
-        Ok(MessageEvents {
+        Ok(v1::ListMessageEventsResponse {
             events,
             omitted,
-            known_since: remembered.known_since.unwrap_or_else(now),
+            known_since: Some(public::timestamp(
+                remembered.known_since.unwrap_or_else(now),
+            )),
+            node_id: self.log().node().0,
         })
     }
 
@@ -196,12 +137,13 @@ impl AuthorizedBroker {
         locations
     }
 
-    fn event_kind(
+    /// The fields of an event that depend on its kind. A target queue that is deleted or hidden has an empty name.
+    fn describe_event(
         &self,
         visibility: &Visibility,
         block: &Block,
         what: EventKind,
-    ) -> MessageEventKind {
+    ) -> v1::MessageEvent {
         let name = |queue| {
             let name = |state: &State| {
                 let view = state.queue_by_id(queue)?;
@@ -212,22 +154,48 @@ impl AuthorizedBroker {
             self.replica().with_state(name).unwrap_or_default()
         };
         let note = |id| block.note(id).unwrap_or_default();
-        match what {
-            EventKind::Delivered(delivery_count, id) => MessageEventKind::Delivered {
-                delivery_count,
-                consumer_name: note(id).0.to_owned(),
-                client: note(id).1,
-            },
-            EventKind::Acknowledged => MessageEventKind::Acknowledged,
-            EventKind::Failed(kind, id) => MessageEventKind::Failed(kind, note(id).0.to_owned()),
-            EventKind::Released => MessageEventKind::Released,
-            EventKind::Parked(reason) => MessageEventKind::Parked(reason),
-            EventKind::DeadLettered(reason, to) => MessageEventKind::DeadLettered(reason, name(to)),
-            EventKind::Dropped(reason) => MessageEventKind::Dropped(reason),
-            EventKind::Moved(to) => MessageEventKind::Moved(QueueName(name(to))),
-            EventKind::Deleted => MessageEventKind::Deleted,
-            EventKind::Replaced(by, id) => MessageEventKind::Replaced(by, note(id).0.to_owned()),
-        }
+        let mut event = v1::MessageEvent::default();
+        let kind = match what {
+            EventKind::Delivered(delivery_count, id) => {
+                let (consumer_name, client) = note(id);
+                event.delivery_count = delivery_count;
+                event.consumer_name = consumer_name.to_owned();
+                event.client = client.map(|client| client.to_string()).unwrap_or_default();
+                v1::MessageEventKind::Delivered
+            }
+            EventKind::Acknowledged => v1::MessageEventKind::Acknowledged,
+            EventKind::Failed(kind, id) => {
+                event.set_failure_kind(public::failure_kind(kind));
+                event.failure_reason = note(id).0.to_owned();
+                v1::MessageEventKind::Failed
+            }
+            EventKind::Released => v1::MessageEventKind::Released,
+            EventKind::Parked(reason) => {
+                event.set_death_reason(public::death_reason(reason));
+                v1::MessageEventKind::Parked
+            }
+            EventKind::DeadLettered(reason, to) => {
+                event.set_death_reason(public::death_reason(reason));
+                event.to_queue = name(to);
+                v1::MessageEventKind::DeadLettered
+            }
+            EventKind::Dropped(reason) => {
+                event.set_death_reason(public::death_reason(reason));
+                v1::MessageEventKind::Dropped
+            }
+            EventKind::Moved(to) => {
+                // A dead letter may go back to a group, of which only the stream is named.
+                (event.to_queue, _) = QueueName(name(to)).into_fields();
+                v1::MessageEventKind::Moved
+            }
+            EventKind::Deleted => v1::MessageEventKind::Deleted,
+            EventKind::Replaced(by, id) => {
+                (event.replaced_by, event.old_body_sha256) = (by.0, note(id).0.to_owned());
+                v1::MessageEventKind::Deleted
+            }
+        };
+        event.set_kind(kind);
+        event
     }
 }
 

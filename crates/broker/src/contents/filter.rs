@@ -12,7 +12,7 @@ use ticketrail_proto::failure::pattern;
 use ticketrail_proto::v1::header_value::Value;
 use ticketrail_proto::{public, v1};
 
-use crate::input::check::{at_most, name, wall_time};
+use crate::input::check::{at_most, count, name, wall_time};
 use crate::input::limits::{HEADER_KEY_BYTES_MAX, HEADERS_BYTES_MAX};
 use crate::input::message::check_headers;
 use crate::log::visibility::NOT_SHOWN;
@@ -58,11 +58,7 @@ impl MessageFilter {
             let must = format!("up to {IDS_MAX} ids, it has {ids}");
             return Err(Problem::invalid_field("message_ids", must));
         }
-        let offsets = given.offsets.len();
-        if offsets > IDS_MAX {
-            let must = format!("up to {IDS_MAX} offsets, it has {offsets}");
-            return Err(Problem::invalid_field("offsets", must));
-        }
+        count(given.offsets.len(), IDS_MAX, "offsets")?;
         let reasons = reasons(&given.reasons)?;
         if !given.source_queue.is_empty() {
             name(&given.source_queue, "source_queue")?;
@@ -85,11 +81,7 @@ impl MessageFilter {
                 "later than `died_after`",
             ));
         }
-        let headers = given.headers.len();
-        if headers > HEADERS_MAX {
-            let must = format!("up to {HEADERS_MAX} headers, it has {headers}");
-            return Err(Problem::invalid_field("headers", must));
-        }
+        count(given.headers.len(), HEADERS_MAX, "headers")?;
         check_headers(&with_values(&given.headers))?;
         at_most(given.body_text.len(), TEXT_BYTES_MAX, "body_text")?;
         check_failure(&given)?;
@@ -136,8 +128,7 @@ impl MessageFilter {
     }
 
     /// Returns the filter as the client sent it; `None` if it matches all messages.
-    #[must_use]
-    pub fn into_proto(self) -> Option<v1::MessageFilter> {
+    pub(crate) fn into_proto(self) -> Option<v1::MessageFilter> {
         (!self.fits_all()).then_some(self.given)
     }
 

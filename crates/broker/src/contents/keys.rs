@@ -8,6 +8,7 @@ use ticketrail_core::limits::KEY_BYTES_MAX;
 use ticketrail_core::view::{KeyView, Peeked};
 use ticketrail_core::{KeyHash, Offset, QueueId, Right, State, WallTime};
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1::KeyOrder;
 use ticketrail_proto::{public, v1};
 use tokio::task::yield_now;
 use tokio::time::Instant;
@@ -19,82 +20,24 @@ use crate::input::limits::{
     ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES, FIELD_BYTES, LISTED_KEYS_DEFAULT, LISTED_KEYS_MAX,
 };
 use crate::input::names::QueueRef;
-use crate::input::valid::Valid;
 use crate::overload::Share;
 
-/// How many keys are examined per lock of the state. Apply waits meanwhile.
+/// How many keys are examined per lock of the state. No entry is applied meanwhile.
 const LOOK_KEYS: usize = 512;
 
-/// Which keys come first in a list.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum KeyOrder {
-    /// Those that have waited for the longest time.
-    LongestWait,
-    /// Those with the most waiting messages.
-    MostMessages,
-}
-
-/// Asks for the keys that wait.
-#[derive(Clone, Copy, Debug)]
-pub struct KeyQuery<'a> {
-    /// Only this key, also if nothing waits behind its message; empty: all.
-    pub key: &'a str,
-    /// Only keys that a parked message holds.
-    pub held_only: bool,
-    /// The sort order.
-    pub order: KeyOrder,
-    /// The maximum number of keys to list.
-    pub keys_max: usize,
-}
-
-impl<'a> Valid<KeyQuery<'a>> {
-    /// The keys that a request asks for.
-    ///
-    /// # Errors
-    /// A field is out of bounds.
-    pub fn key_query(request: &'a v1::ListKeysRequest) -> Result<Self, Problem> {
-        let keys_max = request.max_keys.unwrap_or(LISTED_KEYS_DEFAULT);
-        check::within(keys_max, 1..=LISTED_KEYS_MAX, "max_keys")?;
-        let order = match v1::KeyOrder::try_from(request.order) {
-            Ok(v1::KeyOrder::Unspecified | v1::KeyOrder::LongestWait) => KeyOrder::LongestWait,
-            Ok(v1::KeyOrder::MostMessages) => KeyOrder::MostMessages,
-            Err(_) => {
-                let must = format!("LONGEST_WAIT or MOST_MESSAGES, it is {}", request.order);
-                return Err(Problem::invalid_field("order", must));
-            }
-        };
-        check::at_most(request.key.len(), KEY_BYTES_MAX, "key")?;
-        Ok(Self(KeyQuery {
-            key: &request.key,
-            held_only: request.held_only,
-            order,
-            keys_max: keys_max as usize,
-        }))
-    }
-}
-
-/// The answer to a [`KeyQuery`]. It is not a snapshot.
-#[derive(Debug)]
-pub struct ListedKeys {
-    /// The first keys, each with the message that it waits for.
-    pub keys: Vec<v1::WaitingKey>,
-    /// How many match the query.
-    pub total: u64,
-    /// To be held until the client has the keys.
-    pub share: Share,
-}
-
 impl AuthorizedBroker {
-    /// Lists the keys that wait in a queue or a group.
+    /// Lists the keys that wait in a queue or a group. The list is not a snapshot. Hold the share until the client has the answer.
     ///
     /// # Errors
-    /// No such namespace, queue or group; it is a stream; no leader in time.
+    /// A field is invalid; no such namespace, queue or group; it is a stream; no leader in time.
     pub async fn list_keys(
         &self,
-        queue: QueueRef<'_>,
-        Valid(query): Valid<KeyQuery<'_>>,
+        request: &v1::ListKeysRequest,
         deadline: Instant,
-    ) -> Result<ListedKeys, Problem> {
+    ) -> Result<(v1::ListKeysResponse, Share), Problem> {
+        let queue = QueueRef::new(&request.namespace, &request.queue, &request.group)?;
+        let mut first = TopKeys::new(request)?;
+        check::at_most(request.key.len(), KEY_BYTES_MAX, "key")?;
         let (namespace, queue) = (queue.namespace(), &*queue.joined());
         let id = self.read_queue(Right::Peek, namespace, queue, deadline, |_, view| {
             view.stream.is_none().then_some(view.id)
@@ -104,8 +47,7 @@ impl AuthorizedBroker {
             self.log()
                 .no_deliveries_for(&self.visibility(), namespace, queue)
         })?;
-        let mut first = TopKeys::new(query);
-        match key_hash(query.key) {
+        match key_hash(&request.key) {
             Some(key) => first.add(self.replica().with_state(|state| state.key(id, key))),
             None => self.walk_keys(id, &mut first).await,
         }
@@ -133,10 +75,10 @@ impl AuthorizedBroker {
             keys.push(key);
         }
         share.shrink_to(bytes);
-        Ok(ListedKeys { keys, total, share })
+        Ok((v1::ListKeysResponse { keys, total }, share))
     }
 
-    async fn walk_keys(&self, queue: QueueId, first: &mut TopKeys<'_>) {
+    async fn walk_keys(&self, queue: QueueId, first: &mut TopKeys) {
         let mut after = None;
         loop {
             let look = |state: &State| state.waiting_keys(queue, after, LOOK_KEYS);
@@ -171,36 +113,44 @@ fn waiting_key(key: KeyView, head: v1::PeekedMessage) -> v1::WaitingKey {
 type Rank = (Reverse<u64>, Option<WallTime>, Offset, KeyHash);
 
 /// Keeps the keys that rank first among those added.
-struct TopKeys<'a> {
-    query: KeyQuery<'a>,
-    /// The last of them is on top.
+struct TopKeys {
+    /// Only keys that a parked message holds.
+    held_only: bool,
+    order: KeyOrder,
+    keys_max: usize,
+    /// A max-heap, so the key that ranks last is dropped first.
     ranks: BinaryHeap<Rank>,
     total: u64,
 }
 
-impl<'a> TopKeys<'a> {
-    fn new(query: KeyQuery<'a>) -> Self {
-        Self {
-            query,
+impl TopKeys {
+    fn new(request: &v1::ListKeysRequest) -> Result<Self, Problem> {
+        let keys_max = request.max_keys.unwrap_or(LISTED_KEYS_DEFAULT);
+        check::within(keys_max, 1..=LISTED_KEYS_MAX, "max_keys")?;
+        let order = KeyOrder::try_from(request.order).map_err(|_| {
+            let must = format!("LONGEST_WAIT or MOST_MESSAGES, it is {}", request.order);
+            Problem::invalid_field("order", must)
+        })?;
+        Ok(Self {
+            held_only: request.held_only,
+            order,
+            keys_max: keys_max as usize,
             ranks: BinaryHeap::new(),
             total: 0,
-        }
+        })
     }
 
     fn add(&mut self, keys: impl IntoIterator<Item = KeyView>) {
-        let query = self.query;
-        for key in keys
-            .into_iter()
-            .filter(|key| key.is_held || !query.held_only)
-        {
-            let messages = match query.order {
-                KeyOrder::LongestWait => 0,
+        let held_only = self.held_only;
+        for key in keys.into_iter().filter(|key| key.is_held || !held_only) {
+            let messages = match self.order {
+                KeyOrder::Unspecified | KeyOrder::LongestWait => 0,
                 KeyOrder::MostMessages => key.waiting,
             };
             self.total += 1;
             self.ranks
                 .push((Reverse(messages), key.since, key.head, key.key));
-            if self.ranks.len() > query.keys_max {
+            if self.ranks.len() > self.keys_max {
                 self.ranks.pop();
             }
         }

@@ -96,7 +96,7 @@ pub struct PeekedPart {
     pub next: Option<Offset>,
 }
 
-/// A message as a browser sees it.
+/// A message that was read without a lease.
 #[derive(Clone, Debug)]
 pub struct PeekedMessage {
     /// Where it is and what state it is in.
@@ -129,15 +129,9 @@ impl PeekedMessage {
     /// # Errors
     /// The stored bytes are no message.
     pub fn into_public(self, without_body: bool) -> Result<v1::PeekedMessage, Problem> {
-        let PeekedMessage {
-            peeked,
-            exchange,
-            routing_key,
-            message,
-            lease_now,
-        } = self;
-        let corrected_from = corrected_from(&message);
-        let mut message = read_message(message)?;
+        let (peeked, lease_now) = (self.peeked, self.lease_now);
+        let corrected_from = corrected_from(&self.message);
+        let mut message = read_message(self.message)?;
         let body_bytes = message.body.len();
         if without_body {
             message.body = Bytes::new();
@@ -150,7 +144,7 @@ impl PeekedMessage {
             MessageState::Kept => v1::MessageState::Kept,
         };
         let remaining = |due: LeaseTime| duration(due.0.saturating_sub(lease_now.0));
-        let deaths = death_records(&peeked.deaths, &exchange, &routing_key);
+        let deaths = death_records(&peeked.deaths, &self.exchange, &self.routing_key);
         Ok(v1::PeekedMessage {
             state: state as i32,
             message_id: peeked.message_id.0,
@@ -158,8 +152,8 @@ impl PeekedMessage {
             delivery_count: peeked.delivery_count,
             published_at: Some(public::timestamp(peeked.published_at)),
             position: Some(public::commit_position(peeked.body.position)),
-            exchange,
-            routing_key,
+            exchange: self.exchange,
+            routing_key: self.routing_key,
             message: Some(message),
             body_bytes: body_bytes as u64,
             deaths,
@@ -248,15 +242,8 @@ impl Broker {
         limit: usize,
         deadline: Instant,
     ) -> Result<PeekedPart, Problem> {
-        let reader = Reader::new(
-            self.replica(),
-            self.browsed(),
-            queue,
-            filter,
-            from,
-            CALL_LOOKS,
-            half_way(deadline),
-        );
+        let until = half_way(deadline);
+        let reader = Reader::new(self.browsed(), queue, filter, from, CALL_LOOKS, until);
         let mut reader = reader.for_few(limit);
         let mut messages = Vec::new();
         while messages.len() < limit {

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use super::filter::MessageFilter;
 use crate::bodies::{Bodies, Browser, NotRead, Unreadable};
 
-/// How many messages are examined per lock of the state. Apply waits meanwhile.
+/// How many messages are examined per lock of the state. No entry is applied meanwhile.
 pub(crate) const LOOK_MESSAGES: usize = 256;
 /// The maximum number of such batches per call: about 100,000 messages.
 pub(crate) const CALL_LOOKS: usize = 400;
@@ -56,7 +56,7 @@ pub struct PeekFilter<'a> {
     pub dead_letters_only: bool,
 }
 
-/// A message that a reader came to.
+/// One result of a scan.
 pub(crate) enum Found {
     /// The message matches.
     Fits(Peeked),
@@ -75,7 +75,6 @@ pub(crate) struct RoutingParts {
 impl<'a> Reader<'a> {
     /// Starts at an offset of a queue. Examines a limited number of batches, and waits for the disk until `reads_until`.
     pub(crate) fn new(
-        replica: &'a Replica,
         browsed: &'a Bodies,
         queue: QueueId,
         filter: PeekFilter<'a>,
@@ -84,7 +83,7 @@ impl<'a> Reader<'a> {
         reads_until: Instant,
     ) -> Self {
         Self {
-            replica,
+            replica: &browsed.replica,
             browser: browsed.browser(reads_until),
             queue,
             filter,
@@ -105,13 +104,9 @@ impl<'a> Reader<'a> {
 
     /// Hints that the caller wants at most this many messages.
     pub(crate) fn for_few(mut self, messages: usize) -> Self {
-        let PeekFilter {
-            states,
-            messages: filter,
-            dead_letters_only,
-        } = self.filter;
+        let filter = self.filter;
         // If every examined message will match, there is no need to examine more.
-        if filter.fits_all() && (states.is_empty() || !dead_letters_only) {
+        if filter.messages.fits_all() && (filter.states.is_empty() || !filter.dead_letters_only) {
             self.look_messages = messages.clamp(1, LOOK_MESSAGES);
         }
         self
@@ -264,7 +259,7 @@ pub(crate) fn letter(at: MessageAt) -> Letter {
 }
 
 impl PeekFilter<'_> {
-    /// Messages of a queue from an offset on, before they are compared with anything, and where to go on.
+    /// Returns the candidates from an offset on, not yet matched against the message filter, and the offset at which to continue.
     fn look(
         &self,
         state: &State,

@@ -1,5 +1,5 @@
-//! Dead letters of one queue on their way to an exchange. They are parked there until the leader has read the keys and headers that the
-//! exchange asks for, which mostly is a moment. What no queue takes stays, and is tried again after a while; the others do not wait for it.
+//! Forwards one queue's dead letters to an exchange. A letter is parked in its queue until the leader has read the key and headers that
+//! routing needs. A letter that no queue takes stays parked and is retried later, without blocking the others.
 
 use std::mem;
 use std::time::Duration;
@@ -36,7 +36,7 @@ pub(super) struct Forwarding {
     /// When the present round began.
     began: Instant,
     /// The number of rounds that left letters behind, since the last time all were forwarded.
-    in_vain: u32,
+    failed_rounds: u32,
     /// How long the current round has taken.
     took: Duration,
     /// Whether a round has just begun and has forwarded nothing yet.
@@ -54,7 +54,7 @@ impl Forwarding {
             tried: Tried::default(),
             again_at: None,
             began: now,
-            in_vain: 0,
+            failed_rounds: 0,
             took: Duration::ZERO,
             is_retry: false,
             is_told: false,
@@ -78,9 +78,9 @@ impl Forwarding {
 
     /// Notes that stuck letters may have a route now. Slow rounds are still spaced out, and a thousand new bindings do not
     /// cause a thousand retries.
-    pub(super) fn ways_changed(&mut self, now: Instant) {
+    pub(super) fn routes_changed(&mut self, now: Instant) {
         if !self.tried.is_empty() && self.took * AGAIN_TIMES <= AGAIN_MIN {
-            self.in_vain = 0;
+            self.failed_rounds = 0;
             let soon = now.max(self.began + AGAIN_MIN);
             self.again_at = Some(self.again_at.map_or(soon, |at| at.min(soon)));
         }
@@ -97,7 +97,7 @@ impl Forwarding {
         self.took += now - began;
         if is_done {
             self.end_round(now);
-            if self.in_vain >= TOLD_AFTER && !mem::replace(&mut self.is_told, true) {
+            if self.failed_rounds >= TOLD_AFTER && !mem::replace(&mut self.is_told, true) {
                 tell(log, queue);
             }
         }
@@ -116,12 +116,12 @@ impl Forwarding {
     fn end_round(&mut self, now: Instant) {
         self.new_since = None;
         if self.tried.is_empty() {
-            (self.in_vain, self.is_told) = (0, false);
+            (self.failed_rounds, self.is_told) = (0, false);
         } else if self.again_at.is_none() {
-            let pause = AGAIN_MIN * 2_u32.pow(self.in_vain.min(5));
+            let pause = AGAIN_MIN * 2_u32.pow(self.failed_rounds.min(5));
             let pause = pause.min(AGAIN_MAX).max(self.took * AGAIN_TIMES);
             self.again_at = Some(now + pause);
-            self.in_vain += 1;
+            self.failed_rounds += 1;
         }
     }
 
@@ -141,7 +141,7 @@ impl Forwarding {
         let offsets: Vec<Offset> = letters.iter().map(|letter| letter.at.offset).collect();
         let command = Command::ForwardDeadLetters(ForwardDeadLetters { letters });
         let deadline = Instant::now() + STEP_TIME_MAX;
-        match log.submit(&command, &[], deadline).await {
+        match log.submit(&command, deadline).await {
             Ok((_, Outcome::Moved { moved, .. })) => self.note(moved, &offsets, asked),
             Ok(_) => self.tried.add_all(),
             Err(problem) => {
@@ -158,7 +158,7 @@ impl Forwarding {
         if moved > 0 {
             // The letters that stayed are retried with the next ones: their target may only have lacked room for the whole batch.
             if is_retry {
-                self.in_vain = 0;
+                self.failed_rounds = 0;
             }
             return;
         }
@@ -185,15 +185,7 @@ impl Forwarding {
         };
         let from = self.tried.skip(Offset(0));
         let until = Instant::now() + TURN_WAIT_MAX;
-        let mut reader = Reader::new(
-            &log.replica,
-            browsed,
-            queue,
-            filter,
-            from,
-            CALL_LOOKS,
-            until,
-        );
+        let mut reader = Reader::new(browsed, queue, filter, from, CALL_LOOKS, until);
         let has_keys = |state: &State| state.queue_by_id(queue).is_some_and(|view| view.keys > 0);
         let has_keys = log.replica.with_state(has_keys);
         let (mut letters, mut bytes, mut met_held) = (Vec::new(), 0, false);
@@ -328,10 +320,10 @@ mod tests {
         let now = Instant::now();
         for (made_after, tried_after) in [(0, 1), (3, 3)] {
             let mut forwarding = Forwarding::new(now);
-            forwarding.in_vain = 5;
+            forwarding.failed_rounds = 5;
             forwarding.note(0, &offsets(2), KEYS);
             assert_eq!(pause(&mut forwarding, now), 30);
-            forwarding.ways_changed(now + Duration::from_secs(made_after));
+            forwarding.routes_changed(now + Duration::from_secs(made_after));
             let due = forwarding.due().unwrap();
             assert_eq!(due, now + Duration::from_secs(tried_after));
         }
@@ -355,7 +347,7 @@ mod tests {
         forwarding.note(0, &offsets(2), KEYS);
         forwarding.took = Duration::from_secs(5);
         assert_eq!(pause(&mut forwarding, now), 50);
-        forwarding.ways_changed(now);
+        forwarding.routes_changed(now);
         assert_eq!(forwarding.due(), Some(now + Duration::from_secs(50)));
     }
 }

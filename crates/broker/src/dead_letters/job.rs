@@ -59,7 +59,6 @@ struct Plan {
     undone: Option<JobId>,
 }
 
-/// How some steps went.
 #[derive(Clone, Copy)]
 struct StepsOutcome {
     moved: u64,
@@ -133,14 +132,14 @@ impl Job {
         let deadline = Instant::now() + STEP_TIME_MAX;
         let mut answers = Vec::with_capacity(steps.len());
         for step in &steps {
-            answers.push(log.submit(step, &[], deadline));
+            answers.push(log.submit(step, deadline));
         }
         let answers = join_all(answers).await;
         let waits = log.replica.with_state(|state| {
             let job = state.job(self.id);
             job.is_some_and(|job| job.waits_for.is_some())
         });
-        // A step behind one that stopped early finds the job elsewhere.
+        // If a step stops early, the later steps are rejected: the job is not at the place where they begin.
         let went = StepsOutcome {
             moved: answers.iter().map(moved).sum(),
             is_whole: !waits && answers.iter().all(Result::is_ok),
@@ -151,8 +150,8 @@ impl Job {
         }
         self.note(went, Instant::now());
         if plan.undone.is_some() {
-            // What is parked again may be for an exchange.
-            log.hub.letters().parked(plan.queue);
+            // An undo parks letters again, and they may have to be forwarded to an exchange.
+            log.hub.letters.parked(plan.queue);
         }
     }
 
@@ -186,7 +185,7 @@ impl Job {
             let most = left.min(MOVED_PER_COMMAND_MAX);
             let (letters, to) = match plan.undone {
                 Some(job) => sent_by(log, job, from, most).await,
-                None => self.read(log, browsed, plan, from, most).await,
+                None => self.read(browsed, plan, from, most).await,
             };
             if letters.is_empty() && to == Some(from) {
                 break; // The disk is late.
@@ -206,7 +205,6 @@ impl Job {
     /// Returns matching letters from a place on, and the place at which to continue.
     async fn read(
         &mut self,
-        log: &Log,
         browsed: &Bodies,
         plan: &Plan,
         from: JobPlace,
@@ -219,15 +217,7 @@ impl Job {
         };
         let queue = from.queue;
         let until = Instant::now() + TURN_WAIT_MAX;
-        let reader = Reader::new(
-            &log.replica,
-            browsed,
-            queue,
-            filter,
-            from.offset,
-            STEP_LOOKS,
-            until,
-        );
+        let reader = Reader::new(browsed, queue, filter, from.offset, STEP_LOOKS, until);
         let mut reader = reader.until(plan.end);
         let (mut letters, mut bytes, mut unreadable) = (Vec::new(), 0, None);
         while letters.len() < most && bytes < STEP_BYTES_MAX {
@@ -275,7 +265,7 @@ fn moved(answer: &Result<(Position, Outcome), Problem>) -> u64 {
     }
 }
 
-/// Messages that a job sent, wherever they are, from a place on, and where to go on.
+/// Returns the messages that a job has redriven, in any queue, and the place at which to continue.
 async fn sent_by(
     log: &Log,
     job: JobId,
@@ -297,7 +287,7 @@ async fn sent_by(
     (letters, next)
 }
 
-/// A letter that is counted as one that fits and stays: no message has this id.
+/// A placeholder for an unreadable letter. No message has the id 0, so the job counts the letter and leaves it in place.
 fn left_alone(from: JobPlace, found: &Peeked) -> Letter {
     letter(MessageAt {
         queue: from.queue,

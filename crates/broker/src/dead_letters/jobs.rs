@@ -101,17 +101,12 @@ impl AuthorizedBroker {
             self.require(Right::Peek, namespace, queue).await?;
         }
         let act = self.act_of(&command);
-        self.write_checked(
-            namespace,
-            act,
-            &command,
-            deadline,
-            |outcome| match *outcome {
-                Outcome::Job { id } => Some(id),
-                _ => None,
-            },
-        )
-        .await
+        let started = |outcome: &Outcome| match *outcome {
+            Outcome::Job { id } => Some(id),
+            _ => None,
+        };
+        self.write_checked(namespace, act, &command, deadline, started)
+            .await
     }
 
     /// Starts a job that takes back the messages of a redrive that have not been delivered since.
@@ -227,7 +222,7 @@ impl AuthorizedBroker {
             jobs.map(|(id, _)| id).collect()
         };
         let ids = self.read_namespace(namespace, deadline, look).await?;
-        // One by one, as apply waits while they are copied.
+        // Jobs are copied one at a time, because applying entries waits for the state's lock.
         let copy = |id: JobId| self.job_row(namespace, id).ok().map(|row| (id, row));
         let found = ids.into_iter().rev().filter_map(copy).take(size.get() + 1);
         let mut bytes_left = ANSWER_BYTES_MAX;

@@ -20,7 +20,7 @@ pub(super) fn progress(job: &JobRow, state: &State) -> f64 {
     }
 }
 
-/// What an undo looks for may be in any queue, and in none if it was acknowledged: only its end says that nothing is left.
+/// Stays below 1 until the undo ends: redriven messages may be in any queue or already acknowledged, so their number is unknown.
 fn of_undo(job: &JobRow, undone: &JobRow) -> f64 {
     let done = done(job);
     part(done, undone.moved.saturating_sub(done).max(1))

@@ -55,7 +55,7 @@ impl Replacement {
 impl AuthorizedBroker {
     /// Replaces a dead letter with a new message, in one command. Returns the new id, and how many queues took it. With neither
     /// exchange nor key it goes to the queue that gave the letter up last. One that reaches no queue is refused, as nothing would be left.
-    /// The caller needs `operate` and `peek`, and `publish` on a destination that he names. On the queue that gave the letter up, `operate`
+    /// The caller needs `operate` and `peek`, and `publish` on a destination that it names. On the queue that gave the letter up, `operate`
     /// will do as well, and a group needs it.
     ///
     /// # Errors
@@ -136,15 +136,8 @@ impl AuthorizedBroker {
             if Instant::now() >= deadline {
                 return Err(not_proposed());
             }
-            let mut reader = Reader::new(
-                self.replica(),
-                self.broker().browsed(),
-                queue,
-                filter,
-                from,
-                CALL_LOOKS,
-                deadline,
-            );
+            let bodies = self.broker().browsed();
+            let mut reader = Reader::new(bodies, queue, filter, from, CALL_LOOKS, deadline);
             if let Some(Found::Fits(letter)) = reader.next().await {
                 found.push(letter);
             }

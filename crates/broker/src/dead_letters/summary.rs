@@ -91,15 +91,8 @@ impl AuthorizedBroker {
             messages: filter,
             dead_letters_only: true,
         };
-        let mut reader = Reader::new(
-            self.replica(),
-            self.broker().browsed(),
-            queue,
-            letters,
-            from,
-            CALL_LOOKS,
-            half_way(deadline),
-        );
+        let (bodies, until) = (self.broker().browsed(), half_way(deadline));
+        let mut reader = Reader::new(bodies, queue, letters, from, CALL_LOOKS, until);
         let mut groups = Groups::new();
         let groups_max = match by_failure {
             true => FAILURE_GROUPS_MAX,

@@ -2,13 +2,12 @@
 //! exchanges have their turns, and then each job, so that a large one holds up nobody for long.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::future::pending;
 use std::mem;
 use std::sync::Arc;
 
 use futures::future::join_all;
 use ticketrail_core::{JobId, JobState, JobTask, QueueId, State, split_group};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::Instant;
 
 use super::forwarding::Forwarding;
 use super::job::Job;
@@ -17,6 +16,7 @@ use crate::bodies::Bodies;
 use crate::contents::filter::MessageFilter;
 use crate::hub::dead_letter_news::PendingNews;
 use crate::log::Log;
+use crate::runtime::sleep_until_some;
 
 /// How many queues are served concurrently: each waits for the disks of the nodes.
 const QUEUES_TOGETHER: usize = 32;
@@ -41,8 +41,8 @@ pub(crate) async fn work(log: Arc<Log>, browsed: Arc<Bodies>) {
         }
         tokio::select! {
             changed = leadership.changed() => if changed.is_err() { return },
-            () = log.hub.letters().came(), if lead.is_leader => {}
-            () = at(due) => {}
+            () = log.hub.letters.came(), if lead.is_leader => {}
+            () = sleep_until_some(due) => {}
         }
     }
 }
@@ -63,14 +63,7 @@ fn tell_deleted(log: &Log, id: JobId) {
     }
 }
 
-async fn at(due: Option<Instant>) {
-    match due {
-        Some(due) => sleep_until(due).await,
-        None => pending().await,
-    }
-}
-
-/// What there is to do.
+/// The leader's running jobs and forwarding queues.
 #[derive(Default)]
 struct DeadLetterWorker {
     /// The running jobs; `None` for one that this node cannot work on.
@@ -86,7 +79,7 @@ struct DeadLetterWorker {
 impl DeadLetterWorker {
     /// Gives a turn to everything that is due, and says when the next thing is.
     async fn turn(&mut self, log: &Log, browsed: &Bodies) -> Option<Instant> {
-        let pending = log.hub.letters().take();
+        let pending = log.hub.letters.take();
         self.look_for_jobs(log);
         self.look_for_queues(log, &pending);
         let mut turns = Vec::new();
@@ -150,7 +143,7 @@ impl DeadLetterWorker {
                 known.more_came(now);
             }
             if pending.ways {
-                known.ways_changed(now);
+                known.routes_changed(now);
             }
         }
         for queue in forwarding {

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::mem;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use ticketrail_core::{Command, QueueId};
 use tokio::sync::Notify;
+
+use crate::runtime::lock;
 
 /// The maximum of queues that are reported singly; beyond it, any queue may be meant. On a follower nothing collects the news.
 const QUEUES_MAX: usize = 1_000;
@@ -79,17 +81,17 @@ impl News {
 
     /// A queue parked messages.
     pub(crate) fn parked(&self, queue: QueueId) {
-        self.lock().add(queue);
+        lock(&self.parked).add(queue);
         self.ring();
     }
 
     /// Each queue may have parked messages.
     pub(crate) fn parked_somewhere(&self) {
-        self.lock().add_each();
+        lock(&self.parked).add_each();
         self.ring();
     }
 
-    /// Something else is new.
+    /// Wakes the dead-letter worker.
     pub(crate) fn ring(&self) {
         self.came.notify_one();
     }
@@ -97,7 +99,7 @@ impl News {
     /// Takes the news. Call it before reading the state.
     pub(crate) fn take(&self) -> PendingNews {
         PendingNews {
-            parked: mem::take(&mut *self.lock()),
+            parked: mem::take(&mut *lock(&self.parked)),
             ways: self.ways.swap(false, Ordering::AcqRel),
         }
     }
@@ -105,10 +107,6 @@ impl News {
     /// Resolves when there is news since it last resolved. Only one task may wait.
     pub(crate) async fn came(&self) {
         self.came.notified().await;
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Parked> {
-        self.parked.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

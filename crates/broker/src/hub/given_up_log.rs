@@ -2,7 +2,7 @@
 //! every node applies the same.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use ticketrail_core::{DeadLetter, DeathReason, GivenUp, QueueId, State, split_group};
@@ -10,6 +10,7 @@ use ticketrail_raft::{Leadership, Replica, Watcher};
 use tokio::sync::Notify;
 
 use super::Hub;
+use crate::runtime::lock;
 
 /// Messages that are given up within this time after the first are reported with it.
 const GATHER: Duration = Duration::from_secs(1);
@@ -59,7 +60,7 @@ struct Note {
 impl Notes {
     /// A queue gave messages up.
     pub(crate) fn add(&self, queue: QueueId, count: u64, reason: DeathReason, fate: GivenUp) {
-        let mut noted = self.lock();
+        let mut noted = lock(&self.noted);
         let key = (queue, Cause::from(reason), fate);
         if noted.len() >= LINES_MAX && !noted.contains_key(&key) {
             return;
@@ -73,7 +74,7 @@ impl Notes {
 
     /// Records messages that were deleted with an unused queue.
     pub(crate) fn add_unused(&self, namespace: &str, queue: &str, count: u64) {
-        let mut unused = self.unused();
+        let mut unused = lock(&self.unused);
         let key = (namespace.to_owned(), queue.to_owned());
         if unused.len() < LINES_MAX || unused.contains_key(&key) {
             *unused.entry(key).or_default() += count;
@@ -81,16 +82,8 @@ impl Notes {
         }
     }
 
-    fn unused(&self) -> MutexGuard<'_, BTreeMap<(String, String), u64>> {
-        self.unused.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn take(&self) -> Noted {
-        std::mem::take(&mut *self.lock())
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Noted> {
-        self.noted.lock().unwrap_or_else(PoisonError::into_inner)
+        std::mem::take(&mut *lock(&self.noted))
     }
 }
 
@@ -143,7 +136,7 @@ impl Named {
 
 /// Logs the reports periodically.
 pub(crate) async fn tell(hub: Arc<Hub>, replica: Replica, leadership: Watcher<Leadership>) {
-    let notes = hub.given_up();
+    let notes = &hub.given_up;
     loop {
         notes.came.notified().await;
         tokio::time::sleep(GATHER).await;
@@ -155,7 +148,7 @@ pub(crate) async fn tell(hub: Arc<Hub>, replica: Replica, leadership: Watcher<Le
                 tell_one(&named, cause, fate, &note);
             }
         }
-        let unused = std::mem::take(&mut *notes.unused());
+        let unused = std::mem::take(&mut *lock(&notes.unused));
         for ((namespace, queue), count) in unused.into_iter().filter(|_| leads) {
             tell_unused(&namespace, &queue, count);
         }

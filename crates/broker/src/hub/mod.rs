@@ -21,7 +21,7 @@ pub(crate) mod waiters;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use ticketrail_core::{Event, Owner, Position, QueueId, SessionId, State};
 use ticketrail_raft::{AppliedEntry, AppliedSink, Replaced};
@@ -36,6 +36,7 @@ use self::recent_losses::RecentLosses;
 use self::sessions::SessionEvent;
 use self::waiters::{Answer, AppliedCommand, Waiters};
 use crate::bodies::{BacklogThrottle, DELIVERED_BYTES_MAX, RecentEntries};
+use crate::runtime::lock;
 
 /// Passes applied entries on to the calls, sessions and long polls that wait for them.
 pub(crate) struct Hub {
@@ -62,18 +63,20 @@ pub(crate) struct Hub {
     sought_at: Mutex<Option<Instant>>,
     /// When a session of this node last lost leases.
     lost_at: Mutex<Option<Instant>>,
-    counts: Counts,
-    given_up: given_up_log::Notes,
-    losses: RecentLosses,
-    events: EventRing,
-    letters: News,
-    throttle: BacklogThrottle,
-    recent: Arc<RecentEntries>,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // What these guard is changed by single calls that do not panic halfway.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+    /// What is counted of this node's work.
+    pub(crate) counts: Counts,
+    /// What queues gave up, for the log.
+    pub(crate) given_up: given_up_log::Notes,
+    /// What queues lost lately, for alerts.
+    pub(crate) losses: RecentLosses,
+    /// What happened to messages lately.
+    pub(crate) events: EventRing,
+    /// Whether there is work on dead letters.
+    pub(crate) letters: News,
+    /// How fast backlogs are delivered.
+    pub(crate) throttle: BacklogThrottle,
+    /// The new messages that consumers of this node get.
+    pub(crate) recent: Arc<RecentEntries>,
 }
 
 impl Hub {
@@ -112,41 +115,6 @@ impl Hub {
         self.owner
     }
 
-    /// What is counted of this node's work.
-    pub(crate) fn counts(&self) -> &Counts {
-        &self.counts
-    }
-
-    /// What queues gave up, for the log.
-    pub(crate) fn given_up(&self) -> &given_up_log::Notes {
-        &self.given_up
-    }
-
-    /// What queues lost lately, for alerts.
-    pub(crate) fn losses(&self) -> &RecentLosses {
-        &self.losses
-    }
-
-    /// What happened to messages lately.
-    pub(crate) fn events(&self) -> &EventRing {
-        &self.events
-    }
-
-    /// Whether there is work on dead letters.
-    pub(crate) fn letters(&self) -> &News {
-        &self.letters
-    }
-
-    /// How fast backlogs are delivered.
-    pub(crate) fn throttle(&self) -> &BacklogThrottle {
-        &self.throttle
-    }
-
-    /// The new messages that consumers of this node get.
-    pub(crate) fn recent(&self) -> &Arc<RecentEntries> {
-        &self.recent
-    }
-
     /// When a group was last moved, whichever it was. Grants from before may be void.
     pub(crate) fn sought_at(&self) -> Option<Instant> {
         *lock(&self.sought_at)
@@ -164,7 +132,7 @@ impl Hub {
 
     /// Long polls that wait.
     pub(crate) fn polling(&self) -> usize {
-        // One of each signal's holders is the map.
+        // The map holds one reference to each signal; the others are long polls.
         let polls = lock(&self.polls);
         let held: usize = polls
             .values()

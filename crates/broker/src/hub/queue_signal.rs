@@ -27,7 +27,7 @@ impl<'a> QueueSignal<'a> {
         }
     }
 
-    /// Another one for a long poll that has a signal already, and is counted once.
+    /// A second signal for the same long poll, which metrics count only once.
     pub(crate) fn second(hub: &'a Hub, queue: QueueId) -> Self {
         let mut signal = Self::of(hub, queue);
         signal.is_second = true;

@@ -4,11 +4,12 @@
 //! node that replays its log counts old losses anew. Here each loss has the time of its entry.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 use ticketrail_core::{DeathReason, Event, GivenUp, QueueId, State, WallTime};
 
 use crate::input::names::QueueName;
+use crate::runtime::lock;
 
 const MINUTE_MS: u64 = 60_000;
 /// How many whole minutes count beside the current one.
@@ -53,7 +54,7 @@ type Minute = BTreeMap<(Loss, Option<QueueId>), (Option<Name>, u64)>;
 impl RecentLosses {
     /// An entry was applied, and this is the state after it.
     pub(crate) fn applied(&self, state: &State, events: &[Event]) {
-        let (mut noted, at) = (self.lock(), state.wall_now());
+        let (mut noted, at) = (lock(&self.0), state.wall_now());
         let before = noted.unroutable.replace(state.unroutable());
         let more = before.map_or(0, |before| state.unroutable().saturating_sub(before));
         if more > 0 {
@@ -84,16 +85,12 @@ impl RecentLosses {
 
     /// A snapshot took the place of the state: nobody knows here when its losses were.
     pub(crate) fn replaced(&self, state: &State) {
-        self.lock().unroutable = Some(state.unroutable());
+        lock(&self.0).unroutable = Some(state.unroutable());
     }
 
     /// The losses of the quarter of an hour before `now`.
     pub(crate) fn at(&self, now: WallTime) -> Losses {
-        self.lock().at(now)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Noted> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0).at(now)
     }
 }
 

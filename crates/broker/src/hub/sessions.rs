@@ -10,7 +10,8 @@ use ticketrail_raft::AppliedEntry;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use super::{Hub, lock};
+use super::Hub;
+use crate::runtime::lock;
 
 /// What a session served here is told.
 #[derive(Debug)]

@@ -215,7 +215,7 @@ fn is_kept_decoded(owner: Owner, published_in: u64) -> bool {
         }],
         false,
     );
-    hub.recent().get(10).is_some()
+    hub.recent.get(10).is_some()
 }
 
 #[tokio::test]

@@ -17,7 +17,6 @@ pub(crate) enum Answer {
     Unknown,
 }
 
-/// A command that was applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct AppliedCommand {
     pub(crate) position: Position,
@@ -86,8 +85,7 @@ impl Waiters {
         }
     }
 
-    /// An entry of this term was applied. What was handed to a leader of an older one and did not come
-    /// before never will: terms only grow along the log.
+    /// Records that an entry of `term` was applied. Terms only grow along the log, so commands still waiting from older terms are lost.
     pub(crate) fn applied(&mut self, term: u64) {
         if term > self.applied_term {
             self.applied_term = term;
@@ -95,15 +93,14 @@ impl Waiters {
         }
     }
 
-    /// A snapshot that ends in this term took the place of entries. What was handed to a leader of it or
-    /// of an older one may be among them. What was handed to a later one is not, and what waits in the
-    /// route goes on.
+    /// Records a snapshot that ends in `term`. It may contain commands that were handed over up to that term, so their outcome is unknown.
+    /// All other commands keep waiting.
     pub(crate) fn replaced(&mut self, term: u64) {
         self.applied_term = self.applied_term.max(term);
         self.end(|handed| handed <= term, || Answer::Unknown);
     }
 
-    /// Answers those that were handed to a leader of such a term.
+    /// Answers the waiters whose commands went to a leader in a term for which `is_over` is true.
     fn end(&mut self, is_over: impl Fn(u64) -> bool, answer: impl Fn() -> Answer) {
         let over =
             |waiter: &Waiter| matches!(waiter.stage, Stage::Handed { term } if is_over(term));

@@ -54,8 +54,7 @@ impl MessageLimits {
         })
     }
 
-    /// The messages of a batch, in their order, ready to be stored. `items` makes them ready one after the
-    /// other, or says what is wrong with them.
+    /// Collects the checked messages of a batch. The first invalid message fails the whole batch.
     pub(crate) fn batch(
         &self,
         items: impl ExactSizeIterator<Item = Result<NewMessage, Problem>>,
@@ -104,7 +103,7 @@ impl MessageLimits {
                 format!("1..{max} messages, it has {found}"),
             ));
         }
-        // One message alone is held to the bounds of its parts.
+        // A single message is limited only by the bounds of its body and headers.
         let bytes_max = match found {
             1 => usize::MAX,
             _ => self.batch_bytes_max,

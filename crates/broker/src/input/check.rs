@@ -72,7 +72,6 @@ pub(crate) fn within<T: PartialOrd + Display>(
     Ok(number)
 }
 
-/// A producer's id.
 pub(crate) fn producer_id(bytes: &[u8], field: &str) -> Result<ProducerId, Problem> {
     id(bytes, field, "OpenProducer").map(ProducerId)
 }
@@ -126,6 +125,15 @@ pub fn wall_time((seconds, nanos): (i64, i32), field: &str) -> Result<WallTime, 
     };
     let millis = seconds.saturating_mul(1_000);
     Ok(WallTime(millis).plus_ms(nanos.div_ceil(NANOS_OF_MS)))
+}
+
+/// Refuses a list that is too long. The error uses `field`, such as `headers`, as the word for its items.
+pub(crate) fn count(items: usize, max: usize, field: &str) -> Result<(), Problem> {
+    if items > max {
+        let must = format!("up to {max} {field}, it has {items}");
+        return Err(Problem::invalid_field(field, must));
+    }
+    Ok(())
 }
 
 /// Refuses text that is too long.

@@ -16,8 +16,8 @@ pub(crate) fn deduplication_hash(id: &str) -> Option<DeduplicationHash> {
     (!id.is_empty()).then(|| DeduplicationHash::new(xxh3_128(id.as_bytes())))
 }
 
-/// An id that the user with this key chose, as the state machine knows it. Without the key nobody can choose an id that has the same hash,
-/// so nobody gets another user's answer, or makes his request a duplicate.
+/// Hashes a client's id with its user's secret key. Other users cannot produce the same hash, so they can neither get this user's answer
+/// nor turn this user's request into a duplicate.
 pub(crate) fn hash_of_user(user_key: u128, namespace: &str, id: &[u8]) -> u128 {
     let mut hash = SipHasher13::new_with_keys((user_key >> 64) as u64, user_key as u64);
     hash.write(&(namespace.len() as u64).to_le_bytes());
@@ -26,7 +26,8 @@ pub(crate) fn hash_of_user(user_key: u128, namespace: &str, id: &[u8]) -> u128 {
     hash.finish128().into()
 }
 
-/// The attempt id of a user's `Receive`. Its first byte is in no text, so no client without a login can send it, though leases show it.
+/// The attempt id of a user's `Receive`. It begins with 0xff, which is not UTF-8. So an anonymous client cannot send it, even after seeing
+/// it in a list of leases.
 pub(crate) fn attempt_of_user(user_key: u128, attempt: &[u8]) -> Vec<u8> {
     let hash = hash_of_user(user_key, "", attempt).to_be_bytes();
     [[0xff].as_slice(), hash.as_slice()].concat()

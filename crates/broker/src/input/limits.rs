@@ -29,7 +29,7 @@ pub const ROUTING_KEY_BYTES_MAX: usize = 255;
 
 /// Queues, exchanges and bindings that are declared together, or shown as a declaration.
 pub const TOPOLOGY_PARTS_MAX: usize = 10_000;
-/// Consumer groups that such a declaration may have besides.
+/// The maximum number of consumer groups in one declared topology.
 pub const TOPOLOGY_GROUPS_MAX: usize = 20_000;
 /// The budget for the bindings that are read for a declaration: all that it may have, and as many that it does not name.
 pub(crate) const BINDINGS_BUDGET: usize = 2 * TOPOLOGY_PARTS_MAX;
@@ -137,7 +137,7 @@ pub const PASSWORDS_WAITING_MAX: usize = 64;
 pub const PASSWORDS_OF_HOST_MAX: usize = 16;
 /// After this many wrong passwords for one name, a host must pause: for a second, and twice as long after each further one.
 pub const WRONG_PASSWORDS_FREE: u32 = 5;
-/// The longest such pause.
+/// The longest pause after wrong passwords.
 pub const WRONG_PASSWORD_PAUSE_MAX: Duration = Duration::from_secs(60);
 /// The maximum lifetime of a token that users create for themselves.
 pub const OWN_TOKEN_MS_MAX: u64 = 30 * 24 * 60 * 60 * 1_000;

@@ -13,7 +13,7 @@ use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::stored::{decode_message, encode_message};
 use ticketrail_proto::v1;
 
-use super::check::{at_most, name};
+use super::check::{at_most, count, name};
 use super::hashes::{deduplication_hash, key_hash};
 use super::limits;
 use super::timing::timing;
@@ -40,8 +40,8 @@ pub struct NewMessage {
     pub(crate) message: Bytes,
     /// The encoded message as the client gave it, where `message` holds more.
     pub(crate) given: Option<Bytes>,
-    /// What a retry must repeat, where that is less than what the client gave: the message without its trace. It is
-    /// encoded only where a retry is to be known.
+    /// The message without its trace headers and empty properties, if it has either. A retry must repeat only this part. It is encoded only
+    /// for idempotent publishes.
     pub(crate) essence: Option<v1::Message>,
 }
 
@@ -147,14 +147,7 @@ fn check(message: &v1::Message, body_bytes_max: usize) -> Result<(), Problem> {
 
 /// Checks the headers of a message against their limits.
 pub(crate) fn check_headers(headers: &[v1::Header]) -> Result<(), Problem> {
-    if headers.len() > limits::HEADERS_MAX {
-        let must = format!(
-            "up to {} headers, it has {}",
-            limits::HEADERS_MAX,
-            headers.len()
-        );
-        return Err(Problem::invalid_field("headers", must));
-    }
+    count(headers.len(), limits::HEADERS_MAX, "headers")?;
     let mut bytes = 0;
     for (place, header) in headers.iter().enumerate() {
         let path = |field: &str| format!("headers[{place}].{field}");
@@ -209,28 +202,20 @@ fn properties(properties: &v1::Properties) -> Result<(), Problem> {
         let must = format!("0..{PRIORITY_MAX}, it is {priority}");
         return Err(Problem::invalid_field("properties.priority", must));
     }
-    at_most(
+    let (key, id) = (
         properties.group_key.len(),
-        KEY_BYTES_MAX,
-        "properties.group_key",
-    )?;
-    at_most(
         properties.deduplication_id.len(),
+    );
+    at_most(key, KEY_BYTES_MAX, "properties.group_key")?;
+    at_most(
+        id,
         DEDUPLICATION_ID_BYTES_MAX,
         "properties.deduplication_id",
     )?;
-    let max = limits::PROPERTY_BYTES_MAX;
-    at_most(
-        properties.content_type.len(),
-        max,
-        "properties.content_type",
-    )?;
-    at_most(
-        properties.correlation_id.len(),
-        max,
-        "properties.correlation_id",
-    )?;
-    at_most(properties.reply_to.len(), max, "properties.reply_to")
+    let text = |text: &str, field| at_most(text.len(), limits::PROPERTY_BYTES_MAX, field);
+    text(&properties.content_type, "properties.content_type")?;
+    text(&properties.correlation_id, "properties.correlation_id")?;
+    text(&properties.reply_to, "properties.reply_to")
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::header_value_bytes;
 use ticketrail_proto::v1;
 
-use super::check::{at_most, name};
+use super::check::{at_most, count, name};
 use super::limits;
 use crate::input::message::check_headers;
 use crate::input::valid::Valid;
@@ -133,14 +133,7 @@ pub(crate) fn binding(wire: v1::Binding) -> Result<Binding, Problem> {
 }
 
 fn header_matches(wire: Vec<v1::HeaderMatch>) -> Result<Vec<HeaderMatch>, Problem> {
-    if wire.len() > core::BINDING_HEADERS_MAX {
-        let must = format!(
-            "up to {} headers, it has {}",
-            core::BINDING_HEADERS_MAX,
-            wire.len()
-        );
-        return Err(Problem::invalid_field("headers", must));
-    }
+    count(wire.len(), core::BINDING_HEADERS_MAX, "headers")?;
     let mut matches: Vec<HeaderMatch> = Vec::with_capacity(wire.len());
     for (place, header) in wire.into_iter().enumerate() {
         let path = |field: &str| format!("headers[{place}].{field}");

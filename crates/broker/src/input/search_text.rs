@@ -35,11 +35,11 @@ pub struct SearchText {
 
 /// Where a message has the text.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TextMatch {
+pub(crate) struct TextMatch {
     /// The first part that has it.
-    pub part: v1::MatchedPart,
+    pub(crate) part: v1::MatchedPart,
     /// The match, with some text around it. `…` stands for what is left out.
-    pub excerpt: String,
+    pub(crate) excerpt: String,
 }
 
 impl SearchText {

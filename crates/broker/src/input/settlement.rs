@@ -37,6 +37,10 @@ fn kind(
 ) -> Result<SettleKind, Problem> {
     use v1::SettleKind as Wire;
     let known = Wire::try_from(kind).unwrap_or(Wire::Unspecified);
+    if known == Wire::Ack && delay.is_none() && lease.is_none() {
+        // Nearly all settlements are plain acks.
+        return Ok(SettleKind::Ack);
+    }
     let delay_ms = millis(delay.as_ref(), 0..=core::DELAY_MS_MAX, "delay")?;
     let lease_ms = millis(lease.as_ref(), 1..=core::LEASE_MS_MAX, "lease_duration")?;
     if delay_ms.is_some() && !matches!(known, Wire::Nack | Wire::Release) {

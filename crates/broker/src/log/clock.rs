@@ -57,11 +57,10 @@ impl LeaseClock {
 /// How far clocks may be apart and still agree.
 const AGREE_MS: u64 = 5_000;
 
-/// A leader's wall clock. It jumps to the median of the voters' clocks while a majority agrees
-/// within five seconds; otherwise it slews towards the median, at most twice as fast as real time
-/// and never back, and says so once. So one wrong clock moves nothing, and a cluster that was off
-/// for a day is right at once. Where it is ahead, since clocks were set back, it goes on at half the speed of real time: whatever waits for its time
-/// does not stand still.
+/// A leader's wall clock, which follows the median of the voters' clocks and never goes back.
+/// While a majority agrees within five seconds, it jumps to the median. So a cluster that was off for a day is right at once.
+/// Otherwise it logs a warning and slews at up to twice real time. So one wrong clock cannot make it jump.
+/// When it is ahead of the median, it runs at half speed, so that timers still advance.
 #[derive(Debug)]
 pub(crate) struct WallClock {
     last_ms: u64,

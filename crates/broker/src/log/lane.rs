@@ -1,4 +1,4 @@
-//! Two queues as one: what makes a node shrink goes before what makes it grow.
+//! Two channels with one receiver. Commands that free space have priority over publishes.
 
 use ticketrail_core::Command;
 use tokio::sync::mpsc;
@@ -26,30 +26,7 @@ impl Lane {
     }
 }
 
-/// The sending ends.
-#[derive(Debug)]
-pub(crate) struct LaneSenders<T> {
-    reserved: mpsc::Sender<T>,
-    publish: mpsc::Sender<T>,
-}
-
-impl<T> LaneSenders<T> {
-    pub(crate) fn of(&self, lane: Lane) -> &mpsc::Sender<T> {
-        match lane {
-            Lane::Reserved => &self.reserved,
-            Lane::Publish => &self.publish,
-        }
-    }
-}
-
-impl<T> Clone for LaneSenders<T> {
-    fn clone(&self) -> Self {
-        Self {
-            reserved: self.reserved.clone(),
-            publish: self.publish.clone(),
-        }
-    }
-}
+pub(crate) type LaneSenders<T> = PerLane<mpsc::Sender<T>>;
 
 /// The receiving end.
 #[derive(Debug)]

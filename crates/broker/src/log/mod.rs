@@ -139,7 +139,7 @@ impl Log {
         median.unwrap_or_default()
     }
 
-    /// That median, but never behind replicated time.
+    /// The median of the nodes' wall clocks, but never less than replicated time.
     pub(crate) fn wall_now(&self) -> WallTime {
         self.hub.wall_now().max(WallTime(self.wall_median_ms()))
     }

@@ -1,14 +1,14 @@
 //! What this node knows of the others besides Raft: which process runs there, when it was last heard of, and what its clock says.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use ticketrail_core::{BootId, NodeId};
 use ticketrail_raft::{Member, Replica};
 use tokio::time::Instant;
 
-use crate::runtime::WallClockSource;
+use crate::runtime::{WallClockSource, lock};
 
 /// The leader considers a node gone after this long without a message from it; its consumers then
 /// have their grace to come back elsewhere.
@@ -64,19 +64,16 @@ impl Peers {
             heard_at: Instant::now(),
             wall_ms,
         };
-        self.heard
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .insert(process.node, peer);
+        lock(&self.heard).insert(process.node, peer);
     }
 
     /// This node's wall clock and those of the other voters as far as known, carried on to `now`; and
     /// how many voters there are (0: not known yet).
     pub(crate) fn wall_clocks(&self, now: Instant) -> (Vec<u64>, usize) {
         let mut clocks = vec![(self.wall)()];
-        let voters = self.voters.lock().unwrap_or_else(PoisonError::into_inner);
+        let voters = lock(&self.voters);
         let votes = |node: &NodeId| voters.is_empty() || voters.contains(node);
-        let heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
+        let heard = lock(&self.heard);
         for (node, peer) in heard.iter() {
             let age = now.saturating_duration_since(peer.heard_at);
             if *node != self.me && votes(node) && age < CLOCK_VALID && peer.wall_ms > 0 {
@@ -95,12 +92,12 @@ impl Peers {
         let members = replica.status().members;
         let voters = members.iter().filter(|(_, member)| member.voter);
         let voters = voters.map(|(node, _)| *node).collect();
-        *self.voters.lock().unwrap_or_else(PoisonError::into_inner) = voters;
+        *lock(&self.voters) = voters;
     }
 
     /// Time since a peer's process was heard of.
     pub(crate) fn silence(&self, node: NodeId) -> Option<(BootId, Duration)> {
-        let heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
+        let heard = lock(&self.heard);
         heard
             .get(&node)
             .map(|peer| (peer.process.boot, peer.heard_at.elapsed()))
@@ -108,7 +105,7 @@ impl Peers {
 
     /// The newest version of the state machine that a peer's program knows; none while it is not heard of.
     pub(crate) fn state_version_of(&self, node: NodeId) -> Option<u32> {
-        let heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
+        let heard = lock(&self.heard);
         let peer = heard
             .get(&node)
             .filter(|peer| peer.heard_at.elapsed() < GONE_AFTER)?;

@@ -1,11 +1,10 @@
 //! The leader's batching: what waits goes into one log entry, stamped with the leader's clocks.
 //!
-//! No linger on an idle cluster: the first command goes at once. While an entry is on its way, what comes
-//! gathers for the next, as in Nagle's algorithm: an entry costs its syncs and their messages whatever
-//! is in it. But no longer than [`GATHER_MAX`], and what did not fit the last entry goes at once, so that a
-//! network or disk that is slow is kept busy. Where several wait, the tasks that are ready run first, and
-//! what they bring is taken along. Because of what an entry costs, commands that hold no delivery
-//! up ([`Urgency::WithOthers`]) make none of their own for [`ACKS_HELD_MAX`].
+//! On an idle cluster the first command is proposed at once. An entry costs syncs and network messages whatever it contains. So while one
+//! is in flight, commands gather for the next, as in Nagle's algorithm.
+//! They gather for at most [`GATHER_MAX`], and commands that did not fit the last entry go at once. This keeps a slow network or disk busy.
+//! If several commands wait, the proposer yields once, so that ready tasks can add theirs. Commands that delay no delivery
+//! ([`Urgency::WithOthers`]) wait up to [`ACKS_HELD_MAX`] for another command's entry.
 //!
 //! One entry holds at most [`ENTRY_COMMANDS_MAX`] commands or [`ENTRY_BYTES_MAX`] bytes, or what a segment of
 //! the log can contain, or one larger command. All others wait while it is applied, so it holds no more work than [`ENTRY_EFFORT_MAX`].
@@ -31,6 +30,7 @@ use super::route::{Forward, Urgency};
 use crate::hub::Hub;
 use crate::overload::Share;
 use crate::runtime::in_flight::InFlight;
+use crate::runtime::sleep_until_some;
 
 /// Most commands of one entry.
 const ENTRY_COMMANDS_MAX: usize = 512;
@@ -40,8 +40,8 @@ const ENTRY_BYTES_MAX: usize = 512 * 1024;
 const IN_FLIGHT_MAX: usize = 4;
 /// How long commands gather for the next entry while one is on its way. The runtime's timers add up to 1 ms.
 const GATHER_MAX: Duration = Duration::from_millis(1);
-/// How long the leader keeps acknowledgements that hold no delivery up for an entry that is made anyway, from when
-/// it could have gone. The runtime's timers add up to 1 ms. A steady trickle of messages costs 1.1 entries each by it.
+/// How long the leader holds acks that are not urgent, so that they can share another command's entry. Timers add up to 1 ms. With this
+/// delay, a steady trickle of messages costs 1.1 entries each.
 pub const ACKS_HELD_MAX: Duration = Duration::from_millis(2);
 /// Once this many commands are held, they wait no longer.
 const HELD_COMMANDS_MAX: usize = 64;
@@ -56,7 +56,7 @@ const TICK_MAX: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(crate) struct Proposal {
     pub(crate) forward: Forward,
-    /// The same commands, in the same order. Whoever hands them over has them in this form anyway, and to decode one costs more than to judge it.
+    /// The commands of `forward`, decoded. The sender already has them in this form, and decoding costs more than estimating their effort.
     #[expect(
         clippy::vec_box,
         reason = "a command is large, and passes through two channels"
@@ -156,7 +156,7 @@ impl Proposer {
                 // Entries of earlier terms are applied, so the clocks' committed values are known.
                 let goes_on = self.tenure(lead.term, &mut proposals, &mut held).await;
                 // Another node sees the clocks from now on.
-                self.hub.counts().set_clock_alarm(false);
+                self.hub.counts.set_clock_alarm(false);
                 if !goes_on {
                     return;
                 }
@@ -227,12 +227,12 @@ impl Proposer {
                     },
                     () = self.hub.moved() => continue,
                     () = sleep_until(gathered_at), if !may_go && !is_full => continue,
-                    () = at(due) => {}
+                    () = sleep_until_some(due) => {}
                 }
             }
             if held.urgent_commands() > 1 || !proposals.is_empty() {
-                // Where several commands are here, more are mostly about to be. More turns than one would make all producers
-                // move in step, while cores idle.
+                // When several commands wait, more are usually about to arrive, so yield once. Yielding more often would make all producers
+                // move in step while cores idle.
                 yield_now().await;
             }
             let payload = self.entry(&mut tenure, proposals, held);
@@ -262,7 +262,7 @@ impl Proposer {
             lease_now: tenure.lease.stamp(now),
             wall_now: tenure.wall.stamp(now, &mut clocks, voters),
         };
-        // A quarter is more than the framing takes.
+        // Leave a quarter of the largest entry for framing, which needs less.
         let bytes_max = ENTRY_BYTES_MAX.min(self.replica.entry_bytes_max() / 4 * 3);
         let mut commands: Vec<Bytes> = Vec::new();
         let (mut bytes, mut effort) = (0, 0);
@@ -303,7 +303,7 @@ impl Proposer {
                 break;
             }
         }
-        let counts = self.hub.counts();
+        let counts = &self.hub.counts;
         counts.set_clock_alarm(tenure.wall.disagrees());
         counts.note_entry(commands.len(), bytes);
         let mut payload = BytesMut::with_capacity(bytes + commands.len() * 8 + 32);
@@ -331,13 +331,6 @@ fn tick_at(due: LeaseTime, applied: LeaseTime, lease: &LeaseClock, now: Instant)
 
 fn earlier(one: Option<Instant>, other: Option<Instant>) -> Option<Instant> {
     one.into_iter().chain(other).min()
-}
-
-async fn at(instant: Option<Instant>) {
-    match instant {
-        Some(instant) => sleep_until(instant).await,
-        None => std::future::pending().await,
-    }
 }
 
 /// A proposal fails only with its term, which ends the tenure by itself.

@@ -81,7 +81,6 @@ pub(crate) struct Outgoing {
     pub(crate) _share: Option<Arc<Share>>,
 }
 
-/// The route task.
 pub(crate) struct Route {
     pub(crate) hub: Arc<Hub>,
     pub(crate) leadership: Watcher<Leadership>,
@@ -107,7 +106,7 @@ impl Route {
                     }
                     continue;
                 }
-                // Calls keep their own deadlines; what they gave up is skipped below.
+                // This wait needs no timeout: calls have their own deadlines, and `fill` skips the commands of calls that gave up.
                 changed = self.leadership.changed(), if leader.is_none() => {
                     if changed.is_err() {
                         return;

@@ -26,69 +26,46 @@ pub(crate) enum Attempt {
     Applied(AppliedCommand),
     /// The command may have been applied, but is safe to repeat: the state recognises a duplicate.
     InDoubt,
-    /// It did nothing and never will: it did not get in, or came before the cluster's first entry.
+    /// The command had no effect and never will: it did not reach the log, or came before the cluster's first entry.
     Lost,
 }
 
 impl Log {
     /// Gets a command into the log and its outcome, through any number of leaders, until
     /// `deadline`. A command is proposed again only when it is known that it did not get in, so
-    /// it takes effect at most once. `messages`: the bytes of a publish.
+    /// it takes effect at most once.
     pub(crate) async fn submit(
         &self,
         command: &Command,
-        messages: &[Bytes],
+
         deadline: Instant,
     ) -> Result<(Position, Outcome), Problem> {
-        self.submit_with(command, messages, Urgency::Now, deadline)
+        self.submit_with(None, command, &[], Urgency::Now, deadline)
             .await
     }
 
-    /// Submits a command; the audit log gets `act` in the same entry, unless the command is rejected.
-    pub(crate) async fn submit_audited(
+    /// Like [`Self::submit`], with the bytes of a publish and an urgency. Unless the command is rejected, the audit log gets `act`.
+    pub(crate) async fn submit_with(
         &self,
         act: Option<&Act>,
         command: &Command,
         messages: &[Bytes],
+        urgency: Urgency,
         deadline: Instant,
     ) -> Result<(Position, Outcome), Problem> {
-        let applied = self.applied_audited(act, command, messages, Urgency::Now, deadline);
+        let applied = self.applied(act, command, messages, urgency, deadline);
         match applied.await? {
             (_, Outcome::Rejected(rejection)) => Err(self.problem(&rejection)),
             applied => Ok(applied),
         }
     }
 
-    /// As [`Self::submit`], with an urgency that may let the command wait for others.
-    pub(crate) async fn submit_with(
-        &self,
-        command: &Command,
-        messages: &[Bytes],
-        urgency: Urgency,
-        deadline: Instant,
-    ) -> Result<(Position, Outcome), Problem> {
-        match self.applied(command, messages, urgency, deadline).await? {
-            (_, Outcome::Rejected(rejection)) => Err(self.problem(&rejection)),
-            applied => Ok(applied),
-        }
-    }
-
-    /// Submits a command and returns a rejection as an outcome, for a caller that words the error itself.
-    pub(crate) fn applied<'a>(
-        &'a self,
-        command: &'a Command,
-        messages: &'a [Bytes],
-        urgency: Urgency,
-        deadline: Instant,
-    ) -> BoxFuture<'a, Result<(Position, Outcome), Problem>> {
-        self.applied_audited(None, command, messages, urgency, deadline)
-    }
-
-    /// Like `applied`, with an act. This node's log gets the act too; during an upgrade of the cluster, only that log does.
+    /// Like [`Self::submit_with`], but a rejection is returned as an outcome, for a caller that words the error itself.
+    /// The act is also written to this node's own log. During an upgrade of the cluster it is written only there.
     ///
     /// Boxed, since every call that writes awaits it: see "The build" in docs/decisions.md.
     #[inline(never)]
-    pub(crate) fn applied_audited<'a>(
+    pub(crate) fn applied<'a>(
         &'a self,
         act: Option<&'a Act>,
         command: &'a Command,
@@ -118,15 +95,15 @@ impl Log {
         };
         loop {
             let attempt = self
-                .attempt_with(kept, command, messages, urgency, deadline)
+                .attempt(kept, command, messages, urgency, deadline)
                 .await;
             match attempt.map_err(|problem| told(problem, is_in_doubt))? {
                 Attempt::Applied(AppliedCommand { position, outcome }) => {
                     if !matches!(outcome, Outcome::Rejected(_)) {
-                        self.hub.counts().note_confirm(command, since);
+                        self.hub.counts.note_confirm(command, since);
                     }
                     if let Some(act) = act.filter(|_| command.took_effect(&outcome)) {
-                        tell_act(act);
+                        log_act(act);
                     }
                     return Ok((position, outcome));
                 }
@@ -138,13 +115,13 @@ impl Log {
         }
     }
 
-    /// Submits a command that changes a session, again while it ends only a part of it.
+    /// Submits a command that changes a session. Ending a large session takes several commands, so this repeats until it is done.
     pub(crate) async fn submit_whole(
         &self,
         command: &Command,
         deadline: Instant,
     ) -> Result<(), Problem> {
-        while let (_, Outcome::PartlyDeleted { .. }) = self.submit(command, &[], deadline).await? {}
+        while let (_, Outcome::PartlyDeleted { .. }) = self.submit(command, deadline).await? {}
         Ok(())
     }
 
@@ -165,18 +142,8 @@ impl Log {
         self.state_version() >= needed_version(&Command::Note)
     }
 
-    /// One attempt.
-    pub(crate) fn attempt(
-        &self,
-        command: &Command,
-        messages: &[Bytes],
-        urgency: Urgency,
-        deadline: Instant,
-    ) -> impl Future<Output = Result<Attempt, Problem>> {
-        self.attempt_with(None, command, messages, urgency, deadline)
-    }
-
-    async fn attempt_with(
+    /// Proposes a command once, and waits until it is applied or known to be lost.
+    pub(crate) async fn attempt(
         &self,
         act: Option<&Act>,
         command: &Command,
@@ -191,7 +158,7 @@ impl Log {
             boot: owner.boot,
             correlation,
         };
-        let may_repeat = finds_itself(command);
+        let may_repeat = is_idempotent(command);
         let lane = Lane::of(command);
         let act = act.map(|act| Box::new(act.shortened()));
         let encoded =
@@ -219,7 +186,7 @@ impl Log {
             drop(share);
             Ok(answer)
         };
-        let guard = GiveUp {
+        let _guard = WaiterGuard {
             log: self,
             correlation,
         };
@@ -233,14 +200,14 @@ impl Log {
             Ok(Ok(Answer::Unknown)) if may_repeat => Ok(Attempt::InDoubt),
             Ok(Ok(Answer::Unknown)) => Err(unknown()),
             Ok(Err(stopped)) => Err(stopped),
-            Err(_) if guard.give_up() => Err(not_proposed()),
+            Err(_) if self.hub.give_up(correlation) => Err(not_proposed()),
             Err(_) => Err(unknown()),
         }
     }
 }
 
 /// Writes an act to this node's log, where a collector finds it under the target `audit`.
-pub(crate) fn tell_act(act: &Act) {
+pub(crate) fn log_act(act: &Act) {
     let act = act.shortened();
     tracing::info!(
         target: "audit",
@@ -256,7 +223,7 @@ pub(crate) fn tell_act(act: &Act) {
 }
 
 /// Whether a command that was applied before, and is applied again, does nothing and answers as it did.
-fn finds_itself(command: &Command) -> bool {
+fn is_idempotent(command: &Command) -> bool {
     match command {
         Command::Publish(publish) => publish.producer.is_some() || publish.request.is_some(),
         Command::Transact(transact) => transact.request.is_some(),
@@ -266,18 +233,12 @@ fn finds_itself(command: &Command) -> bool {
 }
 
 /// Takes the waiter out also when the call is dropped in the middle.
-struct GiveUp<'a> {
+struct WaiterGuard<'a> {
     log: &'a Log,
     correlation: u64,
 }
 
-impl GiveUp<'_> {
-    fn give_up(&self) -> bool {
-        self.log.hub.give_up(self.correlation)
-    }
-}
-
-impl Drop for GiveUp<'_> {
+impl Drop for WaiterGuard<'_> {
     fn drop(&mut self) {
         self.log.hub.give_up(self.correlation);
     }

@@ -2,7 +2,7 @@
 //!
 //! An error names nothing that its reader may not watch. Where the reader is not known, it is taken for `anonymous`.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use ticketrail_core::{Rejection, State, UserId, join_group, split_group};
@@ -13,8 +13,9 @@ use tokio::time::Instant;
 use super::Log;
 use super::visibility::Visibility;
 use crate::input::namespace::namespace_or_default;
+use crate::runtime::lock;
 
-/// Names that are compared for one look, twice: the first ones of the namespace, and those from the same letter on.
+/// A lookup compares this many names from the start of the namespace, and as many from the wanted name's first letter on.
 const NAMES_MAX: usize = 1_000;
 /// How long a suggestion is cached, and how many lookups are made in that time: a producer may send a great many
 /// messages to queues that are not there.
@@ -60,7 +61,7 @@ impl Suggestions {
         wanted: &str,
         look: impl FnOnce() -> Option<String>,
     ) -> Option<String> {
-        let mut round = self.round();
+        let mut round = lock(&self.0);
         if round.began.is_none_or(|began| began.elapsed() >= ROUND) {
             round.began = Some(Instant::now());
             round.found.clear();
@@ -78,7 +79,7 @@ impl Suggestions {
         }
         drop(round);
         let nearest = look();
-        self.round().found.push(Found {
+        lock(&self.0).found.push(Found {
             viewer,
             what,
             namespace: namespace.to_owned(),
@@ -87,25 +88,16 @@ impl Suggestions {
         });
         nearest
     }
-
-    fn round(&self) -> MutexGuard<'_, Round> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 /// The namespace of a rejection that does not say its own. Only a permission for all namespaces matches it.
-const ANY_NAMESPACE: &str = "*";
+pub(crate) const ANY_NAMESPACE: &str = "*";
 
 impl Log {
     /// Why a command was refused, in words that everybody may read.
     pub(crate) fn problem(&self, rejection: &Rejection) -> Problem {
         let visibility = self.replica.with_state(Visibility::of_anonymous);
-        self.problem_for(&visibility, rejection)
-    }
-
-    /// Why a command of any namespace was refused, in a client's words.
-    pub(crate) fn problem_for(&self, visibility: &Visibility, rejection: &Rejection) -> Problem {
-        self.problem_in(visibility, ANY_NAMESPACE, rejection)
+        self.problem_in(&visibility, ANY_NAMESPACE, rejection)
     }
 
     /// Why an item of a publish was refused, in a client's words.
@@ -290,7 +282,7 @@ impl Log {
                 break; // These are all that there are.
             }
         }
-        // One of this name was made since.
+        // The wanted name may have been created meanwhile, and must not be suggested for itself.
         let others = names.iter().filter(|name| *name != wanted);
         nearest_name(wanted, others.map(String::as_str)).map(str::to_owned)
     }

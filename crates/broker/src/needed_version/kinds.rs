@@ -123,7 +123,8 @@ pub(super) fn death_reason(reason: DeathReason) -> Needs {
     }
 }
 
-/// In a filter or a binding. Messages pass here as bytes, unread: whoever adds a kind must hold those back that have it, too.
+/// The version that a header value needs in a filter or a binding. Published messages are not decoded here, so a new kind of value needs a
+/// separate check for them.
 pub(super) fn header_value(value: &Value) -> Needs {
     match value {
         Value::Text(_)

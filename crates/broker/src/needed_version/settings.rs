@@ -25,7 +25,7 @@ pub(super) fn of_settings(settings: &QueueSettings) -> Needs {
     let is_open = settings.max_deliveries.is_none() || settings.retry_backoff.is_none();
     kinds::queue_kind(settings.kind)
         .and(each(all, |setting| of_setting(settings, *setting)))
-        // Before, the defaults of release 0.1.0 are filled in for good.
+        // Before this version, unset values are permanently replaced by the defaults of release 0.1.0.
         .and(Needs::prefers(CAREFUL_DELIVERY).when(is_open))
 }
 

@@ -1,11 +1,13 @@
 //! A budget of bytes or slots: taken when something comes, given back by dropping what was taken.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
+
+use crate::runtime::lock;
 
 /// The window over which the rate of returned shares is measured.
 const RATE_OVER: Duration = Duration::from_millis(100);
@@ -84,7 +86,7 @@ impl Budget {
     /// Estimates, from the recent rate, how long it takes until the current shares are returned.
     #[must_use]
     pub fn retry_after(&self) -> Duration {
-        let mut rate = self.rate.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut rate = lock(&self.rate);
         let given_back = self.given_back.load(Ordering::Relaxed);
         let passed = rate.at.elapsed();
         if passed >= RATE_OVER {

@@ -1,4 +1,4 @@
-//! What a call may use, by what it does. A protocol says the latter, and need not know the former:
+//! The budgets that each kind of call uses. A protocol only names the kind:
 //!
 //! | a call that | counts as bytes of | finds its budget used up | comes while a watermark is reached |
 //! | --- | --- | --- | --- |

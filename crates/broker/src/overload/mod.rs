@@ -15,7 +15,7 @@ mod call;
 mod pressure;
 mod publish_budget;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use ticketrail_core::NodeId;
@@ -24,6 +24,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
 use crate::input::limits::{ANSWER_BYTES_MAX, BODY_BYTES_DEFAULT};
+use crate::runtime::lock;
 
 pub use bound::{Bound, RefusalCounts};
 pub use budget::{Budget, Share};
@@ -115,7 +116,7 @@ pub struct Admission {
     long_polls: Budget,
     /// Bytes of answers with messages.
     answers: Budget,
-    /// Half of these: for answers that wait for the disk.
+    /// Bytes of answers that wait for the disk: half the size of `answers`.
     answers_from_disk: Budget,
     pressure: Pressure,
     marks: Mutex<Marks>,
@@ -124,7 +125,7 @@ pub struct Admission {
     name: String,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Marks {
     memory: Watermark,
     lag: Watermark,
@@ -150,13 +151,7 @@ impl Admission {
                 config.apply_lag_entries_max,
                 config.apply_lag_entries_max / 2,
             ),
-            disk_short: false,
-            disk_recoveries: 0,
-            memory_bytes: 0,
-            disk_free_bytes: 0,
-            disk_bytes: 0,
-            lag_entries: 0,
-            largest_streams: String::new(),
+            ..Marks::default()
         };
         Self {
             publish: PublishBudget::new(config.publish_bytes_max),
@@ -268,7 +263,7 @@ impl Admission {
 
     /// The memory of this process was measured.
     pub fn memory_measured(&self, resident_bytes: u64) {
-        let mut marks = self.marks();
+        let mut marks = lock(&self.marks);
         marks.memory_bytes = resident_bytes;
         let short = marks.memory.look(resident_bytes);
         drop(marks);
@@ -279,7 +274,7 @@ impl Admission {
     /// whether it is short.
     pub fn disk_measured(&self, free: u64, whole: u64) -> bool {
         let floor = self.disk_floor(whole);
-        let mut marks = self.marks();
+        let mut marks = lock(&self.marks);
         (marks.disk_free_bytes, marks.disk_bytes) = (free, whole);
         let floor = match marks.disk_short {
             true => left_at(floor),
@@ -296,7 +291,7 @@ impl Admission {
     /// How often the disk was short, and then had space again.
     #[must_use]
     pub fn disk_recoveries(&self) -> u64 {
-        self.marks().disk_recoveries
+        lock(&self.marks).disk_recoveries
     }
 
     /// The free bytes below which publishes are refused, on a disk of `whole` bytes.
@@ -340,10 +335,13 @@ impl Admission {
             Bound::PublishStreams => taken(&self.publish_streams),
             Bound::Consumers => taken(&self.consumers),
             Bound::LongPolls => taken(&self.long_polls),
-            Bound::Memory => (self.marks().memory_bytes, self.config.memory_bytes_max),
-            Bound::ApplyLag => (self.marks().lag_entries, self.config.apply_lag_entries_max),
+            Bound::Memory => (lock(&self.marks).memory_bytes, self.config.memory_bytes_max),
+            Bound::ApplyLag => (
+                lock(&self.marks).lag_entries,
+                self.config.apply_lag_entries_max,
+            ),
             Bound::Disk => {
-                let marks = self.marks();
+                let marks = lock(&self.marks);
                 let whole = marks.disk_bytes;
                 let used = whole.saturating_sub(marks.disk_free_bytes);
                 (used, whole.saturating_sub(self.disk_floor(whole)))
@@ -356,23 +354,17 @@ impl Admission {
 
     /// Records the largest streams. Refusals for a short disk name them.
     pub(crate) fn streams_measured(&self, largest: String) {
-        self.marks().largest_streams = largest;
+        lock(&self.marks).largest_streams = largest;
     }
 
     fn lag_measured(&self, entries: u64) {
-        let mut marks = self.marks();
+        let mut marks = lock(&self.marks);
         marks.lag_entries = entries;
         let short = marks.lag.look(entries);
         drop(marks);
         self.pressure.set(Bound::ApplyLag, short);
     }
 
-    fn marks(&self) -> std::sync::MutexGuard<'_, Marks> {
-        self.marks.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl Admission {
     /// The error for a publish during a shortage.
     #[must_use]
     pub fn blocked_problem(&self, blocked: &Blocked) -> Problem {
@@ -386,7 +378,7 @@ impl Admission {
             true => self.amounts(blocked.bound),
             false => String::new(),
         };
-        let streams = match (blocked.bound, self.marks().largest_streams.as_str()) {
+        let streams = match (blocked.bound, lock(&self.marks).largest_streams.as_str()) {
             (Bound::Disk, streams) if !streams.is_empty() => {
                 format!("; lower the retention of the largest streams, or purge them: {streams}")
             }
@@ -409,7 +401,7 @@ impl Admission {
 
     /// Describes the current level, and the one at which publishes are accepted again, which differs by the hysteresis.
     fn amounts(&self, bound: Bound) -> String {
-        let marks = self.marks();
+        let marks = lock(&self.marks);
         let mib = |bytes: u64| bytes >> 20;
         match bound {
             Bound::Disk => format!(

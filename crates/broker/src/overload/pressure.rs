@@ -1,7 +1,7 @@
 //! Watermarks: what is short on this node, and on the others.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use ticketrail_core::NodeId;
@@ -9,6 +9,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::bound::Bound;
+use crate::runtime::lock;
 
 /// How long another node's report stays valid.
 const TOLD_VALID: Duration = Duration::from_secs(2);
@@ -95,14 +96,14 @@ impl Pressure {
 
     /// Whether this node is short of it.
     pub(super) fn is_short(&self, bound: Bound) -> bool {
-        let known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = lock(&self.known);
         known.own & bit(bound) != 0
     }
 
     /// Records the shortages that a node reported. `short` is the node that has the first of them.
     pub(super) fn heard(&self, node: NodeId, bits: u32, short: Option<NodeId>) {
-        // By far the most messages say nothing, and nothing was known before.
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        // Fast path: most peer messages report no shortage, and none was recorded before.
+        let mut known = lock(&self.known);
         if bits == 0 && !known.told.contains_key(&node) {
             return;
         }
@@ -118,13 +119,13 @@ impl Pressure {
 
     /// The shortages that this node reports about itself.
     pub(super) fn own(&self) -> u32 {
-        let known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = lock(&self.known);
         known.own & told_bits()
     }
 
     /// What a leader reports: its own and the reported shortages, and the node with the first of them, unless it is this one.
     pub(super) fn of_all(&self) -> (u32, Option<NodeId>) {
-        let known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = lock(&self.known);
         let (told, short) = known.told(Instant::now());
         let own = known.own & told_bits();
         let bits = own | told & told_bits();
@@ -147,7 +148,7 @@ impl Pressure {
     }
 
     fn change(&self, change: impl FnOnce(&mut Known)) {
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = lock(&self.known);
         change(&mut known);
         self.decide(&known);
     }
@@ -191,7 +192,7 @@ fn told_bits() -> u32 {
 }
 
 /// A mark with hysteresis: reached at `high`, left below `low`.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Watermark {
     pub(super) high: u64,
     pub(super) low: u64,

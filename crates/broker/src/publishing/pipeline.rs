@@ -31,8 +31,8 @@ const ATTEMPT_MAX: Duration = Duration::from_secs(30);
 /// and it goes on leading, nothing else shows that a frame did not arrive, and all later frames wait behind it.
 const ATTEMPT_IDEMPOTENT_MAX: Duration = Duration::from_secs(5);
 
-/// A publishing stream. It has no task: what was sent moves while [`Self::next`] is waited for. Dropping
-/// it ends it; what was sent may still be stored.
+/// The frames of one publisher on their way to the log. There is no task: frames advance while [`Self::next`] is awaited. If the pipeline
+/// is dropped, frames that were sent may still be stored.
 pub struct Pipeline {
     log: Arc<Log>,
     pub(super) broker: AuthorizedBroker,
@@ -44,7 +44,7 @@ pub struct Pipeline {
     attempts: InFlight<(u64, Result<Attempt, Problem>)>,
     /// The sequence that follows the last frame that was confirmed without a gap.
     next_sequence: Option<u64>,
-    /// A frame of the window is lost: nothing new goes out until it went again.
+    /// A frame of the window was lost. No new frame is proposed until the lost ones are resent.
     recovering: bool,
     /// The pause before lost frames are resent.
     pause: Option<BoxFuture<'static, ()>>,
@@ -57,11 +57,11 @@ struct Sent {
     frame: Arc<Frame>,
     since: Instant,
     state: FrameState,
-    /// It was sent again for a gap that its predecessors left and have closed since.
+    /// The frame was already resent once, because it had overtaken the frames before it.
     closed_gap: bool,
 }
 
-/// What goes to the log, as often as it takes.
+/// A publish command with its bodies, kept for resending.
 struct Frame {
     command: Command,
     bodies: Vec<Bytes>,
@@ -168,10 +168,10 @@ impl Pipeline {
             Some(_) => ATTEMPT_IDEMPOTENT_MAX,
             None => ATTEMPT_MAX,
         };
-        // Not limited by the task's budget, which would let those that begin together overtake each other.
+        // Tokio's cooperative budget could suspend an attempt and let a later one overtake it, so the budget is turned off.
         self.attempts.push(unconstrained(async move {
             let deadline = Instant::now() + at_most;
-            let attempt = log.attempt(&frame.command, &frame.bodies, Urgency::Now, deadline);
+            let attempt = log.attempt(None, &frame.command, &frame.bodies, Urgency::Now, deadline);
             (id, attempt.await)
         }));
     }
@@ -192,7 +192,7 @@ impl Pipeline {
             .and_then(|place| usize::try_from(place).ok());
         if let Some(sent) = place.and_then(|place| self.window.get_mut(place)) {
             if let FrameState::Done(Ok(_)) = &state {
-                let counts = self.log.hub.counts();
+                let counts = &self.log.hub.counts;
                 counts.note_confirm(&sent.frame.command, sent.since);
             }
             self.recovering |= matches!(state, FrameState::Lost);
@@ -200,13 +200,13 @@ impl Pipeline {
         }
     }
 
-    /// The pause before what is lost goes again. Cancel safe: it goes on where it was.
+    /// Pauses before lost frames are resent. Cancel safe: the next call continues the same pause.
     async fn before_again(&mut self) {
         let log = &self.log;
         let pause = self.pause.get_or_insert_with(|| {
             let log = Arc::clone(log);
             Box::pin(async move {
-                // Either way out of it the frames are tried again: the stream lives on.
+                // The frames are resent even if the pause ends with an error.
                 let _ = log.before_again(Instant::now() + ATTEMPT_MAX).await;
             })
         });
@@ -214,8 +214,7 @@ impl Pipeline {
         self.pause = None;
     }
 
-    /// All outcomes are known: what was lost, and what was refused for the gap that this left, goes
-    /// again, in order.
+    /// Resends, in order, the lost frames and those that were refused for the resulting gap. No attempt may be in flight.
     fn send_lost_again(&mut self) {
         self.recovering = false;
         let mut gap = false;
@@ -233,7 +232,7 @@ impl Pipeline {
         }
     }
 
-    /// What is known of the window's first frame.
+    /// Removes the oldest frame and returns its outcome, if that is final.
     fn confirm(&mut self) -> Option<Result<Published, Problem>> {
         let sent = self.window.front_mut()?;
         let FrameState::Done(result) = &sent.state else {

@@ -14,6 +14,7 @@ use crate::broker::state::{Committed, done};
 use crate::input::check;
 use crate::input::names::Namespace;
 use crate::input::namespace::namespace_or_default;
+use crate::log::submit::unexpected;
 
 impl AuthorizedBroker {
     /// Opens a new producer, or a named one, which fences its previous holder. Also returns its last sequence.
@@ -45,19 +46,22 @@ impl AuthorizedBroker {
             user: caller.user(),
             may_take_over,
         });
-        self.broker()
-            .write(command, deadline, |outcome| match *outcome {
-                Outcome::Producer {
-                    id,
-                    epoch,
-                    last_sequence,
-                } => Some((Producer { id, epoch }, last_sequence)),
-                _ => None,
-            })
-            .await
+        let (position, outcome) = self.log().submit(&command, deadline).await?;
+        let Outcome::Producer {
+            id,
+            epoch,
+            last_sequence,
+        } = outcome
+        else {
+            return Err(unexpected(&outcome));
+        };
+        Ok(Committed {
+            position: Some(position),
+            value: (Producer { id, epoch }, last_sequence),
+        })
     }
 
-    /// Hands the named producers behind `after` to `take`: the caller's own, or all if he may watch everything in the namespace.
+    /// Hands the named producers behind `after` to `take`: the caller's own, or all if the caller may watch everything in the namespace.
     ///
     /// # Errors
     /// The caller may watch nothing in the namespace; no such namespace; no leader in time.
@@ -87,7 +91,7 @@ impl AuthorizedBroker {
     /// Forgets a named producer.
     ///
     /// # Errors
-    /// It is not the caller's own, and he may not operate everything in the namespace; no such namespace or name.
+    /// It is not the caller's own, and the caller may not operate everything in the namespace; no such namespace or name.
     pub async fn delete_producer(
         &self,
         namespace: &str,

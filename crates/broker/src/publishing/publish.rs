@@ -21,9 +21,11 @@ use crate::broker::authorized::AuthorizedBroker;
 use crate::input::batch::MessageLimits;
 use crate::input::hashes::hash_of_user;
 use crate::input::message::NewMessage;
+use crate::input::names::Namespace;
 use crate::input::namespace::namespace_or_default;
 use crate::input::timing::check_ahead;
 use crate::input::{check, limits};
+use crate::log::route::Urgency;
 use crate::log::submit::unexpected;
 
 /// An open idempotent producer.
@@ -69,7 +71,18 @@ impl<'a> PublishBatch<'a> {
         items: impl ExactSizeIterator<Item = Result<NewMessage, Problem>>,
         limits: &MessageLimits,
     ) -> Result<Self, Problem> {
-        check::namespace(namespace)?;
+        let namespace = Namespace::new(namespace)?;
+        Self::in_namespace(namespace, producer, request_id, items, limits)
+    }
+
+    /// Like [`Self::new`], for a protocol that has checked the namespace already.
+    pub fn in_namespace(
+        Namespace(namespace): Namespace<'a>,
+        producer: Option<&v1::ProducerSequence>,
+        request_id: &'a str,
+        items: impl ExactSizeIterator<Item = Result<NewMessage, Problem>>,
+        limits: &MessageLimits,
+    ) -> Result<Self, Problem> {
         Ok(Self {
             namespace,
             known_by: KnownBy::new(producer, request_id)?,
@@ -149,7 +162,9 @@ impl AuthorizedBroker {
         let (command, bodies) = command(namespace, atomic, messages);
         let mut turn_by = None;
         loop {
-            let (position, outcome) = self.log().submit(&command, &bodies, deadline).await?;
+            let log = self.log();
+            let submitted = log.submit_with(None, &command, &bodies, Urgency::Now, deadline);
+            let (position, outcome) = submitted.await?;
             let published = published(position, outcome)?;
             let is_again = match known_by {
                 Some(KnownBy::Sequence(producer, first)) if published.is_ahead_of(first) => {
@@ -179,7 +194,7 @@ impl Broker {
         Ok(())
     }
 
-    /// Refuses a message for a time that is too far away. What time it is only the cluster knows.
+    /// Refuses a message whose `deliver_at` is too far ahead of the cluster's clock.
     ///
     /// # Errors
     /// `message.properties.deliver_at` is over a year ahead.
@@ -345,7 +360,7 @@ fn claim(
     }
 }
 
-/// What a client's name for a batch is in the log. Each user has names of his own; those without a login stay as the releases made them.
+/// Hashes a request id and its messages for the log. Ids are separate for each user. Without a login, the hash is that of earlier releases.
 pub(super) fn publish_request(
     user_key: Option<u128>,
     namespace: &str,

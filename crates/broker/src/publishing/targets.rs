@@ -59,7 +59,7 @@ impl<'a> Target<'a> {
             .require(Right::Publish, Resource::name(namespace, self.name))
             .await
         {
-            // This node has caught up meanwhile.
+            // The check made this node catch up, which may have brought another right that suffices.
             Err(_) if self.is_free(caller, namespace) => Ok(()),
             required => required,
         }
@@ -124,7 +124,7 @@ impl StreamRights {
     }
 
     /// Splits each message that the caller may not publish off into a wrong part of its own.
-    pub(super) async fn sort_out(
+    pub(super) async fn split_off_refused(
         &mut self,
         parts: Vec<BatchPart>,
     ) -> Result<Vec<BatchPart>, Problem> {

@@ -20,7 +20,7 @@ use crate::input::batch::MessageLimits;
 use crate::input::check;
 use crate::input::limits::REQUEST_ID_BYTES_MAX;
 use crate::input::message::NewMessage;
-use crate::input::namespace::namespace_or_default;
+use crate::input::names::Namespace;
 use crate::log::route::Urgency;
 use crate::log::submit::unexpected;
 
@@ -50,27 +50,44 @@ impl<'a> Transaction<'a> {
         items: impl ExactSizeIterator<Item = Result<NewMessage, Problem>>,
         limits: &MessageLimits,
     ) -> Result<Self, Problem> {
-        check::namespace(namespace)?;
-        let namespace = namespace_or_default(namespace);
+        let settling = Self::settling(broker, Namespace::new(namespace)?, request_id, settlements);
+        settling.await?.with_messages(items, limits)
+    }
+
+    /// The first half of [`Self::new`]: checks the request id and the settlements.
+    pub async fn settling(
+        broker: &AuthorizedBroker,
+        Namespace(namespace): Namespace<'a>,
+        request_id: &'a str,
+        settlements: &[v1::SettleItem],
+    ) -> Result<Self, Problem> {
         let mut reasons = FailureReasons::default();
         let ranges = check::at_most(request_id.len(), REQUEST_ID_BYTES_MAX, "request_id")
             .and_then(|()| leases(broker, namespace, settlements, &mut reasons));
         if ranges.is_err() && !settlements.is_empty() {
             broker.require_to_settle(namespace, "").await?;
         }
-        let settlements = ranges?;
-        let messages = match (items.len(), settlements.len()) {
+        Ok(Self {
+            namespace,
+            request_id,
+            settlements: ranges?,
+            reasons,
+            messages: Vec::new(),
+        })
+    }
+
+    /// The second half of [`Self::new`]: checks the messages, and refuses an empty transaction.
+    pub fn with_messages(
+        self,
+        items: impl ExactSizeIterator<Item = Result<NewMessage, Problem>>,
+        limits: &MessageLimits,
+    ) -> Result<Self, Problem> {
+        let messages = match (items.len(), self.settlements.len()) {
             (0, 0) => return Err(Problem::invalid_field("settlements", "given, or `items`")),
             (0, _) => Vec::new(),
             _ => limits.batch(items)?,
         };
-        Ok(Self {
-            namespace,
-            request_id,
-            settlements,
-            reasons,
-            messages,
-        })
+        Ok(Self { messages, ..self })
     }
 }
 
@@ -82,10 +99,7 @@ fn leases(
     reasons: &mut FailureReasons,
 ) -> Result<Vec<SettleRange>, Problem> {
     let count = items.len();
-    if count > TRANSACTION_SETTLEMENTS_MAX {
-        let must = format!("up to {TRANSACTION_SETTLEMENTS_MAX} settlements, it has {count}");
-        return Err(Problem::invalid_field("settlements", must));
-    }
+    check::count(count, TRANSACTION_SETTLEMENTS_MAX, "settlements")?;
     let (mut ranges, mut places) = (Vec::with_capacity(count), BTreeMap::new());
     for (place, item) in items.iter().enumerate() {
         let wrong = |problem: Problem| problem.inside(&format!("settlements[{place}]"));
@@ -161,7 +175,7 @@ impl AuthorizedBroker {
         });
         let applied = self
             .log()
-            .applied(&command, &bodies, Urgency::Now, deadline);
+            .applied(None, &command, &bodies, Urgency::Now, deadline);
         let (position, outcome) = applied.await?;
         let (accepted, refused, refused_settlements, duplicate) = match outcome {
             Outcome::Transacted {
@@ -220,8 +234,8 @@ fn not_settled(status: SettleStatus) -> Problem {
     }
 }
 
-/// What the client's name for a transaction is in the log. The digest is stored, so it never changes. It leaves the failure reasons out,
-/// which may differ in a retry as a trace does.
+/// Hashes a transaction's request id and content for the log. The digest is stored, so its formula must never change. It omits failure
+/// reasons, which may differ in a retry.
 fn request(
     user_key: Option<u128>,
     namespace: &str,

@@ -5,7 +5,7 @@ pub(crate) mod host;
 pub(crate) mod in_flight;
 pub(crate) mod when_woken;
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures::future::BoxFuture;
 use tokio::time::Instant;
@@ -20,8 +20,21 @@ pub type Entropy = Arc<dyn Fn() -> u128 + Send + Sync>;
 /// simulator ties the tasks of a node to its life by it.
 pub type Enclose = Arc<dyn Fn(BoxFuture<'static, ()>) -> BoxFuture<'static, ()> + Send + Sync>;
 
-/// Half of the time that is left: the other one is for what is still to be done.
+/// The instant halfway to `deadline`. A step that ends by then leaves time for the rest of its call.
 pub(crate) fn half_way(deadline: Instant) -> Instant {
     let now = Instant::now();
     now + deadline.saturating_duration_since(now) / 2
+}
+
+/// Sleeps until `due`, or for ever if it is `None`.
+pub(crate) async fn sleep_until_some(due: Option<Instant>) {
+    match due {
+        Some(due) => tokio::time::sleep_until(due).await,
+        None => std::future::pending().await,
+    }
+}
+
+/// Locks a mutex and ignores poisoning: in this crate, guarded data is changed by single calls that do not panic halfway.
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

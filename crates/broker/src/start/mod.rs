@@ -117,7 +117,7 @@ impl Broker {
         spawn("watch over admission", watch.boxed());
         let largest = largest::watch(Arc::clone(&admission), replica.clone());
         spawn("watch over the largest streams", largest.boxed());
-        let sessions = sessions::keep_true(Arc::clone(&log));
+        let sessions = sessions::reconcile(Arc::clone(&log));
         spawn("watch over sessions", sessions.boxed());
         let workers = workers::report::keep_current(Arc::clone(&deliverer));
         spawn("watch over workers", workers.boxed());
@@ -131,7 +131,7 @@ impl Broker {
         spawn("work on dead letters", letters.boxed());
         let looks = health::watch(Arc::clone(&cluster));
         spawn("watch over health", looks.boxed());
-        let tries = health::try_the_leader(Arc::clone(&cluster), link);
+        let tries = health::probe_leader(Arc::clone(&cluster), link);
         spawn("watch over the way to the leader", tries.boxed());
         spawn("end of secrets", end_secrets(Arc::clone(&access)).boxed());
 

@@ -61,7 +61,8 @@ impl AuthorizedBroker {
         let create =
             || self.look_and_create(namespace, stream, group, start, settings.clone(), deadline);
         match create().await {
-            // Another call may have made or changed it between the look and the command. The log would call it a queue.
+            // Another call may have created or changed the group after the lookup. Retry, since the state machine's error would call it a
+            // queue.
             Err(problem) if problem.reason() == Reason::AlreadyExists => create().await,
             answer => answer,
         }
@@ -96,7 +97,7 @@ impl AuthorizedBroker {
             let found =
                 Fit::of(&settings, &there).map_err(|names| Problem::group_exists(&names))?;
             settings.clone_from(&fit.insert(found).settings);
-            // To declare it is to use it, which the log must know.
+            // Declaring a group counts as a use. That must be written only if the group expires when unused.
             if settings.idle_expiry_ms.is_none() {
                 return Ok(None);
             }
@@ -129,7 +130,7 @@ impl AuthorizedBroker {
         if fit.is_none() {
             return self.perform(namespace, &command, deadline, created).await;
         }
-        // The command would create it, if it went meanwhile.
+        // The command would recreate a group that was just deleted, so it needs the right to create one.
         if !self.has(&self.rights_for(&command)) {
             return Ok(unchanged);
         }

@@ -1,6 +1,6 @@
 //! Reading a stream without a group: no lease, and nothing in the log. Any node answers from its own state and disk.
 //!
-//! Old messages come through the cache of those who browse, so that they take nothing from deliveries, and at the pace of backlogs.
+//! Old messages are read through the browsing cache, so they evict nothing that consumers need. They are throttled like backlogs.
 
 use std::time::Duration;
 
@@ -128,7 +128,7 @@ impl AuthorizedBroker {
             if !page.messages.is_empty() {
                 return Ok(page);
             }
-            // Its first message was cut meanwhile. The next look says so, or finds the new beginning.
+            // Retention has just removed the page's first message. The next iteration reports that, or finds the new beginning.
             if Instant::now() >= deadline {
                 return Err(NotRead::Late.into_problem());
             }
@@ -218,7 +218,7 @@ impl AuthorizedBroker {
             if let Some(due) =
                 self.log()
                     .hub
-                    .throttle()
+                    .throttle
                     .pause(page.stream, cost, rate, Instant::now())
             {
                 sleep_until(due.min(until)).await;
@@ -227,8 +227,8 @@ impl AuthorizedBroker {
         Ok(())
     }
 
-    /// Adds messages until one does not fit, is cut, or cannot be read. The next call meets that one first, and tells what is wrong
-    /// with it. Returns what they take of an answer, and whether any came from the disk.
+    /// Adds messages until one does not fit, is cut, or cannot be read; the next call then reports that message's error. Returns their size
+    /// in an answer, and whether any came from the disk.
     async fn read_bodies(
         &self,
         page: &mut StreamPage,

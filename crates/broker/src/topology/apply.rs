@@ -6,6 +6,7 @@ use ticketrail_core::command::{CreateQueue, Creation};
 use ticketrail_core::{Right, State, join_group, split_group};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1;
+use ticketrail_proto::v1::ChangeKind;
 use tokio::time::Instant;
 
 use super::changes::{Subject, TopologyChange};
@@ -23,7 +24,6 @@ use crate::input::names::{Namespace, QueueName};
 use crate::input::valid::Valid;
 use crate::log::submit::RETRY_AFTER;
 use crate::log::visibility::Visibility;
-use crate::topology::changes::ChangeKind;
 
 /// Changes that are on their way to the log together.
 const TOGETHER_MAX: usize = 64;
@@ -138,7 +138,7 @@ impl AuthorizedBroker {
                 settings.idle_expiry_ms.is_some() && known.queues.contains_key(name)
             })
             .map(|(name, settings)| {
-                // It may have ended just now.
+                // The queue may have just expired. This would then recreate it, so it needs its labels.
                 let labels = declared.labels.get(&Subject::Queue(name.clone()));
                 let creation = Creation::Queue(CreateQueue {
                     namespace: namespace.to_owned(),

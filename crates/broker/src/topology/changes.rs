@@ -1,7 +1,9 @@
 //! What changes when a namespace becomes as declared.
 
-use ticketrail_core::{Binding, Destination, HeaderMatch, Labelled};
-use ticketrail_proto::v1::SettingChange;
+use ticketrail_core::{Binding, HeaderMatch, Labelled};
+use ticketrail_proto::v1::{ChangeKind, SettingChange};
+
+use crate::log::visibility::name_of;
 
 /// The maximum overhead of a change in an answer, apart from its texts. Below: that of each of its headers and settings.
 const CHANGE_BYTES: usize = 32;
@@ -10,25 +12,12 @@ const PART_BYTES: usize = 12;
 /// One change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TopologyChange {
-    /// What happens.
     pub(crate) kind: ChangeKind,
-    /// The part that changes.
     pub(crate) subject: Subject,
     /// For an update: what differs.
     pub(crate) settings: Vec<SettingChange>,
     /// For a queue that would be deleted: how many messages it has, which must be 0 for that.
     pub(crate) messages: u64,
-}
-
-/// What happens to a part of a topology.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ChangeKind {
-    /// It is created.
-    Create,
-    /// Its settings or labels change.
-    Update,
-    /// It is deleted.
-    Delete,
 }
 
 /// A part of a topology. A consumer group is a queue with the joined name.
@@ -51,9 +40,7 @@ impl TopologyChange {
 }
 
 fn binding_bytes(binding: &Binding) -> usize {
-    let to = match &binding.to {
-        Destination::Queue(name) | Destination::Exchange(name) => name.len(),
-    };
+    let to = name_of(&binding.to).len();
     let header = |header: &HeaderMatch| {
         PART_BYTES + header.name.len() + header.value.as_ref().map_or(0, Vec::len)
     };

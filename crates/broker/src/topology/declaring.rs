@@ -1,7 +1,7 @@
 //! Declarations: they create a resource, or find that it exists as wanted.
 //!
-//! Programs declare what they use at each start. What is there already needs only `watch`, and has no entry in the audit log. For a
-//! caller who may not create it nothing is written then: a command would create it, if it went meanwhile.
+//! Programs declare what they use at each start. Declaring an existing resource needs only `watch`, and leaves no audit entry. If the
+//! caller may not create the resource, no command is written, since that would recreate a resource that was just deleted.
 
 use ticketrail_core::command::{CreateLabelled, Creation, UpdateLabels};
 use ticketrail_core::{Command, Labelled, Labels, Outcome, Rejection, Right, State};
@@ -9,7 +9,6 @@ use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
 use crate::broker::authorized::AuthorizedBroker;
-use crate::broker::required_rights::plain_command;
 use crate::broker::state::Committed;
 use crate::broker::tuning::Fit;
 use crate::input::namespace::namespace_or_default;
@@ -199,12 +198,12 @@ impl Declaration {
     fn command(&self) -> Command {
         let (creation, labels) = (self.creation.clone(), self.labels.clone());
         match labels.is_empty() {
-            true => plain_command(creation),
+            true => Command::from(creation),
             false => Command::CreateLabelled(CreateLabelled { creation, labels }),
         }
     }
 
-    /// What the command does to something that is there.
+    /// The command that sets the declared labels on an existing resource.
     fn labelling(&self) -> Command {
         Command::UpdateLabels(UpdateLabels {
             namespace: self.namespace.clone(),
@@ -223,7 +222,7 @@ impl Declaration {
         }
     }
 
-    /// A queue is found whatever its settings are. What the caller may not see is not found, so that he is refused as if it were not there.
+    /// Finds the declared resource; a queue matches whatever its settings are. A resource that is hidden from the caller counts as missing.
     fn find(&self, state: &State, visibility: &Visibility) -> Option<Existing> {
         let namespace = self.namespace.as_str();
         let was_there = Outcome::Declared { created: false };

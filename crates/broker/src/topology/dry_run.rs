@@ -1,5 +1,5 @@
-//! Tries a plan before anything is done, on a state machine of its own that has what is there. So all that the real one would refuse
-//! about names, settings, patterns, ends and circles is found first, and by the same rules.
+//! Applies a plan to a scratch state machine that has a copy of the existing topology. So invalid names, settings, patterns, missing
+//! destinations and cycles are found by the real rules, before anything is changed.
 
 use std::collections::BTreeSet;
 
@@ -93,7 +93,7 @@ fn made_by(planned: &PlannedChange) -> Option<Name<'_>> {
     }
 }
 
-/// What is not there, if that is why a change is refused.
+/// The missing queue or exchange that a rejection names.
 fn needs(rejection: &Rejection) -> Option<Name<'_>> {
     match rejection {
         Rejection::QueueNotFound { queue, .. } => Some((true, queue.as_str())),

@@ -140,8 +140,8 @@ impl AuthorizedBroker {
         })
     }
 
-    /// A page of bindings and the first of the next page, with their labels, in the order of their creation, from a place on; fewer where they have more bytes than an answer.
-    /// Only those of which the caller may watch both ends.
+    /// Lists bindings with their labels in creation order: a page plus one, or fewer if they exceed the size of an answer. Only bindings of
+    /// which the caller may watch both ends are listed.
     ///
     /// # Errors
     /// No such namespace, nor what the filter names; no leader in time.
@@ -193,8 +193,8 @@ impl AuthorizedBroker {
     }
 }
 
-/// Whether the budget allows one more binding, whose part is then taken from it. Apply waits while many are copied, and headers make some
-/// of them large.
+/// Charges a binding to the budget, and returns whether any budget was left. The budget bounds how long copying holds the state's lock;
+/// bindings with large headers cost more.
 pub(crate) fn fits_budget(budget: &mut usize, binding: &Binding) -> bool {
     let headers = binding.rule.headers.iter();
     let bytes = headers.map(|header| header.name.len() + header.value.as_ref().map_or(0, Vec::len));

@@ -19,7 +19,6 @@ use crate::streams::position::Stream;
 /// The existing parts of a namespace, against which a declaration is planned.
 #[derive(Debug, Default)]
 pub(super) struct Known {
-    /// Queues, by name.
     pub(super) queues: BTreeMap<String, KnownQueue>,
     /// Consumer groups, by their joined names.
     pub(super) groups: BTreeMap<String, KnownQueue>,
@@ -31,7 +30,6 @@ pub(super) struct Known {
     pub(super) labels: BTreeMap<Subject, Labels>,
 }
 
-/// A queue that is there.
 #[derive(Clone, Debug)]
 pub(super) struct KnownQueue {
     pub(super) settings: QueueSettings,

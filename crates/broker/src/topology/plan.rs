@@ -192,7 +192,7 @@ fn exchange_changes(
     problems: &mut Problems,
 ) -> Result<Vec<PlannedChange>, Problem> {
     let (mut changes, mut updates) = (Vec::new(), Vec::new());
-    for place in behind_alternates(declared)? {
+    for place in order_by_alternates(declared)? {
         let Some((name, settings)) = declared.get(place) else {
             continue;
         };
@@ -235,7 +235,7 @@ fn exchange_changes(
 }
 
 /// Returns the indexes of the exchanges, ordered so that each comes after its alternate exchange.
-pub(super) fn behind_alternates(
+pub(super) fn order_by_alternates(
     exchanges: &[(String, ExchangeSettings)],
 ) -> Result<Vec<usize>, Problem> {
     let places = exchanges.iter().enumerate();

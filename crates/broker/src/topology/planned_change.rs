@@ -1,9 +1,9 @@
 //! One change of a plan, with the commands that make it.
 
 use ticketrail_core::Command;
-use ticketrail_proto::v1::SettingChange;
+use ticketrail_proto::v1::{ChangeKind, SettingChange};
 
-use super::changes::{ChangeKind, Subject, TopologyChange};
+use super::changes::{Subject, TopologyChange};
 
 /// One change of a plan, with the commands that make it.
 #[derive(Debug)]

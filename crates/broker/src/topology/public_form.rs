@@ -5,7 +5,7 @@ use ticketrail_core::{Labels, QueueKind, QueueSettings};
 use ticketrail_proto::error::{Problem, Problems};
 use ticketrail_proto::{public, v1};
 
-use super::changes::{ChangeKind, Subject, TopologyChange};
+use super::changes::{Subject, TopologyChange};
 use crate::input::check::new_name;
 use crate::input::limits::TOPOLOGY_BYTES_MAX;
 use crate::input::names::QueueName;
@@ -110,7 +110,7 @@ fn group(wire: &v1::DeclaredGroup) -> Result<DeclaredGroup, Problem> {
     })
 }
 
-/// A group that exists. If it is ever created from this, it misses nothing.
+/// Exports a group. Its start is the earliest message, so that a group that is created from the export misses nothing.
 fn group_to_proto(group: &DeclaredGroup) -> v1::DeclaredGroup {
     let kind = Some(v1::stream_position::Kind::Earliest(true));
     v1::DeclaredGroup {
@@ -175,7 +175,7 @@ impl DeclaredTopology {
     }
 }
 
-/// Settings but for those that are left open or have their default; absent where that leaves none.
+/// Removes unset and default values from `wire`. Returns `None` if nothing is left.
 fn chosen(settings: &QueueSettings, mut wire: v1::QueueSettings) -> Option<v1::QueueSettings> {
     let default = QueueSettings::default();
     if settings.kind == default.kind {
@@ -207,11 +207,6 @@ fn chosen(settings: &QueueSettings, mut wire: v1::QueueSettings) -> Option<v1::Q
 
 /// One change as a client sees it.
 pub(crate) fn topology_change(change: TopologyChange) -> v1::TopologyChange {
-    let kind = match change.kind {
-        ChangeKind::Create => v1::ChangeKind::Create,
-        ChangeKind::Update => v1::ChangeKind::Update,
-        ChangeKind::Delete => v1::ChangeKind::Delete,
-    };
     let mut group = String::new();
     let subject = match change.subject {
         Subject::Namespace => v1::topology_change::Subject::NamespaceItself(true),
@@ -226,7 +221,7 @@ pub(crate) fn topology_change(change: TopologyChange) -> v1::TopologyChange {
         }
     };
     v1::TopologyChange {
-        kind: kind as i32,
+        kind: change.kind as i32,
         subject: Some(subject),
         settings: change.settings,
         messages: change.messages,
@@ -296,7 +291,7 @@ mod tests {
             after: "a".repeat(255),
         };
         let change = TopologyChange {
-            kind: ChangeKind::Delete,
+            kind: v1::ChangeKind::Delete,
             subject: Subject::Binding(binding(large).unwrap()),
             settings: vec![setting; 6],
             messages: 0,

@@ -119,7 +119,7 @@ impl AuthorizedBroker {
                 return Err(Problem::from(&Rejection::RevisionMismatch { current }));
             }
             let Valid(changes) = change(&settings)?;
-            // A target that stays needs no right, whoever has set it.
+            // An unchanged dead-letter target needs no right, whoever set it.
             let mut judged = changes.clone();
             judged.dead_letter.take_if(|to| *to == settings.dead_letter);
             let judged = update(namespace, queue, judged, None);

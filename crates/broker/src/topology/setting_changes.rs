@@ -43,7 +43,7 @@ pub(super) fn queue_changes(
     for &setting in differs.iter().filter(|one| **one != Setting::Paused) {
         changes.insert(setting, wanted);
     }
-    // A window that only repeats the default must go, too, where the mode has none.
+    // A change of mode also sets the window. Otherwise a window equal to the default would remain in a mode that allows none.
     if changes.contains(Setting::Deduplication) {
         changes.insert(Setting::DeduplicationWindow, wanted);
     }
@@ -121,7 +121,7 @@ fn or_none<T>(setting: Option<T>, words: impl Fn(T) -> String) -> String {
     setting.map_or_else(|| NONE.to_owned(), words)
 }
 
-/// A queue by its name alone.
+/// Describes a dead-letter target. A queue is shown by its bare name.
 fn dead_letter(target: &DeadLetter) -> String {
     let exchange = &target.exchange;
     match (target.to_queue(), &target.routing_key) {

@@ -10,7 +10,7 @@ use super::changes::{Subject, TopologyChange};
 use super::declared::DeclaredTopology;
 use super::groups::each_group;
 use super::known::Known;
-use super::plan::{Key, behind_alternates, binding_at, exchange_at, key, queue_at};
+use super::plan::{Key, binding_at, exchange_at, key, order_by_alternates, queue_at};
 use super::planned_change::PlannedChange;
 
 /// The changes that delete all that is known and not declared: bindings, exchanges, groups, queues, with messages or without. What is declared
@@ -48,7 +48,7 @@ pub(super) fn delete_others(
         .map(|(name, settings)| (name.clone(), settings.clone()))
         .collect();
     // Delete each exchange before its alternate exchange, which it needs for as long as it exists.
-    for place in behind_alternates(&others)?.into_iter().rev() {
+    for place in order_by_alternates(&others)?.into_iter().rev() {
         if let Some((name, _)) = others.get(place) {
             let command = Command::DeleteExchange(DeleteExchange {
                 namespace: namespace.to_owned(),

@@ -2,21 +2,11 @@
 
 use ticketrail_core::{Permission, UserRow, pattern_matches};
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::{public, v1};
 use tokio::time::Instant;
 
 use crate::broker::AuthorizedBroker;
 use crate::input::valid::Valid;
-
-/// Whether a user may do something.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ExplainedAccess {
-    /// A permission allows it, and the user is not disabled.
-    pub allowed: bool,
-    /// The permission that allows it, or else the most similar one.
-    pub permission: Option<Permission>,
-    /// The user is disabled.
-    pub disabled: bool,
-}
 
 impl AuthorizedBroker {
     /// Explains whether a user has a right. `wanted` has names, not patterns.
@@ -28,21 +18,21 @@ impl AuthorizedBroker {
         user: &str,
         wanted: &Valid<Permission>,
         deadline: Instant,
-    ) -> Result<ExplainedAccess, Problem> {
+    ) -> Result<v1::ExplainAccessResponse, Problem> {
         self.caller().require_admin().await?;
         let row = self.read_user(user, "user", deadline).await?;
         Ok(explain(&row, wanted))
     }
 }
 
-fn explain(row: &UserRow, wanted: &Permission) -> ExplainedAccess {
+fn explain(row: &UserRow, wanted: &Permission) -> v1::ExplainAccessResponse {
     let found = row.permission_for(wanted.right, &wanted.namespace, &wanted.name, &wanted.group);
     // The last of equal candidates wins, so iterate backwards to get the first.
     let all = row.permissions.iter().rev();
     let nearest = || all.max_by_key(|permission| likeness(permission, wanted));
-    ExplainedAccess {
+    v1::ExplainAccessResponse {
         allowed: found.is_some() && !row.disabled,
-        permission: found.or_else(nearest).cloned(),
+        permission: found.or_else(nearest).map(public::permission),
         disabled: row.disabled,
     }
 }

@@ -13,10 +13,10 @@ use std::time::Duration;
 
 use ticketrail_core::{Rejection, Right, UserRow};
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
 use tokio::time::{Instant, timeout};
 
 use crate::access::Resource;
-use crate::access::activity::LoginActivity;
 use crate::broker::AuthorizedBroker;
 use crate::input::limits::USER_NAME_BYTES_MAX;
 use crate::input::valid::PageSize;
@@ -74,15 +74,15 @@ impl AuthorizedBroker {
     ///
     /// # Errors
     /// The caller lacks the right `audit`.
-    pub async fn login_activity(&self, user: &str) -> Result<LoginActivity, Problem> {
+    pub async fn login_activity(
+        &self,
+        user: &str,
+    ) -> Result<v1::GetLoginActivityResponse, Problem> {
         self.caller()
             .require(Right::Audit, Resource::CLUSTER)
             .await?;
-        Ok(self
-            .broker()
-            .access()
-            .activity
-            .report(user, self.log().wall_now()))
+        let (activity, log) = (&self.broker().access().activity, self.log());
+        Ok(activity.report(user, log.node(), log.wall_now()))
     }
 
     async fn read_user(

@@ -74,7 +74,7 @@ impl AuthorizedBroker {
         }
         let row = self.read_user(user, "user", deadline).await?;
         let mut made = self.make_secret(request, Some(&row), deadline).await?;
-        // That took a while, and a password that was just replaced must not give itself a successor.
+        // Hashing takes time. Check the login again, so that a password that was replaced meanwhile cannot add a new secret.
         caller.check_login()?;
         if is_own && self.log().state_version() >= CREDENTIAL_CHANGES {
             made.secret.made_with = caller.secret();
@@ -177,7 +177,7 @@ impl AuthorizedBroker {
                 let shared = of.and_then(|user| user.secrets.iter().find_map(salt_of));
                 let salt = shared.unwrap_or_else(|| self.broker().random().to_le_bytes());
                 let hashers = &self.broker().access().hashers;
-                // All who set their own password share the places of one host.
+                // Users who set their own password count as one host in the hashing queue.
                 let host = (!self.caller().is_admin()).then_some(Ipv4Addr::UNSPECIFIED.into());
                 let verifier = hashers.verifier(password, salt, host, deadline).await?;
                 (SecretKind::PASSWORD, verifier)

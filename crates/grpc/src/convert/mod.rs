@@ -22,7 +22,6 @@ use ticketrail_core::Position;
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::{public, v1};
 
-/// The result of a conversion.
 pub(crate) type Checked<T> = Result<T, Problem>;
 
 /// The position of a change, or this node's position if nothing had to be written.

@@ -7,8 +7,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::Checked;
 
-/// The name after which a page begins: the last one of the page before. The token is that name with
-/// a mark, so that anything else is refused.
+/// Reads a page token, which is a prefix and the last name of the previous page. The prefix lets other text be refused.
 pub(crate) fn page_token(token: &str) -> Checked<Option<&str>> {
     if token.is_empty() {
         return Ok(None);

@@ -28,8 +28,8 @@ pub(crate) fn named_producer(producer: NamedProducer<'_>) -> v1::NamedProducer {
     }
 }
 
-/// The answer to an all-or-nothing batch of `count` messages: a result per item, or the first
-/// refusal, which `refusal` says, with all refused items named.
+/// The results of an all-or-nothing batch of `count` messages. If any was refused, the error is the first refusal, as `refusal` words it,
+/// with the indexes of all refused items.
 pub(crate) fn item_results(
     published: &Published,
     count: usize,

@@ -130,7 +130,7 @@ impl Stream {
             ConsumerEvent::Settled(answer) => {
                 let settled = convert::settled(answer);
                 let last = outbox.last_mut().and_then(|last| last.frame.as_mut());
-                // An answer that still waits to be written takes this one along.
+                // Merge this answer into the previous one, if that is not written yet.
                 if let Some(Response::Settled(waiting)) = last
                     && waiting.exceptions.len() < core::SETTLE_RANGES_MAX
                     && waiting.fates.len() + settled.fates.len() <= core::SETTLE_FATES_MAX
@@ -210,7 +210,8 @@ impl Stream {
                 .set_credit(credit.prefetch, credit.prefetch_bytes)
                 .map_err(|problem| problem.inside("credit")),
             Some(Request::Drain(drain)) => {
-                self.consumer.drain(drain.release_unsettled);
+                let settled_elsewhere = self.consumer.drain(drain.release_unsettled);
+                self.traced.forget(&settled_elsewhere);
                 Ok(())
             }
             Some(Request::Open(_)) => Err(first_frame_missing()),

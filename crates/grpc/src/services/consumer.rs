@@ -6,7 +6,7 @@ use ticketrail_proto::v1::consumer_service_server::ConsumerService;
 use ticketrail_proto::{public, v1};
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{consume_stream, consumer_list};
+use super::{Answer, consume_stream, consumer_list};
 use crate::call::stream::{Frames, Outbox};
 use crate::call::{AnswerShare, MessageShares, admitted, client_of, connection_of, slot};
 
@@ -28,7 +28,7 @@ impl ConsumerService for Consumer {
     async fn consume(
         &self,
         request: Request<Streaming<v1::ConsumeRequest>>,
-    ) -> Result<Response<Self::ConsumeStream>, Status> {
+    ) -> Answer<Self::ConsumeStream> {
         let (client, shares) = (client_info(&request), MessageShares::of(&request));
         let (request, _, broker) = admitted(&self.0, request)?;
         let slot = slot(&self.0, Bound::Consumers)?;
@@ -42,16 +42,13 @@ impl ConsumerService for Consumer {
         Ok(Response::new(frames))
     }
 
-    async fn receive(
-        &self,
-        request: Request<v1::ReceiveRequest>,
-    ) -> Result<Response<v1::ReceiveResponse>, Status> {
+    async fn receive(&self, request: Request<v1::ReceiveRequest>) -> Answer<v1::ReceiveResponse> {
         let client = client_info(&request);
         let (request, deadline, broker) = admitted(&self.0, request)?;
         let asked = ReceiveRequest::new(&request, client)?;
         let _slot = slot(&self.0, Bound::LongPolls)?;
         let received = broker.receive(asked, deadline).await?;
-        // They are settled by receipt, maybe elsewhere: nobody waits for it here.
+        // These deliveries are settled by receipt, perhaps on another node, so their spans are not kept for the settlement.
         let _ = self.0.spans.deliver(&request.queue, &received.deliveries);
         let answer = v1::ReceiveResponse {
             deliveries: received.deliveries,
@@ -61,25 +58,19 @@ impl ConsumerService for Consumer {
         Ok(AnswerShare::with(answer, received.share))
     }
 
-    async fn settle(
-        &self,
-        request: Request<v1::SettleRequest>,
-    ) -> Result<Response<v1::SettleResponse>, Status> {
+    async fn settle(&self, request: Request<v1::SettleRequest>) -> Answer<v1::SettleResponse> {
         let (request, deadline, broker) = admitted(&self.0, request)?;
         Ok(Response::new(broker.settle(&request, deadline).await?))
     }
 
-    async fn peek(
-        &self,
-        request: Request<v1::PeekRequest>,
-    ) -> Result<Response<v1::PeekResponse>, Status> {
+    async fn peek(&self, request: Request<v1::PeekRequest>) -> Answer<v1::PeekResponse> {
         self.peek_page(request).await.map_err(Status::from)
     }
 
     async fn list_consumers(
         &self,
         request: Request<v1::ListConsumersRequest>,
-    ) -> Result<Response<v1::ListConsumersResponse>, Status> {
+    ) -> Answer<v1::ListConsumersResponse> {
         let (request, deadline, broker) = admitted(&self.0, request)?;
         Ok(consumer_list::list(&self.0, &broker, &request, deadline).await?)
     }

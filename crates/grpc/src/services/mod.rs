@@ -6,7 +6,6 @@ mod consumer;
 mod consumer_list;
 mod dead_letters;
 mod health;
-mod leases;
 mod messages;
 mod peek;
 mod publish_stream;
@@ -28,3 +27,5 @@ pub(crate) use stream_service::Streams;
 pub(crate) use topology::Topology;
 pub(crate) use transaction::Transactions;
 pub(crate) use users::Users;
+
+type Answer<T> = Result<tonic::Response<T>, tonic::Status>;

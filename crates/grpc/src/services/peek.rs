@@ -45,7 +45,7 @@ fn tag(request: &v1::PeekRequest, queue: QueueRef<'_>, messages: &MessageFilter)
     states.sort_unstable();
     states.dedup();
     let mut asked = format!("{:?}/{}", states, request.without_bodies);
-    // Without them a token is that of release 0.1.0, so that pages go on while a cluster is upgraded.
+    // Without these two fields, a token equals that of release 0.1.0, so paging works while a cluster is upgraded.
     if request.dead_letters_only || request.filter.is_some() {
         let filter = convert::filter_tag(messages);
         asked += &format!("/{}/{filter}", request.dead_letters_only);

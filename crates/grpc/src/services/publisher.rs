@@ -6,23 +6,42 @@ use ticketrail_core::MessageId;
 use ticketrail_gateway::Gateway;
 use ticketrail_proto::v1::publisher_service_server::PublisherService;
 use ticketrail_proto::{public, v1};
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Request, Response, Streaming};
 
-use super::publish_stream;
+use super::{Answer, publish_stream};
 use crate::call::stream::{Frames, Outbox};
 use crate::call::{MessageShares, admitted, client_of, slot};
-use crate::convert::{self, Checked};
+use crate::convert;
 
 /// `ticketrail.v1.PublisherService`.
 pub(crate) struct Publisher(pub(crate) Arc<Gateway>);
 
 #[tonic::async_trait]
 impl PublisherService for Publisher {
-    async fn publish(
-        &self,
-        request: Request<v1::PublishRequest>,
-    ) -> Result<Response<v1::PublishResponse>, Status> {
-        Ok(Response::new(self.publish_batch(request).await?))
+    async fn publish(&self, request: Request<v1::PublishRequest>) -> Answer<v1::PublishResponse> {
+        let (client, trace) = (client_of(&request), convert::trace(&request));
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let namespace = Namespace::new(&request.namespace)?;
+        if let Some(client) = client {
+            client.sends(&request.namespace, &request.items);
+        }
+        let mut publishing = self.0.spans.publishing(&request.items, &trace);
+        let (count, limits) = (request.items.len(), &self.0.limits);
+        let (producer, id) = (request.producer.as_ref(), &request.request_id);
+        let items = limits.messages(request.items, &trace);
+        let batch = PublishBatch::in_namespace(namespace, producer, id, items, limits)?;
+        publishing.handed_over();
+        let published = broker.publish(batch, deadline).await;
+        publishing.done(published.as_ref());
+        let published = published?;
+        let full_queues = &self.0.calls.full_queues;
+        full_queues.count(&request.namespace, &published.refused);
+        Ok(Response::new(v1::PublishResponse {
+            results: convert::item_results(&published, count, |rejection| {
+                broker.refusal_for(&request.namespace, rejection)
+            })?,
+            position: Some(public::commit_position(published.position)),
+        }))
     }
 
     type PublishStreamStream = Frames<v1::PublishStreamResponse>;
@@ -30,7 +49,7 @@ impl PublisherService for Publisher {
     async fn publish_stream(
         &self,
         request: Request<Streaming<v1::PublishStreamRequest>>,
-    ) -> Result<Response<Self::PublishStreamStream>, Status> {
+    ) -> Answer<Self::PublishStreamStream> {
         let (trace, shares) = (convert::trace(&request), MessageShares::of(&request));
         let client = client_of(&request);
         let (request, _, broker) = admitted(&self.0, request)?;
@@ -48,7 +67,7 @@ impl PublisherService for Publisher {
     async fn open_producer(
         &self,
         request: Request<v1::OpenProducerRequest>,
-    ) -> Result<Response<v1::OpenProducerResponse>, Status> {
+    ) -> Answer<v1::OpenProducerResponse> {
         let (request, deadline, broker) = admitted(&self.0, request)?;
         let committed = broker.open_producer(request, deadline).await?;
         let (producer, last_sequence) = committed.value;
@@ -64,7 +83,7 @@ impl PublisherService for Publisher {
     async fn list_producers(
         &self,
         request: Request<v1::ListProducersRequest>,
-    ) -> Result<Response<v1::ListProducersResponse>, Status> {
+    ) -> Answer<v1::ListProducersResponse> {
         let (request, deadline, broker) = admitted(&self.0, request)?;
         let namespace = Namespace::new(&request.namespace)?;
         let size = PageSize::new(request.page_size, PAGE_DEFAULT)?.get();
@@ -84,7 +103,7 @@ impl PublisherService for Publisher {
     async fn delete_producer(
         &self,
         request: Request<v1::DeleteProducerRequest>,
-    ) -> Result<Response<v1::DeleteProducerResponse>, Status> {
+    ) -> Answer<v1::DeleteProducerResponse> {
         let (request, deadline, broker) = admitted(&self.0, request)?;
         let v1::DeleteProducerRequest { namespace, name } = request;
         let deleted = broker.delete_producer(&namespace, name, deadline);
@@ -96,7 +115,7 @@ impl PublisherService for Publisher {
     async fn cancel_delayed(
         &self,
         request: Request<v1::CancelDelayedRequest>,
-    ) -> Result<Response<v1::CancelDelayedResponse>, Status> {
+    ) -> Answer<v1::CancelDelayedResponse> {
         let (request, deadline, broker) = admitted(&self.0, request)?;
         let namespace = Namespace::new(&request.namespace)?;
         let queue = Some(request.queue).filter(|queue| !queue.is_empty());
@@ -109,38 +128,6 @@ impl PublisherService for Publisher {
             missing_message_ids: missing.map(|message| message.0).collect(),
             position: committed.position.map(public::commit_position),
         }))
-    }
-}
-
-impl Publisher {
-    async fn publish_batch(
-        &self,
-        request: Request<v1::PublishRequest>,
-    ) -> Checked<v1::PublishResponse> {
-        let (client, trace) = (client_of(&request), convert::trace(&request));
-        let (request, deadline, broker) = admitted(&self.0, request)?;
-        // The list of clients keeps the name.
-        Namespace::new(&request.namespace)?;
-        if let Some(client) = client {
-            client.sends(&request.namespace, &request.items);
-        }
-        let mut publishing = self.0.spans.publishing(&request.items, &trace);
-        let (count, limits) = (request.items.len(), &self.0.limits);
-        let (producer, id) = (request.producer.as_ref(), &request.request_id);
-        let items = limits.messages(request.items, &trace);
-        let batch = PublishBatch::new(&request.namespace, producer, id, items, limits)?;
-        publishing.handed_over();
-        let published = broker.publish(batch, deadline).await;
-        publishing.done(published.as_ref());
-        let published = published?;
-        let full_queues = &self.0.calls.full_queues;
-        full_queues.count(&request.namespace, &published.refused);
-        Ok(v1::PublishResponse {
-            results: convert::item_results(&published, count, |rejection| {
-                broker.refusal_for(&request.namespace, rejection)
-            })?,
-            position: Some(public::commit_position(published.position)),
-        })
     }
 }
 

@@ -6,10 +6,11 @@ use ticketrail_broker::{Namespace, Transaction};
 use ticketrail_gateway::Gateway;
 use ticketrail_proto::v1::transaction_service_server::TransactionService;
 use ticketrail_proto::{public, v1};
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
+use super::Answer;
 use crate::call::{admitted, client_of};
-use crate::convert::{self, Checked};
+use crate::convert;
 
 /// The implementation of `ticketrail.v1.TransactionService`.
 pub(crate) struct Transactions(pub(crate) Arc<Gateway>);
@@ -19,28 +20,20 @@ impl TransactionService for Transactions {
     async fn transact(
         &self,
         request: Request<v1::TransactRequest>,
-    ) -> Result<Response<v1::TransactResponse>, Status> {
-        Ok(Response::new(self.commit(request).await?))
-    }
-}
-
-impl Transactions {
-    async fn commit(&self, request: Request<v1::TransactRequest>) -> Checked<v1::TransactResponse> {
+    ) -> Answer<v1::TransactResponse> {
         let gateway = &self.0;
         let (trace, client) = (convert::trace(&request), client_of(&request));
         let (request, deadline, broker) = admitted(gateway, request)?;
         let (namespace, items) = (request.namespace, request.items);
-        // The list of clients keeps the name.
-        Namespace::new(&namespace)?;
+        let (id, settlements) = (&request.request_id, &request.settlements);
+        let settling =
+            Transaction::settling(&broker, Namespace::new(&namespace)?, id, settlements).await?;
         if let Some(client) = client.filter(|_| !items.is_empty()) {
             client.sends(&namespace, &items);
         }
         let (count, mut spans) = (items.len(), gateway.spans.publishing(&items, &trace));
-        let (id, settlements, limits) =
-            (&request.request_id, &request.settlements, &gateway.limits);
-        let items = limits.messages(items, &trace);
-        let transaction =
-            Transaction::new(&broker, &namespace, id, settlements, items, limits).await?;
+        let limits = &gateway.limits;
+        let transaction = settling.with_messages(limits.messages(items, &trace), limits)?;
         spans.handed_over();
         let transacted = broker.transact(transaction, deadline).await;
         gateway.calls.transactions.count(transacted.as_ref());
@@ -52,10 +45,10 @@ impl Transactions {
         });
         spans.done(transacted.as_ref().map(|done| &done.published));
         let transacted = transacted?;
-        Ok(v1::TransactResponse {
+        Ok(Response::new(v1::TransactResponse {
             results: convert::results(&transacted.published.accepted, count),
             position: Some(public::commit_position(transacted.published.position)),
             duplicate: transacted.duplicate,
-        })
+        }))
     }
 }

@@ -10,7 +10,7 @@ mod tests;
 mod unhealthy;
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, MutexGuard, PoisonError};
+use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use ticketrail_core::NodeId;
@@ -18,10 +18,11 @@ use ticketrail_raft::Status;
 
 use self::progress::Progress;
 use self::reach::Reach;
-pub(crate) use self::reach::try_the_leader;
+pub(crate) use self::reach::probe_leader;
 pub use self::unhealthy::Unhealthy;
 use super::Cluster;
 use crate::log::peers::silence;
+use crate::runtime::lock;
 
 /// How often a node checks its own health.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -121,7 +122,7 @@ impl Cluster {
     }
 
     fn observed(&self) -> MutexGuard<'_, Observed> {
-        self.observed.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.observed)
     }
 
     /// The same status, in which members that answer and do not keep up count as away: no majority must wait for them.

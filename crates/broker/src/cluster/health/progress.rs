@@ -1,5 +1,5 @@
-//! Lag as a time: what was there a while ago is due now. A count of entries cannot tell a busy node from one that is stuck in a quiet
-//! cluster.
+//! Measures lag by time: entries that existed a few seconds ago are due now. A count of entries cannot tell a busy node from one that is
+//! stuck in a quiet cluster.
 
 use std::collections::VecDeque;
 
@@ -30,7 +30,6 @@ struct Sample {
 }
 
 impl Progress {
-    /// Records a sample.
     pub(super) fn note(&mut self, status: &Status) {
         if self.looks.len() > PATIENCE_LOOKS {
             self.looks.pop_front();

@@ -20,7 +20,7 @@ const TRIES_MIN: u32 = 2;
 /// The results of the last probes.
 #[derive(Debug, Default)]
 pub(super) struct Reach {
-    /// A leader was reached, and none was missed for long since. It outlasts an election.
+    /// A probe has succeeded, and probes have not failed for long since. An election does not reset this.
     is_open: bool,
     failing: Option<Failing>,
     /// Entries for whose acknowledgement the leader waits, and how often in a row it said that there are some.
@@ -96,7 +96,7 @@ impl Reach {
 }
 
 /// Probes the connection to the current leader, until the node stops.
-pub(crate) async fn try_the_leader(cluster: Arc<Cluster>, link: Arc<dyn Link>) {
+pub(crate) async fn probe_leader(cluster: Arc<Cluster>, link: Arc<dyn Link>) {
     let mut leadership = cluster.log.leadership.clone();
     loop {
         let leader = leadership.borrow_and_update().leader;
@@ -104,7 +104,8 @@ pub(crate) async fn try_the_leader(cluster: Arc<Cluster>, link: Arc<dyn Link>) {
         let is_open = cluster.observed().reach.is_open;
         match leader {
             Some(leader) if leader == cluster.log.node() => cluster.observed().reach.reached(0),
-            // A try is a sign of life, and would keep the sessions of a node that hears nothing from going elsewhere.
+            // The leader takes a probe as a sign of life. A node that no longer hears the leader stops probing, so that its sessions can
+            // move.
             Some(leader) if is_heard || !is_open => {
                 let began = Instant::now();
                 match link.reach(leader).await {

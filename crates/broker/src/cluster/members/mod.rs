@@ -11,9 +11,10 @@
 mod node_ids;
 mod quorum;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ticketrail_core::command::{AdmitNode, RetireNode};
+use ticketrail_core::command::RetireNode;
 use ticketrail_core::{Command, DiskId, NodeId};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_raft::{ChangeError, Member, MemberChange, PeerAddress, Status};
@@ -78,12 +79,12 @@ impl Cluster {
         if !self.log.leadership.borrow().is_leader {
             return Err(Problem::not_leader(None));
         }
-        // A change that was just seen to be made may still be at its last entry.
+        // The previous change may look finished while its last entry is still being committed, so wait briefly.
         let until = deadline.min(Instant::now() + HAND_OVER_MAX);
         let Ok(_alone) = timeout_at(until, self.changing_members.lock()).await else {
             return Err(in_progress());
         };
-        // What is decided by the state must see all that was decided before.
+        // The checks below read the state, which must include all earlier changes.
         self.log.read_barrier(deadline).await?;
         if self.log.replica.status().changing_voters {
             self.commit(MemberChange::Finish, deadline).await?;
@@ -135,9 +136,7 @@ impl Cluster {
             return Err(Problem::invalid_field("client_address", must));
         }
         // For an existing member, this checks that it still has the same disk.
-        self.log
-            .submit(&Command::AdmitNode(AdmitNode { node, disk }), &[], deadline)
-            .await?;
+        self.admit(node, disk, deadline).await?;
         match members.get(&node) {
             Some(member) if member.address == address => return Ok(unchanged()),
             Some(_) => {
@@ -167,17 +166,14 @@ impl Cluster {
         }
         let mut voters = quorum::voters(&status);
         voters.insert(node);
-        self.soon(deadline, |status| {
+        self.retry_briefly(deadline, |status| {
             caught_up(status, node)?;
             quorum::check(&self.without_laggards(status), &voters)
         })
         .await?;
         self.commit(MemberChange::Promote(node), deadline).await?;
         tracing::info!(%node, "a learner became a voter");
-        Ok(changed(quorum::warnings(
-            &self.log.replica.status(),
-            &voters,
-        )))
+        Ok(self.changed_to(&voters))
     }
 
     async fn demote(&self, node: NodeId, deadline: Instant) -> Result<MembersAnswer, Problem> {
@@ -187,7 +183,7 @@ impl Cluster {
         }
         let mut voters = quorum::voters(&status);
         voters.remove(&node);
-        self.soon(deadline, |status| {
+        self.retry_briefly(deadline, |status| {
             quorum::check(&self.without_laggards(status), &voters)
         })
         .await?;
@@ -197,10 +193,14 @@ impl Cluster {
         }
         self.commit(MemberChange::Demote(node), deadline).await?;
         tracing::info!(%node, "a voter became a learner");
-        Ok(changed(quorum::warnings(
-            &self.log.replica.status(),
-            &voters,
-        )))
+        Ok(self.changed_to(&voters))
+    }
+
+    fn changed_to(&self, voters: &BTreeSet<NodeId>) -> MembersAnswer {
+        MembersAnswer {
+            warnings: quorum::warnings(&self.log.replica.status(), voters),
+            ..MembersAnswer::default()
+        }
     }
 
     async fn remove(&self, node: NodeId, deadline: Instant) -> Result<MembersAnswer, Problem> {
@@ -219,7 +219,7 @@ impl Cluster {
                     .with_state(|state| state.node(node))
                     .is_none()
                 {
-                    self.log.submit(&retire, &[], deadline).await?;
+                    self.log.submit(&retire, deadline).await?;
                 }
                 let removed = MemberChange::RemoveLearner(node);
                 self.commit(removed, deadline).await?;
@@ -231,7 +231,7 @@ impl Cluster {
                 None => return Err(no_such_node(node)),
             },
         }
-        self.log.submit(&retire, &[], deadline).await?;
+        self.log.submit(&retire, deadline).await?;
         tracing::info!(%node, "a node was removed");
         Ok(answer)
     }
@@ -258,7 +258,8 @@ impl Cluster {
                     let message = format!("node {to} does not vote, so it cannot lead; promote it");
                     return Err(Problem::new(Reason::NotAVoter, message).with("node_id", to));
                 }
-                self.soon(deadline, |status| caught_up(status, to)).await?;
+                self.retry_briefly(deadline, |status| caught_up(status, to))
+                    .await?;
                 to
             }
             None => {
@@ -301,9 +302,8 @@ impl Cluster {
         }
     }
 
-    /// Whether something holds, or does in a moment: a leader that is new has not heard from all the
-    /// others yet.
-    async fn soon(
+    /// Repeats a check briefly until it passes, since a new leader has not heard from all members yet.
+    async fn retry_briefly(
         &self,
         deadline: Instant,
         check: impl Fn(&Status) -> Result<(), Problem>,
@@ -372,13 +372,6 @@ fn unchanged() -> MembersAnswer {
     }
 }
 
-fn changed(warnings: Vec<String>) -> MembersAnswer {
-    MembersAnswer {
-        warnings,
-        ..MembersAnswer::default()
-    }
-}
-
 fn known(status: &Status, node: NodeId) -> Result<&Member, Problem> {
     status.members.get(&node).ok_or_else(|| no_such_node(node))
 }
@@ -404,7 +397,7 @@ fn caught_up(status: &Status, node: NodeId) -> Result<(), Problem> {
         let message = format!("node {node} does not answer this leader; bring it back first");
         return Err(Problem::new(Reason::NodeUnreachable, message).with("node_id", node));
     }
-    // However few the entries are: those that it needs are not in the log any more.
+    // A node whose next entries are purged needs a snapshot, however small its lag is.
     let needs_snapshot = status.purged_index > member.matched_index;
     if lag > LAG_ENTRIES_MAX || needs_snapshot {
         let why = match needs_snapshot {

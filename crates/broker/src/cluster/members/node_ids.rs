@@ -30,7 +30,7 @@ impl Cluster {
         deadline: Instant,
     ) -> Result<(), Problem> {
         let admit = Command::AdmitNode(AdmitNode { node, disk });
-        self.log.submit(&admit, &[], deadline).await.map(drop)
+        self.log.submit(&admit, deadline).await.map(drop)
     }
 
     /// What this node's state says of an id and a disk.
@@ -52,13 +52,11 @@ pub(crate) async fn admit_self(cluster: &Cluster, deadline: Instant) -> Result<(
     if cluster.node_id_status(node, disk) == NodeIdStatus::Admitted {
         return Ok(());
     }
-    let admit = Command::AdmitNode(AdmitNode { node, disk });
-    match cluster.log.submit(&admit, &[], deadline).await {
-        Ok(_) => Ok(()),
+    match cluster.admit(node, disk, deadline).await {
         Err(problem) if problem.reason() == Reason::NodeIdUsed => {
             cluster.log.replica.fail(problem.message());
             Ok(())
         }
-        Err(problem) => Err(problem),
+        admitted => admitted,
     }
 }

@@ -15,13 +15,7 @@ pub(super) fn voters(status: &Status) -> BTreeSet<NodeId> {
 
 /// Refuses voters of which no majority answers this leader.
 pub(super) fn check(status: &Status, voters: &BTreeSet<NodeId>) -> Result<(), Problem> {
-    let is_there =
-        |node: &NodeId| *node == status.node_id || status.members.get(node).is_some_and(answers);
-    let missing: Vec<String> = voters
-        .iter()
-        .filter(|node| !is_there(node))
-        .map(ToString::to_string)
-        .collect();
+    let missing = silent(status, voters);
     let there = voters.len() - missing.len();
     if there * 2 > voters.len() {
         return Ok(());
@@ -48,14 +42,8 @@ pub(super) fn warnings(status: &Status, voters: &BTreeSet<NodeId>) -> Vec<String
 
 /// Whether the next node that fails would stop the cluster, though it has enough of them.
 fn next_failure(status: &Status, voters: &BTreeSet<NodeId>) -> Option<String> {
-    let is_there =
-        |node: &&NodeId| **node == status.node_id || status.members.get(node).is_some_and(answers);
-    let there = voters.iter().filter(is_there).count();
-    let away: Vec<String> = voters
-        .iter()
-        .filter(|node| !is_there(node))
-        .map(ToString::to_string)
-        .collect();
+    let away = silent(status, voters);
+    let there = voters.len() - away.len();
     if away.is_empty() || there.saturating_sub(1) * 2 > voters.len() {
         return None;
     }
@@ -80,6 +68,13 @@ fn even_number(voters: usize) -> Option<String> {
         "{voters} voters tolerate {bears}, no more than {} would; an odd number is better",
         voters - 1
     ))
+}
+
+/// The ids of the voters that do not answer this leader.
+fn silent(status: &Status, voters: &BTreeSet<NodeId>) -> Vec<String> {
+    let others = voters.iter().filter(|node| **node != status.node_id);
+    let silent = others.filter(|node| !status.members.get(node).is_some_and(answers));
+    silent.map(ToString::to_string).collect()
 }
 
 #[cfg(test)]

@@ -38,11 +38,7 @@ impl Deliverer {
         let worker = Worker {
             session: Some(session),
             prefetch: request.credit.messages,
-            ..deliverer.new_worker(
-                &request.consumer_name,
-                &request.client.program,
-                request.client.address,
-            )
+            ..deliverer.new_worker(&request.consumer_name, &request.client)
         };
         let attach = AttachConsumer {
             namespace: namespace_or_default(&request.namespace).to_owned(),
@@ -59,8 +55,8 @@ impl Deliverer {
             consumer_name: request.consumer_name,
             user: right.caller.user(),
         };
-        // Listening before attaching: the first grants come with the very entry that attaches.
-        // The credit may be raised later up to the most; what waits costs memory only when it waits.
+        // Subscribe first, since the entry that attaches the consumer also carries its first grants. The capacity covers the largest
+        // credit, which the client may ask for later; unused capacity takes no memory.
         let capacity = PREFETCH_MAX as usize + EVENTS_SPARE;
         let events = deliverer.log.hub.serve(session, owner.connection, capacity);
         let mut guard = AttachGuard {
@@ -73,7 +69,7 @@ impl Deliverer {
         };
         let attached = deliverer
             .log
-            .submit(&Command::AttachConsumer(attach), &[], deadline)
+            .submit(&Command::AttachConsumer(attach), deadline)
             .await;
         if let Err(problem) = &attached {
             guard.detach = problem.reason() == Reason::OutcomeUnknown;
@@ -125,17 +121,15 @@ impl Deliverer {
     }
 }
 
-/// Takes the session's channel back when attaching fails or is dropped in the middle; and, since
-/// it may have been attached all the same, says that the connection is gone.
+/// Cleans up when attaching fails or is cancelled: unsubscribes the session, and detaches it if the command may have been applied.
 struct AttachGuard<'a> {
     deliverer: &'a Arc<Deliverer>,
     session: SessionId,
     owner: Owner,
-    /// Nobody else can know this session, so nothing of it is being worked on. What a session that
-    /// came back holds has its grace instead.
+    /// No client knows a new session, so its leases can be released at once. A resumed session gets its grace period instead.
     is_new: bool,
     armed: bool,
-    /// It may have been attached.
+    /// The attach command may have been applied.
     detach: bool,
 }
 

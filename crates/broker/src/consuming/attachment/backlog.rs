@@ -1,7 +1,7 @@
 //! What a consumer of a backlog waits for between two batches: the disk, and its pace.
 //!
-//! A disk that does not answer must not let leases end, again and again, until messages that nobody has seen are given up. So the consumer
-//! ends in time, and what it has not delivered goes back uncounted.
+//! With a hanging disk, leases would expire repeatedly until messages that nobody has seen are given up. So the consumer ends before its
+//! leases do, and releases its undelivered messages without counting a delivery.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use crate::consuming::Deliverer;
 use crate::consuming::deliver::Seen;
 use crate::consuming::unseen::GIVE_BACK_MAX;
 
-/// Kept in the consumer, so that it goes on when the call that began it is dropped.
+/// A wait is stored in the attachment, so that it survives a cancelled call of `next`.
 pub(super) type Wait = BoxFuture<'static, Waited>;
 
 /// How a wait ended.

@@ -1,4 +1,4 @@
-//! Settling for a consumer and steering it, while somebody else waits for its deliveries.
+//! Settles and changes a session, while another future waits for its deliveries.
 
 use std::sync::Arc;
 
@@ -21,8 +21,8 @@ pub struct AttachmentHandle {
     pub(super) session: SessionId,
     pub(super) owner: Owner,
     pub(super) queue: QueueId,
-    /// One command that steers at a time: two on their way at once might change places when a leader
-    /// is lost, and the older prefetch would stay.
+    /// Allows one change of the session at a time. Two in flight could be reordered by a change of leader, and the older prefetch would
+    /// win.
     pub(super) turn: Arc<Semaphore>,
 }
 
@@ -38,7 +38,7 @@ impl AttachmentHandle {
         self.queue
     }
 
-    /// Whether the session holds anything, also what was settled on other ways.
+    /// Whether the session holds any lease. This asks the state, which also knows of settlements by other calls.
     pub(crate) fn holds_any(&self) -> bool {
         let session = self.session;
         let held = |state: &State| state.session(session).is_some_and(|view| view.held > 0);

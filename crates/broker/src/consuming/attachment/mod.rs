@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use ticketrail_core::command::{SettleKind, SettleRange};
+use ticketrail_core::command::SettleRange;
 use ticketrail_core::event::SessionEnd;
 use ticketrail_core::limits::SETTLE_RANGES_MAX;
 use ticketrail_core::{Fence, Grant, Offset, Position, QueueId};
@@ -31,6 +31,7 @@ use super::deliver::{self, BATCH_BYTES_MAX, BATCH_MESSAGES_MAX, Delivery, Seen};
 use super::right::ConsumerRight;
 use super::workers::guards::StreamGuard;
 use crate::bodies::Entry;
+use crate::consuming::unseen::release_of;
 use crate::hub::sessions::SessionEvent;
 use crate::log::route::Urgency;
 
@@ -84,7 +85,7 @@ pub struct Attachment {
     /// Events that wait until the grants that were already taken have been delivered.
     later: VecDeque<SessionEvent>,
     auto_ack: bool,
-    /// It may have several messages of one key. None of them may go out without those before it.
+    /// The consumer may hold several messages of one key. None may be delivered without those before it.
     prefetches_keys: bool,
     /// The acknowledgement of a batch that is to be delivered next.
     acknowledging: Option<BoxFuture<'static, Result<Vec<Delivery>, Problem>>>,
@@ -159,13 +160,14 @@ impl Attachment {
         (&self.right.namespace, &self.right.queue)
     }
 
-    /// Resolves when its user has lost the right to it. Then it is to be closed, so that what it holds goes back uncounted.
+    /// Resolves when the user may no longer consume the queue. The caller should then close the session, which releases its leases without
+    /// counting a delivery.
     pub fn revoked(&self) -> impl Future<Output = Problem> + Send + use<> {
         self.right.clone().lost()
     }
 
-    /// The batch that is being acknowledged, if there is one; no other is begun. It is in no queue any more, so it must be delivered
-    /// though the stream ends. Cancel safe.
+    /// Finishes a pending auto-ack and returns its batch. Those messages have left the queue, so they must be delivered even if the stream
+    /// is ending. Cancel safe.
     pub(crate) async fn acknowledged(&mut self) -> Result<Vec<Delivery>, Problem> {
         let Some(acknowledging) = &mut self.acknowledging else {
             return Ok(Vec::new());
@@ -190,27 +192,18 @@ impl Attachment {
         self.is_acknowledging() || self.wait.is_some()
     }
 
-    /// Leases that were granted to this consumer and not given out by [`Self::next`]; it will not give
-    /// them out any more. Those of a session that came back stay: their work may have begun elsewhere.
-    /// To be asked when no grant follows, after a prefetch of 0.
+    /// Takes the leases that [`Self::next`] has not delivered yet. Leases that were sent on an earlier connection stay, since the client
+    /// may be working on them. Call this after setting the prefetch to 0.
     pub fn take_unstarted(&mut self) -> Vec<SettleRange> {
         while let Ok(event) = self.events.try_recv() {
             self.sort_in(event);
         }
-        let (resent, unstarted) = std::mem::take(&mut self.grants)
+        let (resent, unstarted): (VecDeque<_>, _) = std::mem::take(&mut self.grants)
             .into_iter()
             .partition(|(_, _, resent)| *resent);
         self.grants = resent;
-        let range = |(grant, _, _): (Grant, Seen, bool)| SettleRange {
-            queue: grant.queue,
-            first_offset: grant.first_offset,
-            count: grant.count,
-            first_fence: grant.first_fence,
-            kind: SettleKind::Release { delay_ms: 0 },
-            reason: None,
-        };
-        let unstarted: VecDeque<(Grant, Seen, bool)> = unstarted;
-        unstarted.into_iter().map(range).collect()
+        let release = |(grant, _, _)| release_of(&grant);
+        unstarted.into_iter().map(release).collect()
     }
 
     /// Releases the leases of [`Self::take_unstarted`], uncounted.
@@ -229,7 +222,7 @@ impl Attachment {
         }
     }
 
-    /// Takes what else is there already, so that one batch carries it.
+    /// Takes the events that have already arrived, so that their grants go into one batch.
     fn gather(&mut self) {
         while self.later.is_empty()
             && self.grants.len() < BATCH_MESSAGES_MAX
@@ -247,7 +240,7 @@ impl Attachment {
                 lease_now,
                 at,
             } => self.granted(grant, Seen { lease_now, at }),
-            // At once: what waits here may have ended meanwhile.
+            // A snapshot is handled at once, because it may have ended the waiting grants.
             SessionEvent::Resynced(resynced) => {
                 if let Some(end) = self.resync(resynced) {
                     self.grants.clear();
@@ -263,7 +256,8 @@ impl Attachment {
         self.grants.push_back((grant, seen, false));
     }
 
-    /// What can be delivered without a wait. `read`: an entry that was waited for, which the cache may have lost again.
+    /// Builds a batch from the messages that are in memory. `read` is an entry that was just read from the disk, which the cache may
+    /// already have evicted.
     fn batch(&mut self, read: Option<(u64, Entry)>) -> Result<Vec<Delivery>, Problem> {
         let (mut batch, mut bytes) = (Vec::new(), 0);
         let deliverer = Arc::clone(&self.handle.deliverer);
@@ -272,13 +266,13 @@ impl Attachment {
         let voided_at = deliverer.log.hub.sought_at().max(lost_at.flatten());
         let (mut has_looked, mut cold) = (false, None);
         while let Some((grant, seen, resent)) = self.grants.front_mut() {
-            // A client must not begin work on what a seek has taken from it, nor on what came back with an earlier message of its key.
+            // A later seek, or the lost lease of an earlier message of the same key, may have voided this grant.
             let may_be_void = voided_at.is_some_and(|at| seen.at <= at);
             *seen = seen.caught_up(lease_now);
             // What an earlier connection was sent may be settled by its receipt meanwhile, also on this one.
             if (seen.is_half_over(grant) || *resent || may_be_void) && !has_looked {
                 has_looked = true;
-                self.look_again();
+                self.refresh_grants();
                 continue;
             }
             let used_up = if seen.is_over(grant) && !self.prefetches_keys {
@@ -370,7 +364,7 @@ impl Drop for Attachment {
         deliverer.log.hub.unserve(*session, owner.connection);
         if !self.ended {
             let how = match self.left_in_order {
-                // It cannot come back, and its messages are not to blame.
+                // A user who lost the right cannot resume, so the leases are released without counting a delivery.
                 _ if !self.right.holds() => Detach::Release,
                 true => Detach::InOrder,
                 false => Detach::Broken,

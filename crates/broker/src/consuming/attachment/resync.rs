@@ -11,8 +11,8 @@ use crate::consuming::deliver::{self, Seen};
 use crate::hub::sessions::{Resynced, SessionEvent, SessionSnapshot};
 
 impl Attachment {
-    /// Goes on from what a snapshot says of the session: what it holds and was not delivered here yet
-    /// is delivered, once; what waited here and it does not hold any more is not. An event if it is over.
+    /// Updates the waiting grants from a snapshot: adds leases that were not delivered yet, and drops those that have ended. Returns an
+    /// event if this connection has lost the session.
     pub(super) fn resync(&mut self, resynced: Resynced) -> Option<SessionEvent> {
         if resynced.index < self.attached_at {
             return None; // It was attached after that: its entry says it all.
@@ -28,7 +28,7 @@ impl Attachment {
         };
         let (waiting, told) = (Waiting::of(&self.grants), self.told);
         self.told = held.iter().map(last_fence).fold(told, Fence::max);
-        self.wait_with(held, seen, |fence| match waiting.get(fence) {
+        self.replace_grants(held, seen, |fence| match waiting.get(fence) {
             Some(resent) => Some(resent),
             None if fence > told => Some(false),
             None => None,
@@ -37,7 +37,7 @@ impl Attachment {
     }
 
     /// Rereads the waiting grants: those that waited long behind a slow client may have been renewed, which only the state knows.
-    pub(super) fn look_again(&mut self) {
+    pub(super) fn refresh_grants(&mut self) {
         let AttachmentHandle { session, owner, .. } = self.handle;
         let look = |state: &State| {
             let view = state.session(session);
@@ -51,7 +51,7 @@ impl Attachment {
         let (held, lease_now) = self.handle.deliverer.log.replica.with_state(look);
         let at = Instant::now();
         let waiting = Waiting::of(&self.grants);
-        self.wait_with(held, Seen { lease_now, at }, |fence| waiting.get(fence));
+        self.replace_grants(held, Seen { lease_now, at }, |fence| waiting.get(fence));
     }
 
     /// The fences of the leases that the session has now, ascending. None while events wait here: these may tell how others ended.
@@ -67,7 +67,12 @@ impl Attachment {
     }
 
     /// Replaces the waiting grants with those parts of `held` for which `wanted` returns a value: whether they were sent before.
-    fn wait_with(&mut self, held: Vec<Grant>, seen: Seen, wanted: impl Fn(Fence) -> Option<bool>) {
+    fn replace_grants(
+        &mut self,
+        held: Vec<Grant>,
+        seen: Seen,
+        wanted: impl Fn(Fence) -> Option<bool>,
+    ) {
         let parts = held
             .into_iter()
             .flat_map(|grant| deliver::split(grant, &wanted));

@@ -9,7 +9,6 @@ use ticketrail_proto::receipt::Receipt;
 /// Deliveries that are settled in the same way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct DeliveryRange<'a> {
-    /// The id of the first delivery.
     pub(crate) first_delivery_id: u64,
     /// The id of the last delivery; equal to the first for a single one.
     pub(crate) last_delivery_id: u64,

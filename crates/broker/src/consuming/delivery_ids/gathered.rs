@@ -30,7 +30,7 @@ pub(crate) struct Gathered {
 pub(crate) struct Batch {
     /// The last settlement that this command completes; 0 if another command must follow.
     pub(super) through: u64,
-    /// What is known without the log.
+    /// Exceptions that were found before the command was proposed.
     pub(super) known: Vec<Exception>,
     /// For each range of the command: what it stands for.
     pub(super) parts: Vec<Part>,
@@ -86,14 +86,7 @@ impl Gathered {
     /// Splits the settlements into commands of the permitted size; none if nothing was gathered. A command without ranges
     /// need not go to the log.
     pub(crate) fn into_commands(self) -> Vec<(Batch, Vec<SettleRange>)> {
-        let Self {
-            settlements,
-            mut ranges,
-            mut batch,
-            reasons: _,
-            messages: _,
-            redelivered: _,
-        } = self;
+        let (mut ranges, mut batch) = (self.ranges, self.batch);
         let mut commands = Vec::new();
         while ranges.len() > core::SETTLE_RANGES_MAX {
             let rest = ranges.split_off(core::SETTLE_RANGES_MAX);
@@ -104,7 +97,7 @@ impl Gathered {
             };
             commands.push((first, mem::replace(&mut ranges, rest)));
         }
-        if settlements > 0 {
+        if self.settlements > 0 {
             commands.push((batch, ranges));
         }
         commands

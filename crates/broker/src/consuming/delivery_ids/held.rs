@@ -13,9 +13,7 @@ pub(crate) struct DeliveryRun {
     pub(crate) first_id: u64,
     /// The number of deliveries.
     pub(crate) count: u64,
-    /// The offset of the first.
     pub(crate) first_offset: Offset,
-    /// The fence of the first.
     pub(crate) first_fence: Fence,
     /// They were delivered before, to whomever.
     pub(crate) redelivered: bool,
@@ -54,12 +52,10 @@ pub(crate) struct Held {
 }
 
 impl Held {
-    /// The id of the next delivery.
     pub(crate) fn next_id(&self) -> u64 {
         self.last_id + 1
     }
 
-    /// How many deliveries are unsettled.
     pub(crate) fn unsettled(&self) -> u64 {
         self.unsettled_count
     }
@@ -88,8 +84,7 @@ impl Held {
             redelivered,
         };
         self.put(run);
-        // The broker never has more than a prefetch out; what is beyond was settled by receipt, on
-        // another call, of which this stream is not told.
+        // No more than a prefetch is ever leased. So the excess was settled by another call, of which this stream is not told.
         if self.unsettled.len() > limits::UNSETTLED_RUNS_MAX
             && let Some(oldest) = self.unsettled.first_key_value().map(|(key, _)| *key)
             && let Some(oldest) = self.remove(oldest)

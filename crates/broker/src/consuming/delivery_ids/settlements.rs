@@ -15,7 +15,6 @@ use crate::input::limits;
 #[derive(Debug)]
 pub(crate) struct Settlements {
     queue: QueueId,
-    /// The deliveries.
     pub(crate) held: Held,
     /// The number of settlements received.
     came: u64,
@@ -34,8 +33,8 @@ impl Settlements {
         }
     }
 
-    /// Adds a settlement of ranges and receipts, which are read one after the other; their protocol calls it `field`. What is wrong is told in the
-    /// answer, and the rest is done.
+    /// Adds one settlement to `gathered`. `field` is its path in errors. Invalid parts are reported in the answer, and the others are
+    /// settled.
     pub(crate) fn gather<'a>(
         &mut self,
         ranges: impl ExactSizeIterator<Item = Result<DeliveryRange<'a>, Wrong>>,
@@ -137,7 +136,7 @@ impl Settlements {
             reason,
         } = item;
         let reason = gathered.reasons.add(reason);
-        // It may have come on an earlier stream, by a Receive, or out of a queue that had the name before: then nothing is known of it here.
+        // The delivery is unknown here if it came on an earlier stream, by `Receive`, or from a deleted queue of the same name.
         let known = match ends(kind) && lease.queue == self.queue {
             true => self.held.settled_by_receipt(lease.fence),
             false => None,

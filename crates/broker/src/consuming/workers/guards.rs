@@ -1,6 +1,5 @@
 //! Keeps a stream or a call in the roster, however it ends.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 use ticketrail_core::QueueId;
@@ -9,6 +8,7 @@ use super::roster::StreamKey;
 use super::{Identity, Worker};
 use crate::consuming::Deliverer;
 use crate::consuming::deliver::Delivery;
+use crate::consuming::requests::ClientInfo;
 
 /// A stream, which is open until this is dropped.
 pub(crate) struct StreamGuard {
@@ -26,17 +26,12 @@ pub(crate) struct CallGuard<'a> {
 
 impl Deliverer {
     /// A worker that comes to this node now.
-    pub(crate) fn new_worker(
-        &self,
-        name: &str,
-        program: &str,
-        client: Option<SocketAddr>,
-    ) -> Worker {
+    pub(crate) fn new_worker(&self, name: &str, client: &ClientInfo) -> Worker {
         let now = self.log.wall_now();
         Worker {
             name: name.into(),
-            program: program.into(),
-            client,
+            program: client.program.as_str().into(),
+            client: client.address,
             node: self.log.node(),
             since: Some(now),
             seen_at: now,

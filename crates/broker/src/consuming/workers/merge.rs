@@ -30,7 +30,7 @@ impl Deliverer {
         reports: Vec<WorkerReport>,
         mut take: impl FnMut(QueueWorkers) -> bool,
     ) -> bool {
-        // From there on the workers of a node are missing, so all numbers could be wrong.
+        // A truncated report lacks the queues from this id on, so their counts would be wrong.
         let end = reports.iter().filter_map(|report| report.ends_before).min();
         let mut merged = by_queue(reports);
         let (mut from, _) = query.scope.ids();

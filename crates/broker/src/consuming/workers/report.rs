@@ -98,7 +98,7 @@ impl WorkerScope {
         }
     }
 
-    /// Whether a queue with such an id is meant, if it is in this namespace.
+    /// Whether the scope includes a queue of this namespace whose id is within [`Self::ids`].
     pub(super) fn includes(&self, namespace: &str) -> bool {
         match self {
             Self::All | Self::Queue(_) => true,

@@ -20,9 +20,9 @@ use crate::consuming::deliver::Delivery;
 pub(super) const RECEIVER_IDLE_MAX: Duration = Duration::from_secs(30);
 /// Programs that call `Receive`. Further ones are served, but not listed. Streams need no bound here: the state bounds its sessions.
 const RECEIVERS_MAX: usize = 50_000;
-/// The maximum of such programs per queue, so that a client with a new name in each call hides no worker of another queue.
+/// The most receiving programs listed for one queue, so that a client with a new name in each call cannot fill the whole roster.
 pub(super) const RECEIVERS_PER_QUEUE_MAX: usize = 5_000;
-/// Ranges of leases that these programs hold. Further ones count for nobody.
+/// The most ranges of leases that are tracked for receiving programs. Further leases are attributed to nobody.
 const LEASE_RANGES_MAX: usize = 100_000;
 /// Queues whose last worker is remembered. The one that left first is forgotten first.
 pub(super) const DEPARTURES_MAX: usize = 50_000;

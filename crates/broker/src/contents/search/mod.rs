@@ -17,7 +17,6 @@ use tokio::time::Instant;
 pub use self::cursor::SearchCursor;
 use self::cursor::{Rest, Unlisted};
 use self::throttle::Throttle;
-use super::peek::PeekedMessage;
 use crate::bodies::{NotRead, Scanner};
 use crate::broker::Broker;
 use crate::broker::authorized::AuthorizedBroker;
@@ -31,7 +30,7 @@ use crate::runtime::half_way;
 
 /// How long one call searches.
 const CALL_TIME: Duration = Duration::from_secs(1);
-/// How many runs are examined per lock of the state. Apply waits meanwhile.
+/// How many runs are examined per lock of the state. No entry is applied meanwhile.
 const LOOK_RUNS: usize = 256;
 
 /// The queues of a search.
@@ -70,21 +69,6 @@ impl<'a> Valid<SearchScope<'a>> {
         };
         scope.map(Self)
     }
-}
-
-/// A message that has the text.
-#[derive(Clone, Debug)]
-pub struct MessageMatch {
-    /// The namespace of its queue.
-    pub namespace: String,
-    /// Its queue.
-    pub queue: String,
-    /// The message.
-    pub message: PeekedMessage,
-    /// Where it has the text.
-    pub found: TextMatch,
-    /// Whether it is a dead letter.
-    pub is_dead_letter: bool,
 }
 
 /// How far one call of a search has come.
@@ -135,17 +119,17 @@ impl AuthorizedBroker {
     /// Only queues at which the caller may peek are searched and counted.
     ///
     /// # Errors
-    /// No such namespace or queue; no leader in time; too many searches at once; the disk does not answer; what `take` says.
+    /// No such namespace or queue; no leader in time; too many searches at once; the disk does not answer.
     pub async fn search(
         &self,
         Valid(scope): Valid<SearchScope<'_>>,
         text: SearchText,
         rest: Option<SearchCursor>,
         deadline: Instant,
-        take: impl FnMut(MessageMatch) -> Result<Offered, Problem>,
+        take: impl FnMut(v1::MessageMatch) -> Offered,
     ) -> Result<SearchProgress, Problem> {
         let one_queue = self.find_scope(scope, deadline).await?;
-        let (text, scanners) = (Arc::new(text), self.broker().browsed().scanners());
+        let (text, scanners) = (Arc::new(text), &self.broker().browsed().scanners);
         let scanner = scanners.take(self.replica(), Arc::clone(&text), half_way(deadline));
         let mut search = Search {
             broker: self.broker(),
@@ -226,7 +210,7 @@ impl<'a> SearchScope<'a> {
     }
 }
 
-impl<F: FnMut(MessageMatch) -> Result<Offered, Problem>> Search<'_, F> {
+impl<F: FnMut(v1::MessageMatch) -> Offered> Search<'_, F> {
     /// Counts what there is to search. Only the first call does that.
     async fn count(&mut self) -> SearchCursor {
         let (replica, mut all) = (self.broker.replica(), Unlisted::default());
@@ -273,7 +257,7 @@ impl<F: FnMut(MessageMatch) -> Result<Offered, Problem>> Search<'_, F> {
                 }
                 self.pass(rest, run.first_offset.plus(run.count.into()));
             }
-            // A known run takes less time than a look at the clock.
+            // A run that is already scanned costs less than reading the clock, so it skips these checks.
             if !is_known {
                 if self.is_over() {
                     return Ok(());
@@ -334,10 +318,9 @@ impl<F: FnMut(MessageMatch) -> Result<Offered, Problem>> Search<'_, F> {
         let found = self
             .broker
             .matched(rest.queue, rest.from, &self.text, self.deadline);
-        let taken = found.await.and_then(|found| match found {
-            Some(found) => (self.take)(found),
-            None => Ok(Offered::Taken),
-        });
+        let taken = found
+            .await
+            .map(|found| found.map_or(Offered::Taken, &mut self.take));
         match taken {
             Ok(Offered::Taken) => self.pass(rest, next),
             Ok(Offered::TakenAsLast) => {
@@ -370,7 +353,7 @@ impl Broker {
         offset: Offset,
         text: &SearchText,
         deadline: Instant,
-    ) -> Result<Option<MessageMatch>, Problem> {
+    ) -> Result<Option<v1::MessageMatch>, Problem> {
         let look = |state: &State| {
             let view = state.queue_by_id(queue)?;
             let peeked = state.peek(queue, None, offset, 1).pop();
@@ -397,12 +380,19 @@ impl Broker {
                 &read_message(message.message.clone())?,
             ),
         };
-        Ok(found.map(|found| MessageMatch {
+        let Some(found) = found else { return Ok(None) };
+        let mut shown = message.into_public(true)?;
+        shown.message = shown.message.map(|whole| v1::Message {
+            properties: whole.properties,
+            ..v1::Message::default()
+        });
+        Ok(Some(v1::MessageMatch {
             namespace: names.0,
             queue: names.1,
-            message,
-            found,
-            is_dead_letter,
+            message: Some(shown),
+            part: found.part as i32,
+            excerpt: found.excerpt,
+            dead_letter: is_dead_letter,
         }))
     }
 }

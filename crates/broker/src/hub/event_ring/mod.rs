@@ -19,8 +19,8 @@ pub(crate) use self::block::{Block, Event, EventKind};
 pub(crate) use self::corrections::correction_detail;
 use self::corrections::{Correction, corrections};
 use self::names::{NAMES_BYTES_MAX, Names};
-use super::lock;
 use crate::input::limits::{EVENTS_BYTES_MAX, EVENTS_KEPT};
+use crate::runtime::lock;
 
 /// The size of the open block if each of its events has a text of its own.
 const OPEN_BYTES_MAX: usize = 3 << 20;

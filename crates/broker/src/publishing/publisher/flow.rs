@@ -1,5 +1,5 @@
-//! When a publish stream must pause: tells its client, and tells it again while it lasts, so that the
-//! silence is not taken for a broken connection.
+//! Tells a publisher's client when to pause. The notice is repeated during the pause, so that the client does not take the silence for a
+//! broken connection.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -10,6 +10,7 @@ use tokio::time::Instant;
 
 use crate::input::limits;
 use crate::overload::{Admission, Blocked, BudgetSource};
+use crate::runtime::sleep_until_some;
 use crate::runtime::when_woken::WhenWoken;
 
 /// Other publishes take the whole budget for those under way.
@@ -80,16 +81,10 @@ impl Flow {
                 (Some(_), again_at) => again_at,
                 (None, None) => self.waiting_told_at(),
             };
-            let wake = async {
-                match due {
-                    Some(at) => tokio::time::sleep_until(at).await,
-                    None => std::future::pending().await,
-                }
-            };
             tokio::select! {
                 biased;
                 () = &mut self.changed => self.changed = next_change(&self.blocked, &self.waiting),
-                () = wake => {}
+                () = sleep_until_some(due) => {}
             }
         }
     }

@@ -136,7 +136,8 @@ impl Publisher {
         self.sequence.next()
     }
 
-    /// Whether to read from the client now; ask again after each event.
+    /// Whether to read from the client now; ask again after each event. A batch that comes anyway is bounded by
+    /// [`Self::has_credit`], but is stored even while the cluster is short of memory or disk.
     #[must_use]
     pub fn wants_input(&self) -> bool {
         self.is_open() && !self.flow.is_blocked()
@@ -162,7 +163,7 @@ impl Publisher {
             return false;
         }
         let parts = match self.parts(items, trace) {
-            Ok(parts) => self.rights.sort_out(parts).await,
+            Ok(parts) => self.rights.split_off_refused(parts).await,
             Err(problem) => Err(problem.inside("batch")),
         };
         if let Err(problem) = parts.and_then(|parts| self.submit(first_sequence, parts, share)) {

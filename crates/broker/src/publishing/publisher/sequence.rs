@@ -85,7 +85,8 @@ impl NextSequence {
         }
     }
 
-    /// The log would say the same, unless the refused message is stored meanwhile from another stream; the client was told otherwise.
+    /// Refuses messages that follow an invalid one. This is not left to the state machine: if another stream filled the gap meanwhile, it
+    /// would store them, although this client was told of the gap.
     pub(super) fn check_open(&self) -> Result<(), Problem> {
         match self.open {
             Some(expected) => Err(Problem::from(&Rejection::OutOfSequence { expected })),

@@ -5,8 +5,9 @@ use ticketrail_core::{
     QueueSettings,
 };
 use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::v1::ChangeKind;
 
-use crate::topology::changes::{ChangeKind, Subject};
+use crate::topology::changes::Subject;
 use crate::topology::declared::DeclaredTopology;
 use crate::topology::dry_run;
 use crate::topology::known::{Known, KnownQueue};
@@ -83,6 +84,7 @@ fn tried_plan(
 fn told(changes: &[PlannedChange]) -> Vec<String> {
     let one = |planned: &PlannedChange| {
         let sign = match planned.change.kind {
+            ChangeKind::Unspecified => panic!("a planned change has a kind"),
             ChangeKind::Create => '+',
             ChangeKind::Update => '~',
             ChangeKind::Delete => '-',

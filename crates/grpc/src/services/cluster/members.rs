@@ -4,8 +4,7 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use futures::Stream;
-use ticketrail_broker::{MembersAnswer, MembersRequest};
-use ticketrail_core::NodeId;
+use ticketrail_broker::MembersAnswer;
 use ticketrail_gateway::cluster::MemberChange;
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
@@ -18,35 +17,10 @@ use super::Cluster;
 use crate::call::{admitted, admitted_locally};
 use crate::limits;
 
-/// What `WatchCluster` sends.
 pub(super) type Watched =
     Pin<Box<dyn Stream<Item = Result<v1::WatchClusterResponse, Status>> + Send>>;
 
 impl Cluster {
-    pub(super) async fn add(
-        &self,
-        request: Request<v1::AddNodeRequest>,
-    ) -> Result<MembersAnswer, Status> {
-        let asked = request.get_ref().clone();
-        let wanted = MemberChange::add(
-            NodeId(asked.node_id),
-            asked.client_address,
-            asked.peer_address,
-        );
-        self.change(request, wanted).await
-    }
-
-    /// A change of one node.
-    pub(super) async fn change_node<T>(
-        &self,
-        request: Request<T>,
-        node: u64,
-        change: fn(NodeId) -> MembersRequest,
-    ) -> Result<MembersAnswer, Status> {
-        self.change(request, MemberChange::Other(change(NodeId(node))))
-            .await
-    }
-
     pub(super) async fn change<T>(
         &self,
         request: Request<T>,
@@ -90,7 +64,7 @@ impl Cluster {
                     }
                     () = seen.closed() => return,
                 }
-                // The next turn reports a refusal.
+                // If the caller has lost the login, `shut_out` reports that in the next iteration.
                 let Ok(now) = gateway.cluster_status(&caller) else {
                     continue;
                 };

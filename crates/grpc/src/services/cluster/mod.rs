@@ -16,6 +16,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
 use self::members::Watched;
+use super::Answer;
 use crate::call::stream::Frames;
 use crate::call::{admitted, admitted_locally, connection_of};
 
@@ -27,7 +28,7 @@ impl ClusterService for Cluster {
     async fn get_cluster(
         &self,
         request: Request<v1::GetClusterRequest>,
-    ) -> Result<Response<v1::GetClusterResponse>, Status> {
+    ) -> Answer<v1::GetClusterResponse> {
         let (_, _, broker) = admitted_locally(request)?;
         Ok(Response::new(self.0.cluster_status(broker.caller())?))
     }
@@ -35,25 +36,22 @@ impl ClusterService for Cluster {
     async fn list_clients(
         &self,
         request: Request<v1::ListClientsRequest>,
-    ) -> Result<Response<v1::ListClientsResponse>, Status> {
+    ) -> Answer<v1::ListClientsResponse> {
         let (_, _, broker) = admitted_locally(request)?;
         Ok(Response::new(self.0.list_clients(broker.caller()).await?))
     }
 
     type WatchClusterStream = Watched;
 
-    async fn watch_cluster(
-        &self,
-        request: Request<v1::WatchClusterRequest>,
-    ) -> Result<Response<Watched>, Status> {
+    async fn watch_cluster(&self, request: Request<v1::WatchClusterRequest>) -> Answer<Watched> {
         Ok(Response::new(self.watch(request)?))
     }
 
-    async fn add_node(
-        &self,
-        request: Request<v1::AddNodeRequest>,
-    ) -> Result<Response<v1::AddNodeResponse>, Status> {
-        let answer = self.add(request).await?;
+    async fn add_node(&self, request: Request<v1::AddNodeRequest>) -> Answer<v1::AddNodeResponse> {
+        let asked = request.get_ref().clone();
+        let node = NodeId(asked.node_id);
+        let add = MemberChange::add(node, asked.client_address, asked.peer_address);
+        let answer = self.change(request, add).await?;
         Ok(Response::new(v1::AddNodeResponse {
             unchanged: answer.unchanged,
             warnings: answer.warnings,
@@ -63,10 +61,9 @@ impl ClusterService for Cluster {
     async fn promote_node(
         &self,
         request: Request<v1::PromoteNodeRequest>,
-    ) -> Result<Response<v1::PromoteNodeResponse>, Status> {
-        let node = request.get_ref().node_id;
-        let promote = self.change_node(request, node, MembersRequest::Promote);
-        let answer = promote.await?;
+    ) -> Answer<v1::PromoteNodeResponse> {
+        let promote = MembersRequest::Promote(NodeId(request.get_ref().node_id));
+        let answer = self.change(request, MemberChange::Other(promote)).await?;
         Ok(Response::new(v1::PromoteNodeResponse {
             unchanged: answer.unchanged,
             warnings: answer.warnings,
@@ -76,10 +73,9 @@ impl ClusterService for Cluster {
     async fn demote_node(
         &self,
         request: Request<v1::DemoteNodeRequest>,
-    ) -> Result<Response<v1::DemoteNodeResponse>, Status> {
-        let node = request.get_ref().node_id;
-        let demote = self.change_node(request, node, MembersRequest::Demote);
-        let answer = demote.await?;
+    ) -> Answer<v1::DemoteNodeResponse> {
+        let demote = MembersRequest::Demote(NodeId(request.get_ref().node_id));
+        let answer = self.change(request, MemberChange::Other(demote)).await?;
         Ok(Response::new(v1::DemoteNodeResponse {
             unchanged: answer.unchanged,
             warnings: answer.warnings,
@@ -89,10 +85,9 @@ impl ClusterService for Cluster {
     async fn remove_node(
         &self,
         request: Request<v1::RemoveNodeRequest>,
-    ) -> Result<Response<v1::RemoveNodeResponse>, Status> {
-        let node = request.get_ref().node_id;
-        let remove = self.change_node(request, node, MembersRequest::Remove);
-        let answer = remove.await?;
+    ) -> Answer<v1::RemoveNodeResponse> {
+        let remove = MembersRequest::Remove(NodeId(request.get_ref().node_id));
+        let answer = self.change(request, MemberChange::Other(remove)).await?;
         Ok(Response::new(v1::RemoveNodeResponse {
             unchanged: answer.unchanged,
             warnings: answer.warnings,
@@ -102,7 +97,7 @@ impl ClusterService for Cluster {
     async fn transfer_leadership(
         &self,
         request: Request<v1::TransferLeadershipRequest>,
-    ) -> Result<Response<v1::TransferLeadershipResponse>, Status> {
+    ) -> Answer<v1::TransferLeadershipResponse> {
         let to = NodeId(request.get_ref().node_id);
         let transfer = MembersRequest::Transfer(Some(to).filter(|to| to.0 > 0));
         let answer = self.change(request, MemberChange::Other(transfer)).await?;
@@ -115,7 +110,7 @@ impl ClusterService for Cluster {
     async fn set_tls_policy(
         &self,
         request: Request<v1::SetTlsPolicyRequest>,
-    ) -> Result<Response<v1::SetTlsPolicyResponse>, Status> {
+    ) -> Answer<v1::SetTlsPolicyResponse> {
         let policy = match request.get_ref().policy() {
             v1::TlsPolicy::AllowPlain => TlsPolicy::AllowPlain,
             v1::TlsPolicy::RequireForClients => TlsPolicy::RequireForClients,
@@ -139,10 +134,7 @@ impl ClusterService for Cluster {
 
     type BackupStream = Frames<v1::BackupResponse>;
 
-    async fn backup(
-        &self,
-        request: Request<v1::BackupRequest>,
-    ) -> Result<Response<Self::BackupStream>, Status> {
+    async fn backup(&self, request: Request<v1::BackupRequest>) -> Answer<Self::BackupStream> {
         let (_, deadline, broker) = admitted_locally(request)?;
         let frames = ReceiverStream::new(self.0.backup(broker, deadline).await?);
         Ok(Response::new(Box::pin(frames.map_err(Status::from))))

@@ -1,43 +1,19 @@
 //! Starts, inspects and controls jobs on dead letters. The leader runs the jobs.
 
 use prost::Message as _;
-use ticketrail_broker::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES, FIELD_BYTES, PAGE_DEFAULT};
-use ticketrail_broker::{
-    AuthorizedBroker, JobRequest, MessageFilter, Namespace, PageSize, QueueRef, Valid,
-};
+use ticketrail_broker::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES, FIELD_BYTES};
+use ticketrail_broker::{AuthorizedBroker, JobRequest, MessageFilter, Namespace, QueueRef, Valid};
 use ticketrail_core::JobId;
 use ticketrail_core::command::JobChange;
-use ticketrail_gateway::Gateway;
 use ticketrail_proto::v1;
 use tokio::time::Instant;
-use tonic::Request;
 
-use crate::call::admitted;
 use crate::convert::{self, Checked};
 
 /// The prefix of a page token. The last job of the previous page follows it.
 const BEFORE: &str = "before:";
 
-pub(super) async fn redrive(
-    gateway: &Gateway,
-    request: Request<v1::RedriveDeadLettersRequest>,
-) -> Checked<v1::Job> {
-    let (request, deadline, broker) = admitted(gateway, request)?;
-    let job = Valid::redrive(request.to.as_ref(), request.messages_per_second)?;
-    let queue = QueueRef::new(&request.namespace, &request.queue, &request.group)?;
-    start(&broker, queue, job, request.filter, deadline).await
-}
-
-pub(super) async fn delete(
-    gateway: &Gateway,
-    request: Request<v1::DeleteDeadLettersRequest>,
-) -> Checked<v1::Job> {
-    let (request, deadline, broker) = admitted(gateway, request)?;
-    let queue = QueueRef::new(&request.namespace, &request.queue, &request.group)?;
-    start(&broker, queue, Valid::deletion(), request.filter, deadline).await
-}
-
-async fn start(
+pub(super) async fn start(
     broker: &AuthorizedBroker,
     queue: QueueRef<'_>,
     job: Valid<JobRequest>,
@@ -47,16 +23,6 @@ async fn start(
     let filter = MessageFilter::new(filter)?;
     let started = broker.start_job(queue, job, &filter, deadline).await?;
     broker.known_job(Namespace::new(queue.namespace())?, started.value)
-}
-
-pub(super) async fn undo(
-    gateway: &Gateway,
-    request: Request<v1::UndoRedriveRequest>,
-) -> Checked<v1::Job> {
-    let (request, deadline, broker) = admitted(gateway, request)?;
-    let namespace = Namespace::new(&request.namespace)?;
-    let started = broker.undo_redrive(namespace, JobId(request.job_id), deadline);
-    broker.known_job(namespace, started.await?.value)
 }
 
 pub(super) async fn change(
@@ -72,29 +38,8 @@ pub(super) async fn change(
     broker.known_job(namespace, job)
 }
 
-pub(super) async fn get(
-    gateway: &Gateway,
-    request: Request<v1::GetJobRequest>,
-) -> Checked<v1::Job> {
-    let (request, deadline, broker) = admitted(gateway, request)?;
-    let namespace = Namespace::new(&request.namespace)?;
-    broker.job(namespace, JobId(request.job_id), deadline).await
-}
-
-pub(super) async fn list(
-    gateway: &Gateway,
-    request: Request<v1::ListJobsRequest>,
-) -> Checked<v1::ListJobsResponse> {
-    let (request, deadline, broker) = admitted(gateway, request)?;
-    let namespace = Namespace::new(&request.namespace)?;
-    let size = PageSize::new(request.page_size, PAGE_DEFAULT)?;
-    let before = before(&request.page_token)?;
-    let jobs = broker.jobs(namespace, before, size, deadline).await?;
-    Ok(page(jobs.into_iter(), size.get()))
-}
-
 /// A page of up to `size` jobs, small enough for any client to accept.
-fn page(jobs: impl Iterator<Item = v1::Job>, size: usize) -> v1::ListJobsResponse {
+pub(super) fn page(jobs: impl Iterator<Item = v1::Job>, size: usize) -> v1::ListJobsResponse {
     let mut page = v1::ListJobsResponse::default();
     let mut bytes_left = ANSWER_BYTES_MAX - ANSWER_SPARE_BYTES;
     for job in jobs {
@@ -110,7 +55,7 @@ fn page(jobs: impl Iterator<Item = v1::Job>, size: usize) -> v1::ListJobsRespons
     page
 }
 
-fn before(page_token: &str) -> Checked<Option<JobId>> {
+pub(super) fn before(page_token: &str) -> Checked<Option<JobId>> {
     if page_token.is_empty() {
         return Ok(None);
     }

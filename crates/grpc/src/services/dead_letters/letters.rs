@@ -1,16 +1,15 @@
-//! Counts dead letters, and replaces one with another message.
+//! Summaries of dead letters, a page at a time.
 
-use ticketrail_broker::{DeadLetterGroup, MessageFilter, NewMessage, QueueRef, Replacement};
-use ticketrail_core::{MessageId, Offset, QueueId};
+use ticketrail_broker::{DeadLetterGroup, MessageFilter, QueueRef};
+use ticketrail_core::{Offset, QueueId};
 use ticketrail_gateway::Gateway;
-use ticketrail_proto::error::Problem;
 use ticketrail_proto::{public, v1};
 use tonic::Request;
 
 use crate::call::admitted;
 use crate::convert::{self, Checked};
 
-/// Where a part of a queue begins: in which incarnation, and where there.
+/// Where a page begins: the queue's incarnation, and an offset in it.
 type PageStart = (QueueId, Offset);
 
 pub(super) async fn summarize(
@@ -18,25 +17,17 @@ pub(super) async fn summarize(
     request: Request<v1::SummarizeDeadLettersRequest>,
 ) -> Checked<v1::SummarizeDeadLettersResponse> {
     let (request, deadline, broker) = admitted(gateway, request)?;
-    let v1::SummarizeDeadLettersRequest {
-        namespace,
-        queue,
-        filter,
-        page_token,
-        by_failure,
-        group,
-    } = request;
-    let queue = QueueRef::new(&namespace, &queue, &group)?;
-    let filter = MessageFilter::new(filter)?;
+    let queue = QueueRef::new(&request.namespace, &request.queue, &request.group)?;
+    let filter = MessageFilter::new(request.filter)?;
     let mut asked = convert::filter_tag(&filter);
-    // Without it a token is that of release 0.2.0, so that pages go on while a cluster is upgraded.
-    if by_failure {
+    // Without `by_failure`, a token equals that of release 0.2.0, so paging works while a cluster is upgraded.
+    if request.by_failure {
         asked += "/by_failure";
     }
     let tag = convert::page_tag(queue.tag(), &asked);
-    let from = place(&page_token, &tag)?;
+    let from = place(&request.page_token, &tag)?;
     let summary = broker
-        .summarize_dead_letters(queue, &filter, by_failure, from, deadline)
+        .summarize_dead_letters(queue, &filter, request.by_failure, from, deadline)
         .await?;
     let next = summary.next;
     let next = next.map(|(queue, offset)| format!("{tag}:{queue}:{offset}"));
@@ -77,49 +68,6 @@ fn group_to_proto(group: DeadLetterGroup) -> v1::DeadLetterGroup {
         wire.failure_reasons = failure.reasons.into_iter().map(counted).collect();
     }
     wire
-}
-
-pub(super) async fn replace(
-    gateway: &Gateway,
-    request: Request<v1::ReplaceDeadLetterRequest>,
-) -> Checked<v1::ReplaceDeadLetterResponse> {
-    let trace = convert::trace(&request);
-    let (request, deadline, broker) = admitted(gateway, request)?;
-    let v1::ReplaceDeadLetterRequest {
-        namespace,
-        queue,
-        message_id,
-        exchange,
-        routing_key,
-        message,
-        offset,
-        keep_times,
-        group,
-    } = request;
-    let queue = QueueRef::new(&namespace, &queue, &group)?;
-    let message_id = (message_id != 0).then_some(MessageId(message_id));
-    let replacement = Replacement::new(message_id, offset.map(Offset), keep_times)?;
-    let message = message.ok_or_else(|| Problem::invalid_field("message", "given"))?;
-    // A replacement that reached no queue would be lost, along with the dead letter.
-    let is_mandatory = true;
-    let body_bytes_max = gateway.limits.body_bytes_max;
-    let message = NewMessage::new(
-        exchange,
-        routing_key,
-        is_mandatory,
-        &message,
-        &trace,
-        body_bytes_max,
-    )?;
-    let committed = broker
-        .replace_dead_letter(queue, replacement, message, deadline)
-        .await?;
-    let (message, queues) = committed.value;
-    Ok(v1::ReplaceDeadLetterResponse {
-        message_id: message.0,
-        queues,
-        position: committed.position.map(public::commit_position),
-    })
 }
 
 #[cfg(test)]

@@ -1,21 +1,26 @@
-//! `ticketrail.v1.DeadLetterService`: the letters themselves in `letters`, work on many of them in `jobs`.
+//! `ticketrail.v1.DeadLetterService`: summaries and corrections of dead letters, and jobs on many of them.
 
 mod jobs;
 mod letters;
 
 use std::sync::Arc;
 
+use ticketrail_broker::limits::PAGE_DEFAULT;
+use ticketrail_broker::{Namespace, NewMessage, PageSize, QueueRef, Replacement, Valid};
 use ticketrail_core::command::JobChange;
+use ticketrail_core::{JobId, MessageId, Offset};
 use ticketrail_gateway::Gateway;
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::public;
 use ticketrail_proto::v1::{self, dead_letter_service_server::DeadLetterService};
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
+use super::Answer;
 use crate::call::admitted;
+use crate::convert;
 
 /// `ticketrail.v1.DeadLetterService`.
 pub(crate) struct DeadLetters(pub(crate) Arc<Gateway>);
-
-type Answer<T> = Result<Response<T>, Status>;
 
 #[tonic::async_trait]
 impl DeadLetterService for DeadLetters {
@@ -30,7 +35,10 @@ impl DeadLetterService for DeadLetters {
         &self,
         request: Request<v1::RedriveDeadLettersRequest>,
     ) -> Answer<v1::RedriveDeadLettersResponse> {
-        let job = Some(jobs::redrive(&self.0, request).await?);
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let job = Valid::redrive(request.to.as_ref(), request.messages_per_second)?;
+        let queue = QueueRef::new(&request.namespace, &request.queue, &request.group)?;
+        let job = Some(jobs::start(&broker, queue, job, request.filter, deadline).await?);
         Ok(Response::new(v1::RedriveDeadLettersResponse { job }))
     }
 
@@ -38,7 +46,10 @@ impl DeadLetterService for DeadLetters {
         &self,
         request: Request<v1::DeleteDeadLettersRequest>,
     ) -> Answer<v1::DeleteDeadLettersResponse> {
-        let job = Some(jobs::delete(&self.0, request).await?);
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let queue = QueueRef::new(&request.namespace, &request.queue, &request.group)?;
+        let job = jobs::start(&broker, queue, Valid::deletion(), request.filter, deadline);
+        let job = Some(job.await?);
         Ok(Response::new(v1::DeleteDeadLettersResponse { job }))
     }
 
@@ -46,7 +57,10 @@ impl DeadLetterService for DeadLetters {
         &self,
         request: Request<v1::UndoRedriveRequest>,
     ) -> Answer<v1::UndoRedriveResponse> {
-        let job = Some(jobs::undo(&self.0, request).await?);
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let namespace = Namespace::new(&request.namespace)?;
+        let started = broker.undo_redrive(namespace, JobId(request.job_id), deadline);
+        let job = Some(broker.known_job(namespace, started.await?.value)?);
         Ok(Response::new(v1::UndoRedriveResponse { job }))
     }
 
@@ -54,11 +68,40 @@ impl DeadLetterService for DeadLetters {
         &self,
         request: Request<v1::ReplaceDeadLetterRequest>,
     ) -> Answer<v1::ReplaceDeadLetterResponse> {
-        Ok(Response::new(letters::replace(&self.0, request).await?))
+        let trace = convert::trace(&request);
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let queue = QueueRef::new(&request.namespace, &request.queue, &request.group)?;
+        let id = (request.message_id != 0).then_some(MessageId(request.message_id));
+        let replacement = Replacement::new(id, request.offset.map(Offset), request.keep_times)?;
+        let missing = || Problem::invalid_field("message", "given");
+        let message = request.message.ok_or_else(missing)?;
+        // A replacement that reached no queue would be lost, along with the dead letter.
+        let is_mandatory = true;
+        let body_bytes_max = self.0.limits.body_bytes_max;
+        let message = NewMessage::new(
+            request.exchange,
+            request.routing_key,
+            is_mandatory,
+            &message,
+            &trace,
+            body_bytes_max,
+        )?;
+        let committed = broker
+            .replace_dead_letter(queue, replacement, message, deadline)
+            .await?;
+        let (message, queues) = committed.value;
+        Ok(Response::new(v1::ReplaceDeadLetterResponse {
+            message_id: message.0,
+            queues,
+            position: committed.position.map(public::commit_position),
+        }))
     }
 
     async fn get_job(&self, request: Request<v1::GetJobRequest>) -> Answer<v1::GetJobResponse> {
-        let job = Some(jobs::get(&self.0, request).await?);
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let namespace = Namespace::new(&request.namespace)?;
+        let job = broker.job(namespace, JobId(request.job_id), deadline);
+        let job = Some(job.await?);
         Ok(Response::new(v1::GetJobResponse { job }))
     }
 
@@ -66,7 +109,12 @@ impl DeadLetterService for DeadLetters {
         &self,
         request: Request<v1::ListJobsRequest>,
     ) -> Answer<v1::ListJobsResponse> {
-        Ok(Response::new(jobs::list(&self.0, request).await?))
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let namespace = Namespace::new(&request.namespace)?;
+        let size = PageSize::new(request.page_size, PAGE_DEFAULT)?;
+        let before = jobs::before(&request.page_token)?;
+        let jobs = broker.jobs(namespace, before, size, deadline).await?;
+        Ok(Response::new(jobs::page(jobs.into_iter(), size.get())))
     }
 
     async fn pause_job(

@@ -1,21 +1,23 @@
-//! `ticketrail.v1.MessageService`: `search` finds messages, `events` tells their past, `keys` lists the keys that wait, and `changes` deletes, moves and replaces them.
+//! `ticketrail.v1.MessageService`: finds, explains, deletes, moves and replaces single messages.
 
-mod changes;
-mod events;
-mod keys;
 mod search;
 
 use std::sync::Arc;
 
+use ticketrail_broker::{Name, Namespace, NewMessage, QueueRef, Valid};
+use ticketrail_core::{MessageId, Removal};
 use ticketrail_gateway::Gateway;
-use ticketrail_proto::v1;
+use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1::message_service_server::MessageService;
-use tonic::{Request, Response, Status};
+use ticketrail_proto::{public, v1};
+use tonic::{Request, Response};
+
+use super::Answer;
+use crate::call::{AnswerShare, admitted};
+use crate::convert;
 
 /// `ticketrail.v1.MessageService`.
 pub(crate) struct Messages(pub(crate) Arc<Gateway>);
-
-type Answer<T> = Result<Response<T>, Status>;
 
 #[tonic::async_trait]
 impl MessageService for Messages {
@@ -30,34 +32,93 @@ impl MessageService for Messages {
         &self,
         request: Request<v1::ListMessageEventsRequest>,
     ) -> Answer<v1::ListMessageEventsResponse> {
-        Ok(Response::new(events::list(&self.0, request).await?))
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let namespace = Namespace::new(&request.namespace)?;
+        let events = broker.message_events(namespace, MessageId(request.message_id), deadline);
+        Ok(Response::new(events.await?))
     }
 
     async fn list_keys(
         &self,
         request: Request<v1::ListKeysRequest>,
     ) -> Answer<v1::ListKeysResponse> {
-        Ok(keys::list(&self.0, request).await?)
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let (keys, share) = broker.list_keys(&request, deadline).await?;
+        Ok(AnswerShare::with(keys, Some(share)))
     }
 
     async fn delete_messages(
         &self,
         request: Request<v1::DeleteMessagesRequest>,
     ) -> Answer<v1::DeleteMessagesResponse> {
-        Ok(Response::new(changes::delete(&self.0, request).await?))
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let queue = QueueRef::new(&request.namespace, &request.queue, &request.group)?;
+        let committed = broker
+            .remove_messages(queue, &request.messages, None, deadline)
+            .await?;
+        Ok(Response::new(v1::DeleteMessagesResponse {
+            outcomes: committed.value.into_iter().map(outcome).collect(),
+            position: committed.position.map(public::commit_position),
+        }))
     }
 
     async fn move_messages(
         &self,
         request: Request<v1::MoveMessagesRequest>,
     ) -> Answer<v1::MoveMessagesResponse> {
-        Ok(Response::new(changes::move_to(&self.0, request).await?))
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let queue = QueueRef::new(&request.namespace, &request.queue, &request.group)?;
+        let committed = broker
+            .remove_messages(queue, &request.messages, Some(request.to_queue), deadline)
+            .await?;
+        Ok(Response::new(v1::MoveMessagesResponse {
+            outcomes: committed.value.into_iter().map(outcome).collect(),
+            position: committed.position.map(public::commit_position),
+        }))
     }
 
     async fn replace_message(
         &self,
         request: Request<v1::ReplaceMessageRequest>,
     ) -> Answer<v1::ReplaceMessageResponse> {
-        Ok(Response::new(changes::replace(&self.0, request).await?))
+        let trace = convert::trace(&request);
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let v1::ReplaceMessageRequest {
+            namespace,
+            queue,
+            old,
+            message,
+            keep_times,
+        } = request;
+        let name = Name::new(&namespace, &queue, "queue")?;
+        let old = old.ok_or_else(|| Problem::invalid_field("old", "given"))?;
+        let old = Valid::message_ref(&old).map_err(|problem| problem.inside("old"))?;
+        let message = message.ok_or_else(|| Problem::invalid_field("message", "given"))?;
+        let (is_mandatory, body_bytes_max) = (true, self.0.limits.body_bytes_max);
+        let message = NewMessage::new(
+            String::new(),
+            queue.clone(),
+            is_mandatory,
+            &message,
+            &trace,
+            body_bytes_max,
+        )?;
+        let committed = broker
+            .replace_message(name, old, message, keep_times, deadline)
+            .await?;
+        Ok(Response::new(v1::ReplaceMessageResponse {
+            message_id: committed.value.0,
+            position: committed.position.map(public::commit_position),
+        }))
     }
+}
+
+fn outcome(removed: Removal) -> i32 {
+    let outcome = match removed {
+        Removal::Done => v1::RemovalOutcome::Ok,
+        Removal::NotFound => v1::RemovalOutcome::NotFound,
+        Removal::InFlight => v1::RemovalOutcome::InFlight,
+        Removal::TargetFull => v1::RemovalOutcome::TargetFull,
+    };
+    outcome as i32
 }

@@ -4,9 +4,7 @@ use std::time::Duration;
 
 use prost::Message as _;
 use ticketrail_broker::limits::{ANSWER_BYTES_MAX, FIELD_BYTES, SEARCH_PAGE_DEFAULT};
-use ticketrail_broker::{
-    MessageMatch, Offered, PageSize, SearchCursor, SearchText, Valid, namespace_or_default,
-};
+use ticketrail_broker::{Offered, PageSize, SearchCursor, SearchText, Valid, namespace_or_default};
 use ticketrail_gateway::Gateway;
 use ticketrail_proto::receipt::queue_tag;
 use ticketrail_proto::v1;
@@ -16,7 +14,7 @@ use tonic::{Request, Response};
 use crate::call::{AnswerShare, admitted};
 use crate::convert::{self, Checked};
 
-/// What an answer needs beside its matches. Most of it is for a page token that lists queues.
+/// Bytes of an answer that are reserved for all but the matches, mostly for the page token, which lists queues.
 const SPARE_BYTES: usize = 8 << 10;
 /// How long a full page waits for its share of the budget for answers.
 const SHARE_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -34,21 +32,21 @@ pub(super) async fn search(
     let tag = convert::page_tag(queue, &asked);
     let rest = cursor(&request.page_token, &tag)?;
     let (mut matches, mut bytes) = (Vec::new(), SPARE_BYTES);
-    let take = |found| {
-        let found = match_to_proto(found)?;
+    let take = |found: v1::MessageMatch| {
         let more = found.encoded_len() + FIELD_BYTES;
         if bytes + more > ANSWER_BYTES_MAX && !matches.is_empty() {
-            return Ok(Offered::Refused);
+            return Offered::Refused;
         }
         bytes += more;
         matches.push(found);
-        Ok(match matches.len() < size {
+        match matches.len() < size {
             true => Offered::Taken,
             false => Offered::TakenAsLast,
-        })
+        }
     };
     let searched = broker.search(scope, text, rest, deadline, take).await?;
-    // Only now: consumers share this budget, and must not wait for a search. Until here the number of searches bounds the memory.
+    // The share is taken after the search, because consumers use the same budget and must not wait for a search. Until here, the limit on
+    // concurrent searches bounds the memory.
     let until = deadline.min(Instant::now() + SHARE_WAIT_MAX);
     let mut share = broker.admission().answer(until).await?;
     share.shrink_to(bytes);
@@ -72,22 +70,4 @@ fn cursor(page_token: &str, tag: &str) -> Checked<Option<SearchCursor>> {
     let rest = page_token.strip_prefix(tag);
     let rest = rest.and_then(|rest| rest.strip_prefix(':')?.parse().ok());
     rest.map(Some).ok_or_else(convert::bad_token)
-}
-
-fn match_to_proto(found: MessageMatch) -> Checked<v1::MessageMatch> {
-    let mut peeked = found.message.into_public(true)?;
-    if let Some(message) = &mut peeked.message {
-        *message = v1::Message {
-            properties: message.properties.take(),
-            ..v1::Message::default()
-        };
-    }
-    Ok(v1::MessageMatch {
-        namespace: found.namespace,
-        queue: found.queue,
-        message: Some(peeked),
-        part: found.found.part as i32,
-        excerpt: found.found.excerpt,
-        dead_letter: found.is_dead_letter,
-    })
 }

@@ -17,41 +17,6 @@ use crate::convert::{self, Checked};
 /// Bytes that an explained route needs beside its hops: 1,000 names, and a binding with all the headers that it may have.
 const BESIDE_HOPS_BYTES: usize = 512 << 10;
 
-pub(super) async fn create(
-    topology: &Topology,
-    request: Request<v1::CreateBindingRequest>,
-) -> Checked<v1::CreateBindingResponse> {
-    let (request, deadline, broker) = admitted(&topology.0, request)?;
-    let namespace = Namespace::new(&request.namespace)?;
-    let mut given = request.binding;
-    let labels = given
-        .as_mut()
-        .map(|given| std::mem::take(&mut given.labels));
-    let binding = Valid::binding(given)?;
-    let labels = Valid::labels(&labels.unwrap_or_default(), "binding.labels")?;
-    let committed = broker
-        .create_binding(namespace, binding, labels, deadline)
-        .await?;
-    let (created, labels) = committed.value;
-    Ok(v1::CreateBindingResponse {
-        already_existed: !created,
-        position: Some(convert::position_or_applied(committed.position, &broker)),
-        labels: public::labels(&labels, ""),
-    })
-}
-
-pub(super) async fn delete(
-    topology: &Topology,
-    request: Request<v1::DeleteBindingRequest>,
-) -> Checked<v1::DeleteBindingResponse> {
-    let (request, deadline, broker) = admitted(&topology.0, request)?;
-    let namespace = Namespace::new(&request.namespace)?;
-    let binding = Valid::binding(request.binding)?;
-    let committed = broker.delete_binding(namespace, binding, deadline).await?;
-    let position = committed.position.map(public::commit_position);
-    Ok(v1::DeleteBindingResponse { position })
-}
-
 pub(super) async fn list(
     topology: &Topology,
     request: Request<v1::ListBindingsRequest>,

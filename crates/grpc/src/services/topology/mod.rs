@@ -1,28 +1,24 @@
-//! `ticketrail.v1.TopologyService`: queues here, all else in a file for each group of calls.
+//! `ticketrail.v1.TopologyService`. `bindings` has the two calls that must cut their answers to size.
 
 mod bindings;
-mod declared;
-mod exchanges;
-mod labels;
-mod namespaces;
 
 use std::sync::Arc;
 
 use ticketrail_broker::limits::PAGE_DEFAULT;
-use ticketrail_broker::{Name, Namespace, PageSize, Valid, check, queue_settings};
+use ticketrail_broker::{ApplyOptions, Name, Namespace, PageSize, Valid, check, queue_settings};
 use ticketrail_core::QueueSettings;
+use ticketrail_core::command::SetQuota;
 use ticketrail_gateway::Gateway;
 use ticketrail_proto::v1::topology_service_server::TopologyService;
 use ticketrail_proto::{public, v1};
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
+use super::Answer;
 use crate::call::admitted;
-use crate::convert::{self, Checked};
+use crate::convert;
 
 /// `ticketrail.v1.TopologyService`.
 pub(crate) struct Topology(pub(crate) Arc<Gateway>);
-
-type Answer<T> = Result<Response<T>, Status>;
 
 #[tonic::async_trait]
 impl TopologyService for Topology {
@@ -30,35 +26,73 @@ impl TopologyService for Topology {
         &self,
         request: Request<v1::CreateNamespaceRequest>,
     ) -> Answer<v1::CreateNamespaceResponse> {
-        answer(namespaces::create(self, request).await)
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let name = Namespace::to_create(&request.name)?;
+        let labels = Valid::labels(&request.labels, "labels")?;
+        let committed = broker.create_namespace(name, labels, deadline).await?;
+        let (found, created) = committed.value;
+        Ok(Response::new(v1::CreateNamespaceResponse {
+            namespace: Some(found),
+            already_existed: !created,
+            position: Some(convert::position_or_applied(committed.position, &broker)),
+        }))
     }
 
     async fn get_namespace(
         &self,
         request: Request<v1::GetNamespaceRequest>,
     ) -> Answer<v1::GetNamespaceResponse> {
-        answer(namespaces::get(self, request).await)
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let name = Namespace::new(&request.name)?;
+        let found = broker.namespace(name, deadline).await?;
+        Ok(Response::new(v1::GetNamespaceResponse {
+            namespace: Some(found),
+        }))
     }
 
     async fn list_namespaces(
         &self,
         request: Request<v1::ListNamespacesRequest>,
     ) -> Answer<v1::ListNamespacesResponse> {
-        answer(namespaces::list(self, request).await)
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        check::not_yet(!request.filter.is_empty(), "filter")?;
+        let size = PageSize::new(request.page_size, PAGE_DEFAULT)?;
+        let after = convert::page_token(&request.page_token)?;
+        let page = broker.namespaces(after, size, deadline).await?;
+        let (namespaces, next_page_token) = convert::page(page);
+        Ok(Response::new(v1::ListNamespacesResponse {
+            namespaces,
+            next_page_token,
+        }))
     }
 
     async fn delete_namespace(
         &self,
         request: Request<v1::DeleteNamespaceRequest>,
     ) -> Answer<v1::DeleteNamespaceResponse> {
-        answer(namespaces::delete(self, request).await)
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let name = Namespace::required(&request.name, "name")?;
+        let committed = broker.delete_namespace(name, deadline).await?;
+        let position = committed.position.map(public::commit_position);
+        Ok(Response::new(v1::DeleteNamespaceResponse { position }))
     }
 
     async fn set_quota(
         &self,
         request: Request<v1::SetQuotaRequest>,
     ) -> Answer<v1::SetQuotaResponse> {
-        answer(namespaces::set_quota(self, request).await)
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let quota = SetQuota {
+            namespace: request.namespace,
+            max_queues: request.max_queues,
+            max_bytes: request.max_bytes,
+            max_routes: request.max_routes,
+        };
+        let committed = broker.set_quota(quota, deadline).await?;
+        Ok(Response::new(v1::SetQuotaResponse {
+            namespace: Some(committed.value),
+            position: committed.position.map(public::commit_position),
+        }))
     }
 
     async fn create_queue(
@@ -153,87 +187,170 @@ impl TopologyService for Topology {
         &self,
         request: Request<v1::CreateExchangeRequest>,
     ) -> Answer<v1::CreateExchangeResponse> {
-        answer(exchanges::create(self, request).await)
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let name = Name::to_create(&request.namespace, &request.name)?;
+        let settings = Valid::exchange_settings(request.settings.as_ref())?;
+        let labels = Valid::labels(&request.labels, "labels")?;
+        let committed = broker
+            .create_exchange(name, settings, labels, deadline)
+            .await?;
+        let exchange = broker.known_exchange(name)?;
+        Ok(Response::new(v1::CreateExchangeResponse {
+            exchange: Some(exchange),
+            already_existed: !committed.value,
+            position: Some(convert::position_or_applied(committed.position, &broker)),
+        }))
     }
 
     async fn get_exchange(
         &self,
         request: Request<v1::GetExchangeRequest>,
     ) -> Answer<v1::GetExchangeResponse> {
-        answer(exchanges::get(self, request).await)
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let name = Name::new(&request.namespace, &request.name, "name")?;
+        let exchange = broker.exchange(name, deadline).await?;
+        Ok(Response::new(v1::GetExchangeResponse {
+            exchange: Some(exchange),
+        }))
     }
 
     async fn list_exchanges(
         &self,
         request: Request<v1::ListExchangesRequest>,
     ) -> Answer<v1::ListExchangesResponse> {
-        answer(exchanges::list(self, request).await)
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let namespace = Namespace::new(&request.namespace)?;
+        let size = PageSize::new(request.page_size, PAGE_DEFAULT)?;
+        let after = convert::page_token(&request.page_token)?;
+        let page = broker.exchanges(namespace, after, size, deadline).await?;
+        let (exchanges, next_page_token) = convert::page(page);
+        Ok(Response::new(v1::ListExchangesResponse {
+            exchanges,
+            next_page_token,
+        }))
     }
 
     async fn update_exchange(
         &self,
         request: Request<v1::UpdateExchangeRequest>,
     ) -> Answer<v1::UpdateExchangeResponse> {
-        answer(exchanges::update(self, request).await)
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let name = Name::new(&request.namespace, &request.name, "name")?;
+        let alternate = convert::changed_alternate(request.settings, request.update_mask.as_ref())?;
+        let committed = broker.update_exchange(name, alternate, deadline).await?;
+        let exchange = broker.known_exchange(name)?;
+        Ok(Response::new(v1::UpdateExchangeResponse {
+            exchange: Some(exchange),
+            position: Some(convert::position_or_applied(committed.position, &broker)),
+        }))
     }
 
     async fn delete_exchange(
         &self,
         request: Request<v1::DeleteExchangeRequest>,
     ) -> Answer<v1::DeleteExchangeResponse> {
-        answer(exchanges::delete(self, request).await)
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let name = Name::new(&request.namespace, &request.name, "name")?;
+        let committed = broker
+            .delete_exchange(name, request.with_bindings, deadline)
+            .await?;
+        Ok(Response::new(v1::DeleteExchangeResponse {
+            deleted_bindings: committed.value,
+            position: committed.position.map(public::commit_position),
+        }))
     }
 
     async fn create_binding(
         &self,
         request: Request<v1::CreateBindingRequest>,
     ) -> Answer<v1::CreateBindingResponse> {
-        answer(bindings::create(self, request).await)
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let namespace = Namespace::new(&request.namespace)?;
+        let mut given = request.binding;
+        let labels = given
+            .as_mut()
+            .map(|given| std::mem::take(&mut given.labels));
+        let binding = Valid::binding(given)?;
+        let labels = Valid::labels(&labels.unwrap_or_default(), "binding.labels")?;
+        let committed = broker
+            .create_binding(namespace, binding, labels, deadline)
+            .await?;
+        let (created, labels) = committed.value;
+        Ok(Response::new(v1::CreateBindingResponse {
+            already_existed: !created,
+            position: Some(convert::position_or_applied(committed.position, &broker)),
+            labels: public::labels(&labels, ""),
+        }))
     }
 
     async fn list_bindings(
         &self,
         request: Request<v1::ListBindingsRequest>,
     ) -> Answer<v1::ListBindingsResponse> {
-        answer(bindings::list(self, request).await)
+        Ok(Response::new(bindings::list(self, request).await?))
     }
 
     async fn delete_binding(
         &self,
         request: Request<v1::DeleteBindingRequest>,
     ) -> Answer<v1::DeleteBindingResponse> {
-        answer(bindings::delete(self, request).await)
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let namespace = Namespace::new(&request.namespace)?;
+        let binding = Valid::binding(request.binding)?;
+        let committed = broker.delete_binding(namespace, binding, deadline).await?;
+        let position = committed.position.map(public::commit_position);
+        Ok(Response::new(v1::DeleteBindingResponse { position }))
     }
 
     async fn update_labels(
         &self,
         request: Request<v1::UpdateLabelsRequest>,
     ) -> Answer<v1::UpdateLabelsResponse> {
-        answer(labels::update(self, request).await)
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let namespace = Namespace::new(&request.namespace)?;
+        let subject = Valid::label_subject(request.subject)?;
+        let set = Valid::labels(&request.set, "set")?;
+        let committed = broker
+            .update_labels(namespace, subject, set, request.remove, deadline)
+            .await?;
+        Ok(Response::new(v1::UpdateLabelsResponse {
+            labels: public::labels(&committed.value, ""),
+            position: committed.position.map(public::commit_position),
+        }))
     }
 
     async fn explain_route(
         &self,
         request: Request<v1::ExplainRouteRequest>,
     ) -> Answer<v1::ExplainRouteResponse> {
-        answer(bindings::explain_route(self, request).await)
+        Ok(Response::new(bindings::explain_route(self, request).await?))
     }
 
     async fn apply_topology(
         &self,
         request: Request<v1::ApplyTopologyRequest>,
     ) -> Answer<v1::ApplyTopologyResponse> {
-        answer(declared::apply(self, request).await)
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let namespace = Namespace::new(&request.namespace)?;
+        let declared = Valid::topology(request.topology)?;
+        let options = ApplyOptions {
+            delete_others: request.delete_others,
+            validate_only: request.validate_only,
+        };
+        let changes = broker
+            .apply_topology(namespace, &declared, options, deadline)
+            .await?;
+        Ok(Response::new(v1::ApplyTopologyResponse { changes }))
     }
 
     async fn export_topology(
         &self,
         request: Request<v1::ExportTopologyRequest>,
     ) -> Answer<v1::ExportTopologyResponse> {
-        answer(declared::export(self, request).await)
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let namespace = Namespace::new(&request.namespace)?;
+        let exported = broker.export_topology(namespace, deadline).await?;
+        let topology = Some(exported.to_public()?);
+        Ok(Response::new(v1::ExportTopologyResponse { topology }))
     }
-}
-
-fn answer<T>(answer: Checked<T>) -> Answer<T> {
-    Ok(Response::new(answer?))
 }

@@ -11,12 +11,11 @@ use ticketrail_gateway::Gateway;
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1::user_service_server::UserService;
 use ticketrail_proto::{public, v1};
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
+use super::Answer;
 use crate::call::{admitted, admitted_locally};
 use crate::{convert, limits};
-
-type Answer<T> = Result<Response<T>, Status>;
 
 /// `ticketrail.v1.UserService`.
 pub(crate) struct Users(pub(crate) Arc<Gateway>);
@@ -151,12 +150,7 @@ impl UserService for Users {
         let (request, deadline, broker) = admitted(&self.0, request)?;
         let wanted = Valid::permission(request.wanted.unwrap_or_default(), "wanted")?;
         let explained = broker.explain_access(&request.user, &wanted, deadline);
-        let explained = explained.await?;
-        Ok(Response::new(v1::ExplainAccessResponse {
-            allowed: explained.allowed,
-            permission: explained.permission.as_ref().map(public::permission),
-            disabled: explained.disabled,
-        }))
+        Ok(Response::new(explained.await?))
     }
 
     async fn list_audit_entries(
@@ -176,7 +170,7 @@ impl UserService for Users {
     ) -> Answer<v1::GetLoginActivityResponse> {
         let (request, _, broker) = admitted_locally(request)?;
         let activity = broker.login_activity(&request.user).await?;
-        Ok(Response::new(reports::activity(self.0.node_id, activity)))
+        Ok(Response::new(activity))
     }
 }
 

@@ -1,7 +1,7 @@
-//! The audit log and the activity of logins, as clients get them.
+//! The audit log, as clients ask for it and get it.
 
-use ticketrail_broker::{AccessCount, AuditPage, AuditQuery, LoginActivity, SecretUse, check};
-use ticketrail_core::{AuditRow, NodeId};
+use ticketrail_broker::{AuditPage, AuditQuery, check};
+use ticketrail_core::AuditRow;
 use ticketrail_proto::{public, v1};
 
 use crate::convert::{self, Checked};
@@ -56,37 +56,5 @@ fn audit_entry(AuditRow { number, time, act }: AuditRow) -> v1::AuditEntry {
         name: act.name,
         group: act.group,
         detail: act.detail,
-    }
-}
-
-pub(super) fn activity(node: NodeId, seen: LoginActivity) -> v1::GetLoginActivityResponse {
-    v1::GetLoginActivityResponse {
-        node_id: node.0,
-        since: Some(public::timestamp(seen.since)),
-        secret_uses: seen.secret_uses.into_iter().map(secret_use).collect(),
-        anonymous_uses: seen.anonymous_uses.into_iter().map(count).collect(),
-        refusals: seen.refusals.into_iter().map(count).collect(),
-    }
-}
-
-fn secret_use(used: SecretUse) -> v1::SecretUse {
-    v1::SecretUse {
-        user: used.user,
-        secret_id: public::secret_id(used.secret),
-        last_at: Some(public::timestamp(used.last_at)),
-        host: used.host,
-    }
-}
-
-fn count(count: AccessCount) -> v1::AccessCount {
-    v1::AccessCount {
-        user: count.user,
-        host: count.host,
-        program: count.program,
-        wanted: count.wanted.as_ref().map(public::permission),
-        login_failure: count.login_failure.to_owned(),
-        count: count.count,
-        first_at: Some(public::timestamp(count.first_at)),
-        last_at: Some(public::timestamp(count.last_at)),
     }
 }
