@@ -196,7 +196,7 @@ impl Staged {
             .open(&path)?;
         let staged = Self(path);
         if let Some(old) = old {
-            // Else a file that root renews would be closed to the service.
+            // Keep the owner, or the service could not read a file that root has renewed.
             let new = file.metadata()?;
             if (old.uid(), old.gid()) != (new.uid(), new.gid()) {
                 fchown(&file, Some(old.uid()), Some(old.gid())).map_err(|error| {

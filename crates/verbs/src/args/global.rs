@@ -32,7 +32,7 @@ pub struct Global {
     )]
     pub(crate) endpoints: String,
     /// Use TLS, and trust only the certificate authority (CA) in this PEM file
-    // The variable may hold the text itself, which is too long for a help.
+    // The variable's value is hidden, because it may be PEM text, which is too long for the help.
     #[arg(
         long,
         global = true,

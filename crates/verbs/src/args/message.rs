@@ -7,6 +7,9 @@ use ticketrail_views::text::units::{parse_bytes, parse_duration};
 
 use super::InGroup;
 
+/// The longest delay of a nack or a release: a leap year.
+const DELAY_MAX: Duration = Duration::from_secs(366 * 24 * 60 * 60);
+
 /// Take messages from a queue and print them with their receipts.
 ///
 /// The messages are leased, not removed. Settle them with `ticketrail settle`, or use --ack. Otherwise they are delivered again
@@ -154,11 +157,11 @@ pub(crate) struct Consume {
     #[arg(long, default_value = "1h", requires = "exec", conflicts_with = "ack", value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) job_timeout: Duration,
     /// The wait before a message is retried after its command failed, instead of the queue's backoff
-    #[arg(long, requires = "exec", conflicts_with = "ack", value_parser = parse_duration, value_name = "DURATION")]
+    #[arg(long, requires = "exec", conflicts_with = "ack", value_parser = parse_delay, value_name = "DURATION")]
     pub(crate) retry_after: Option<Duration>,
     /// Let exit code 75 mean "not now": the message is delivered again after DURATION, without using up a delivery. By default 75
     /// is a failure like any other
-    #[arg(long, requires = "exec", conflicts_with = "ack", value_parser = parse_duration, value_name = "DURATION")]
+    #[arg(long, requires = "exec", conflicts_with = "ack", value_parser = parse_delay, value_name = "DURATION")]
     pub(crate) not_now: Option<Duration>,
     /// The name under which `queue show` lists this consumer [default: ticketrail consume (PID)]
     #[arg(long, value_name = "NAME")]
@@ -188,4 +191,12 @@ pub(crate) struct Consume {
     /// Print only the bodies. With -n 1, no line feed is added
     #[arg(long, conflicts_with = "output")]
     pub(crate) raw: bool,
+}
+
+/// Refuses a delay that the library's worker would silently shorten.
+fn parse_delay(text: &str) -> Result<Duration, String> {
+    match parse_duration(text)? {
+        delay if delay > DELAY_MAX => Err("a delay can be at most 1 year (366d)".to_owned()),
+        delay => Ok(delay),
+    }
 }

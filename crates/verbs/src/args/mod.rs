@@ -218,6 +218,16 @@ mod tests {
     }
 
     #[test]
+    fn a_delay_of_more_than_a_year_is_refused() {
+        for option in ["--retry-after", "--not-now"] {
+            let line = format!("ticketrail consume orders --exec cat {option} 366d");
+            assert!(parse(&line).is_ok());
+            let error = parse(&format!("{line}1s")).unwrap_err().to_string();
+            assert!(error.contains("at most 1 year"), "{error}");
+        }
+    }
+
+    #[test]
     fn the_command_line_is_consistent() {
         with_negative_numbers(Arguments::command()).debug_assert();
     }

@@ -74,7 +74,7 @@ fn parse_size_limit(text: &str) -> Result<u64, String> {
     limit(text, ticketrail_views::text::units::parse_bytes)
 }
 
-/// The API writes no limit as 0. Somebody who types 0 may mean that nothing is allowed.
+/// Parses a limit, with `none` as the API's 0. A typed 0 is refused, since the user may mean that nothing is allowed.
 fn limit(text: &str, parse: impl FnOnce(&str) -> Result<u64, String>) -> Result<u64, String> {
     if text == "none" {
         return Ok(0);

@@ -54,7 +54,7 @@ impl Ca {
         self.path.clone().unwrap_or_else(|| self.text())
     }
 
-    /// Its certificates as PEM, and nothing else: somebody may have given a file with a key in it.
+    /// The CA's certificates as PEM, without any private key that the given file contained.
     pub(crate) fn text(&self) -> String {
         let mut text = String::new();
         let mut is_inside = false;

@@ -52,7 +52,7 @@ impl ContextsFile {
     }
 
     fn read_at(path: PathBuf) -> Result<Self> {
-        // Also in a folder that cannot be entered: `sudo -u` may keep the home of another user.
+        // A file in an inaccessible folder counts as missing: `sudo -u` may keep the home of another user.
         let text = match path.exists() {
             true => fs::File::open(&path)
                 .and_then(|file| text::read(file, FILE_MIB_MAX))
@@ -75,7 +75,6 @@ impl ContextsFile {
         self.path.as_deref()
     }
 
-    /// The context of this name.
     pub(crate) fn get(&self, name: &str) -> Result<&Stored> {
         self.contexts.get(name).ok_or_else(|| {
             let names: Vec<String> = self.contexts.keys().map(|one| format!("`{one}`")).collect();
@@ -119,7 +118,7 @@ fn path(variable: impl Fn(&str) -> Option<OsString>) -> Option<PathBuf> {
             .map(PathBuf::from)
     };
     set(FILE_VARIABLE).or_else(|| {
-        // The XDG specification says to ignore a relative one.
+        // The XDG specification says to ignore a relative path.
         let folder = set("XDG_CONFIG_HOME").filter(|folder| folder.is_absolute());
         let folder = folder.or_else(|| Some(set("HOME")?.join(".config")));
         Some(folder?.join(IN_CONFIG_FOLDER))

@@ -80,7 +80,7 @@ impl fmt::Debug for Token {
     }
 }
 
-/// `global`: with its endpoints, CA and server name settled. `stored`: the context that is used.
+/// Chooses the login. The endpoints, CA and server name of `global` must be resolved. `stored` is the context in use.
 pub(super) fn choose(
     global: &Global,
     stored: Option<&Stored>,
@@ -136,7 +136,7 @@ fn reaches(global: &Global, stored: &Stored) -> bool {
         && nodes(&global.endpoints).all(|node| own.contains(&node))
 }
 
-/// An error about a file names it, and so would print a token that was given in its place.
+/// Refuses a token that was given in place of a path, because a file error would print it.
 fn check_path(path: &Path) -> Result {
     match path.to_str().is_some_and(Token::is_one) && !path.exists() {
         true => Err(Failure::Usage(

@@ -51,7 +51,7 @@ fn settle_with(
         global.context = Some(name.clone());
     }
     if global.is_admin_socket() {
-        // Whoever has lost a password still has the variables for TLS in the shell.
+        // The admin socket uses no TLS, but the TLS variables may still be set in the operator's shell.
         (stored_ca, global.ca, global.server_name) = (None, None, None);
     }
     let ca = match (stored_ca, &global.ca) {

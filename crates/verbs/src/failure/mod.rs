@@ -141,10 +141,20 @@ impl Failure {
         }))
     }
 
+    /// Converts the error of a call that comes before any change.
+    pub(crate) fn before_change(error: Error) -> Self {
+        Self::from(error).with_effect(Effect::Nothing)
+    }
+
     /// Adds a line on what to do next.
-    pub fn hint(mut self, hint: impl Into<String>) -> Self {
+    pub fn hint(self, hint: impl Into<String>) -> Self {
+        self.hints([hint])
+    }
+
+    /// Adds any number of lines on what to do next.
+    pub(crate) fn hints(mut self, lines: impl IntoIterator<Item: Into<String>>) -> Self {
         if let Self::Cluster { hints, .. } = &mut self {
-            hints.push(hint.into());
+            hints.extend(lines.into_iter().map(Into::into));
         }
         self
     }
@@ -269,16 +279,16 @@ impl Failure {
 /// The sentence of the cluster, without advice that only a program can take. What helps here is in the hints.
 pub(crate) fn for_people(error: &Error) -> &str {
     match error.reason() {
-        // Its items are in the hints, as they were typed.
+        // The hints list the refused items as the user typed them.
         "TRANSACTION_REFUSED" => "the transaction was refused, and nothing was done",
-        // Its advice is a command, with names that may look like calls.
+        // These errors suggest a command, in which a name may look like an API call.
         "NOT_ALLOWED" | "NOT_LOGGED_IN" => error.message(),
         _ => without_calls(error.message()),
     }
 }
 
 fn without_calls(sentence: &str) -> &str {
-    // The rest of that advice names the groups.
+    // Only this ending is removed, because the advice before it names the stream's groups.
     let sentence = sentence.trim_end_matches(", or only look with ReadStream");
     match sentence.rsplit_once("; ") {
         Some((fact, advice)) if FOR_PROGRAMS.iter().any(|word| advice.contains(word)) => fact,

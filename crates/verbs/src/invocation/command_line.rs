@@ -12,7 +12,7 @@ const IN_A_NAMESPACE: [&str; 12] = [
     "queue", "route", "stream",
 ];
 
-/// This command without those options, each of which has a value, and with these words.
+/// The current command line, minus the options in `without` and their values, plus the words in `with`.
 pub(crate) fn again(without: &[&str], with: &[&str]) -> String {
     let words = std::env::args_os().map(|word| word.to_string_lossy().into_owned());
     changed(&words.collect::<Vec<_>>(), without, with)
@@ -67,7 +67,7 @@ pub(crate) fn in_same_place(text: &str, global: &Global) -> String {
         .filter_map(|(name, _, value)| Some((name, value?.as_str())))
         .chain(token_file.map(|path| ("token-file", path)))
         .collect();
-    // The variable may be set for this command alone, so it does not spare the option.
+    // TICKETRAIL_NAMESPACE may be set for this command only, so a suggested command still needs the option.
     let is_usual = global.namespace == "default"
         && variable("TICKETRAIL_NAMESPACE").is_none_or(|name| name == "default")
         && (global.context.is_none() || given.namespace == By::Nobody);

@@ -8,11 +8,12 @@ pub(crate) mod secret;
 
 use std::time::Duration;
 
+use serde_json::Value;
 use ticketrail_client::{Client, ClientOptions, Clock, Error};
 
 use crate::args::Global;
 use crate::contexts;
-use crate::failure::{Effect, Failure, Result};
+use crate::failure::{Failure, Result};
 use crate::show::{Show, remark};
 
 /// What every verb that talks to a cluster has at hand.
@@ -45,7 +46,7 @@ impl Context {
         })
     }
 
-    /// A client of one node alone, which is not waited for if it is not there.
+    /// A client of a single node. Its calls fail at once if the node is unreachable.
     pub(crate) fn client_of(&self, endpoint: &str, timeout: Duration) -> Result<Client, Error> {
         let options = ClientOptions::new()
             .tls_of(&self.client)
@@ -56,21 +57,30 @@ impl Context {
             .connect_lazy(endpoint)
     }
 
-    /// Prints a remark. The commands in it get this one's cluster and namespace.
+    /// Prints a verb's result: a sentence for people, or an object for programs.
+    pub(crate) fn done(&self, sentence: &str, object: &Value) -> Result {
+        Ok(self.show.done(sentence, object)?)
+    }
+
+    /// Prints one object per line.
+    pub(crate) fn json_lines(&self, mut objects: impl Iterator<Item = Value>) -> Result {
+        Ok(objects.try_for_each(|object| self.show.json(&object))?)
+    }
+
+    /// Prints a remark. Commands that it suggests get the options for the current cluster and namespace.
     pub(crate) fn remark(&self, text: &str) {
         remark(&command_line::in_same_place(text, &self.global));
     }
 
-    /// Prints such a remark unless the output is JSON.
+    /// Like [`Self::remark`], but prints nothing if the output is JSON.
     pub(crate) fn advise(&self, text: &str) {
         if !self.show.is_json() {
             self.remark(text);
         }
     }
 
-    /// The cluster's clock. No age is counted by that of this machine, which may be days off.
+    /// The cluster's clock. Ages are measured by it, because this machine's clock may be days off.
     pub(crate) async fn clock(&self) -> Result<Clock> {
-        let clock = self.client.clock().await;
-        clock.map_err(|error| Failure::from(error).with_effect(Effect::Nothing))
+        self.client.clock().await.map_err(Failure::before_change)
     }
 }

@@ -12,18 +12,18 @@ use crate::contexts::ContextsFile;
 use crate::failure::Result;
 use crate::show;
 
-/// A cluster that takes longer is left to the command, which has its own way to wait or fail.
+/// The time limit for looking up the user. After it, the command runs in `default` and handles a slow cluster itself.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
 
 impl Context {
-    /// Moves to the user's only namespace, or names its several ones. In `default` the command could only be refused.
+    /// Switches to the user's only namespace, or lists them if there are several. In `default` the command would be refused.
     pub(crate) async fn in_own_namespace(mut self) -> Result<Self> {
         if !self.client.has_login() || self.names_namespace()? {
             return Ok(self);
         }
         let user = match tokio::time::timeout(ANSWER_MAX, self.client.who_am_i()).await {
             Ok(Ok(me)) => me.user.unwrap_or_default(),
-            // A wrong password must count only once.
+            // Fail now, so that a wrong password counts as only one failed login.
             Ok(Err(error)) if error.is(Reason::NotLoggedIn) => return Err(error.into()),
             _ => return Ok(self),
         };

@@ -20,7 +20,7 @@ use crate::process::signals;
 /// More than any password or token has. The cluster checks the real bounds.
 const LINE_BYTES_MAX: u64 = 4 << 10;
 
-/// Refuses before a secret is typed. A node refuses a new password on such a connection, too, but by then it has crossed the network.
+/// Refuses an unencrypted connection before a secret is typed. A node could refuse only after the secret has crossed the network.
 pub(crate) fn check_private(client: &Client) -> Result {
     let exposed = client.endpoints().find(|endpoint| !is_private(endpoint));
     exposed.map_or(Ok(()), |endpoint| {
@@ -74,11 +74,11 @@ pub(crate) async fn read_new(what: &str) -> Result<String> {
     Ok(first)
 }
 
-/// Blanks belong to a password. The end of the line, and the mark with which some shells begin a pipe, do not.
+/// Reads one line, without its line end and byte order mark. Blanks are kept, since they may belong to a password.
 fn line(input: impl BufRead) -> io::Result<String> {
     let (mut input, mut bytes) = (input.take(LINE_BYTES_MAX), Vec::new());
     input.read_until(b'\n', &mut bytes)?;
-    // In UTF-16 that byte is only half of a character.
+    // In UTF-16 the line feed byte is only half of a character.
     if bytes.contains(&0) || matches!(Encoding::marked(&bytes), Some((Encoding::Utf16(_), _))) {
         input.read_to_end(&mut bytes)?;
     }

@@ -32,9 +32,12 @@ pub async fn stop_signal() -> SignalKind {
 
 /// Like [`to_stop`], but a second request exits at once, as a crash would, which loses nothing that was confirmed.
 pub(crate) async fn to_stop_or_end() {
+    watch_strictly().cancelled().await;
+}
+
+/// Like [`watch`], but a second signal exits however soon it follows the first.
+pub(crate) fn watch_strictly() -> CancellationToken {
     watch_for(watched(), Duration::ZERO, || ())
-        .cancelled()
-        .await;
 }
 
 /// Like `to_stop_or_end`, for a node: SIGHUP does not stop it, and `last` runs before an immediate exit.
@@ -103,20 +106,15 @@ impl Watched {
     }
 
     async fn next(&mut self) -> SignalKind {
-        let Self {
-            interrupt,
-            terminate,
-            hangup,
-        } = self;
         let hung_up = async {
-            match hangup {
+            match &mut self.hangup {
                 Some(hangup) => hangup.recv().await,
                 None => std::future::pending().await,
             }
         };
         tokio::select! {
-            _ = interrupt.recv() => SignalKind::interrupt(),
-            _ = terminate.recv() => SignalKind::terminate(),
+            _ = self.interrupt.recv() => SignalKind::interrupt(),
+            _ = self.terminate.recv() => SignalKind::terminate(),
             _ = hung_up => SignalKind::hangup(),
         }
     }

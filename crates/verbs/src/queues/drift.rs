@@ -7,7 +7,7 @@ use super::source::Source;
 use crate::invocation::Context;
 use crate::show::change;
 
-/// What an existing queue or group has, after "with".
+/// Completes the sentence "... exists already, with".
 pub(crate) fn in_words(tuned: &[SettingChange]) -> String {
     let changes: Vec<String> = tuned.iter().map(change::setting).collect();
     match changes.is_empty() {

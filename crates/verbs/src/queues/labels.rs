@@ -61,5 +61,5 @@ pub(crate) async fn run(
     object["namespace"] = client.namespace().into();
     object["labels"] = json!(labels);
     let lines: Vec<String> = show::labels::each(&labels).collect();
-    Ok(context.show.done(&lines.join("\n"), &object)?)
+    context.done(&lines.join("\n"), &object)
 }

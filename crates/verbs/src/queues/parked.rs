@@ -35,7 +35,7 @@ pub(crate) async fn until(context: &Context, queue: &Queue) -> Option<String> {
 
 /// Why messages that a queue gave up are parked in it.
 pub(crate) async fn why(context: &Context, source: &Source) -> Option<String> {
-    // Without an answer nothing is said.
+    // If the lookup fails, the remark is left out.
     let found = source.get(&context.client).await.ok()?;
     if found.settings.as_ref().is_some_and(holds) {
         let (name, keys) = (source.with_noun(), source.typed());

@@ -4,7 +4,7 @@ use ticketrail_client::StreamPosition;
 use ticketrail_views::text::position::{Position, at};
 use ticketrail_views::text::times;
 
-use crate::failure::{Effect, Failure, Result};
+use crate::failure::{Failure, Result};
 use crate::invocation::Context;
 
 /// Resolves a position by the cluster's clock. Calls on groups take no stream id, so a read checks it.
@@ -20,7 +20,7 @@ pub(crate) async fn meant(
         Position::Checked(position) => {
             let reader = context.client.resume_stream(stream, position);
             let read = reader.page_size(1).without_bodies().next_page().await;
-            read.map_err(|error| Failure::from(error).with_effect(Effect::Nothing))?;
+            read.map_err(Failure::before_change)?;
             StreamPosition::Offset(position.offset())
         }
         Position::Time(written) => at(written.meant_before(context.clock().await?.now())),

@@ -12,7 +12,7 @@ use crate::show::quoted;
 pub(crate) const ADD_GROUP: &str = "choose the group: add --group GROUP";
 
 /// A work queue, or a group of a stream. It is displayed as sentences name it.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Source {
     pub(crate) queue: String,
     /// Empty for a work queue.

@@ -2,7 +2,9 @@
 
 mod text;
 
-use std::io::{self, BufRead};
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Read};
+use std::path::Path;
 
 use bytes::Bytes;
 
@@ -102,10 +104,8 @@ impl Records {
     fn whole(&mut self) -> io::Result<Option<Record>> {
         self.done = true;
         let mut record = Vec::new();
-        io::Read::read_to_end(
-            &mut io::Read::take(&mut self.input, RECORD_BYTES_MAX as u64 + 1),
-            &mut record,
-        )?;
+        let mut input = (&mut self.input).take(RECORD_BYTES_MAX as u64 + 1);
+        input.read_to_end(&mut record)?;
         finished(record, 1)
     }
 
@@ -140,9 +140,7 @@ impl Records {
                 break is_whole_line;
             }
         };
-        if record.last() == Some(&b'\n') {
-            record.pop();
-        }
+        record.pop_if(|last| *last == b'\n');
         match (record.is_empty(), is_ended) {
             (true, _) => Ok(None),
             (false, true) => finished(record, line),
@@ -183,11 +181,7 @@ impl Records {
         if bytes_left == 0 {
             return Err(too_long());
         }
-        io::BufRead::read_until(
-            &mut io::Read::take(&mut self.input, bytes_left),
-            byte,
-            record,
-        )
+        (&mut self.input).take(bytes_left).read_until(byte, record)
     }
 }
 
@@ -201,6 +195,22 @@ impl Iterator for Records {
         let record = self.read().transpose();
         self.done |= !matches!(record, Some(Ok(_)));
         record
+    }
+}
+
+/// Opens a file, or standard input for `-`.
+pub(crate) fn open_input(path: &Path) -> io::Result<Box<dyn BufRead + Send>> {
+    Ok(match path == Path::new("-") {
+        true => Box::new(BufReader::new(io::stdin())),
+        false => Box::new(BufReader::new(File::open(path)?)),
+    })
+}
+
+/// The name of the input that [`open_input`] opens, for people.
+pub(crate) fn input_name(path: &Path) -> String {
+    match path == Path::new("-") {
+        true => "standard input".to_owned(),
+        false => path.display().to_string(),
     }
 }
 
@@ -221,7 +231,7 @@ fn finished(record: Vec<u8>, line: u64) -> io::Result<Option<Record>> {
     if record.len() > RECORD_BYTES_MAX {
         return Err(too_long());
     }
-    // Line ends behind a separator end its line.
+    // Leading line ends belong to the separator's line, so the record begins after them.
     let ends = record.iter().take_while(|byte| b"\r\n".contains(byte));
     let feeds = ends.filter(|byte| **byte == b'\n').count();
     Ok(Some(Record {

@@ -10,7 +10,7 @@ use ticketrail_views::json::text;
 use ticketrail_views::text::units::show_count;
 
 use super::user::permission_in_words;
-use super::{name, or_dash, second, table_of, time_json};
+use super::{name, only_if, or_dash, second, table_of, time_json};
 
 /// How often one user made one kind of request from one host, summed over all nodes.
 #[derive(Debug)]
@@ -79,16 +79,12 @@ pub(crate) fn silent(activity: &LoginActivity) -> Option<String> {
         .then(|| format!("warning: {nodes} did not answer, so this may be incomplete"))
 }
 
-/// `what`: the title of the last column. `with_user`: they are not all of one user.
+/// A table of the totals. `what` is the title of the last column, and `with_user` adds a column of users.
 pub(crate) fn table(totals: &[Total], what: &str, with_user: bool) -> String {
     let rows = totals.iter().map(|Total { count, .. }| {
         [
             second(count.last_at.as_ref()),
-            if with_user {
-                or_dash(name(&count.user))
-            } else {
-                String::new()
-            },
+            only_if(with_user, || or_dash(name(&count.user))),
             or_dash(name(&count.host)),
             or_dash(name(&count.program)),
             show_count(count.count),
@@ -99,7 +95,7 @@ pub(crate) fn table(totals: &[Total], what: &str, with_user: bool) -> String {
         ]
     });
     let titles = ["LAST", "USER", "FROM", "PROGRAM", "#COUNT", what];
-    table_of(&titles, &rows.collect::<Vec<_>>(), "USER")
+    table_of(&titles, &rows.collect::<Vec<_>>(), &["USER"])
 }
 
 pub(crate) fn json(Total { count, node_ids }: &Total) -> Value {

@@ -74,7 +74,7 @@ fn looks_typed(text: &str) -> bool {
     text.parse::<f64>().is_ok() || text.parse::<bool>().is_ok()
 }
 
-/// Whether they differ in nothing but the types of what their headers must be: the number 3 and the text "3", say.
+/// Whether two bindings are equal apart from the types of their header values, such as the number 3 and the text "3".
 pub(crate) fn are_alike(one: &Binding, other: &Binding) -> bool {
     let headers = |binding: &Binding| -> BTreeMap<String, Option<String>> {
         let headers = binding.headers.iter().map(|header| {

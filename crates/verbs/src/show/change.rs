@@ -49,11 +49,10 @@ pub(crate) fn summary(changes: &[TopologyChange]) -> String {
         ("changed", ChangeKind::Update),
         ("deleted", ChangeKind::Delete),
     ];
-    let parts = kinds.map(|(word, kind)| match counted(changes, kind) {
-        counted if counted.is_empty() => counted,
-        counted => format!("{word}: {counted}"),
+    let parts = kinds.into_iter().filter_map(|(word, kind)| {
+        let counted = counted(changes, kind);
+        (!counted.is_empty()).then(|| format!("{word}: {counted}"))
     });
-    let parts = parts.into_iter().filter(|part| !part.is_empty());
     parts.collect::<Vec<_>>().join("; ")
 }
 

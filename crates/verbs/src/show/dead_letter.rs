@@ -15,7 +15,7 @@ use ticketrail_views::text::units::{
 
 use super::group::{cell, in_sentence};
 use super::message::{self, header_text};
-use super::{about, duration, failures, name, time};
+use super::{duration, failures, name, time};
 
 pub(crate) use ticketrail_views::json::dead_letter::json;
 
@@ -39,7 +39,7 @@ const FAILURES_TOLD_MAX: usize = 10;
 
 /// A table of dead letters. Where none has a failure or a header, there is no such column.
 pub(crate) fn table(rows: &[[String; 10]]) -> String {
-    super::table_with_optional(&TITLES, rows, &["LAST FAILURE", "HEADERS"])
+    super::table_of(&TITLES, rows, &["LAST FAILURE", "HEADERS"])
 }
 
 pub(crate) fn row(letter: &PeekedMessage, clock: Clock) -> [String; 10] {
@@ -153,10 +153,7 @@ pub(crate) fn letters(count: u64) -> String {
 
 /// A dead letter in full, for people: its details, history and body.
 pub(crate) fn whole(letter: &PeekedMessage, queue: &str, group: &str) -> String {
-    let state = match &letter.time_remaining {
-        Some(remaining) => format!("{} ({})", message::state(letter), about(Some(remaining))),
-        None => message::state(letter).to_owned(),
-    };
+    let state = message::state_with_time(letter);
     let delivered = match letter.delivery_count {
         0 => String::new(),
         count => format!(", delivered {count} time{}", plural(count.into())),

@@ -11,7 +11,11 @@ const REASON_CHARS: usize = 40;
 
 /// `failed 3 times, last nacked: no gas`.
 pub(crate) fn text(failures: &Failures) -> String {
-    counted(failures, &last(failures.kind(), &failures.reason))
+    let last = last(failures.kind(), &failures.reason);
+    match failures.count {
+        1 => format!("{}, {last}", times(failures)),
+        _ => format!("{}, last {last}", times(failures)),
+    }
 }
 
 /// The short form for a table row: `failed 3 times: no gas`.
@@ -32,13 +36,6 @@ pub(super) fn last(kind: FailureKind, reason: &str) -> String {
     match reason {
         "" => in_words(kind).to_owned(),
         reason => format!("{}: {}", in_words(kind), name(reason)),
-    }
-}
-
-fn counted(failures: &Failures, last: &str) -> String {
-    match failures.count {
-        1 => format!("{}, {last}", times(failures)),
-        _ => format!("{}, last {last}", times(failures)),
     }
 }
 

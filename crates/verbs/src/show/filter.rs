@@ -11,15 +11,10 @@ const CHARS: usize = 40;
 
 /// A filter in a few words: `expired, from jobs, customer=12`; empty if it matches all dead letters.
 pub(super) fn in_short(filter: &MessageFilter) -> String {
-    let ids = match filter.message_ids[..] {
+    let numbers = |noun: &str, all: &[u64]| match all {
         [] => None,
-        [id] => Some(format!("id {id}")),
-        _ => Some(format!("{} ids", filter.message_ids.len())),
-    };
-    let offsets = match filter.offsets[..] {
-        [] => None,
-        [offset] => Some(format!("offset {offset}")),
-        _ => Some(format!("{} offsets", filter.offsets.len())),
+        [one] => Some(format!("{noun} {one}")),
+        _ => Some(format!("{} {noun}s", all.len())),
     };
     let reasons = reasons(filter).join(" or ");
     let kinds = failure_kinds(filter).join(" or ");
@@ -29,8 +24,8 @@ pub(super) fn in_short(filter: &MessageFilter) -> String {
         .or(filter.failure_pattern.as_ref());
     let source = super::group::cell(&filter.source_queue, &filter.source_group);
     let others = [
-        ids,
-        offsets,
+        numbers("id", &filter.message_ids),
+        numbers("offset", &filter.offsets),
         Some(reasons).filter(|reasons| !reasons.is_empty()),
         Some(kinds).filter(|kinds| !kinds.is_empty()),
         failure.map(|failure| format!("failed with \"{failure}\"")),

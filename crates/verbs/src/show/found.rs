@@ -4,7 +4,7 @@ use ticketrail_client::proto::MessageMatch;
 use ticketrail_views::json::message::part;
 
 use super::message::{shorten, state};
-use super::name;
+use super::{name, only_if};
 
 pub(crate) use ticketrail_views::json::message::match_json as json;
 
@@ -22,16 +22,13 @@ const EXCERPT_CHARS: usize = 200;
 
 pub(crate) fn table(matches: &[MessageMatch], with_namespaces: bool) -> String {
     let rows = matches.iter().map(|found| row(found, with_namespaces));
-    super::table_of(&TITLES, &rows.collect::<Vec<_>>(), "NAMESPACE")
+    super::table_of(&TITLES, &rows.collect::<Vec<_>>(), &["NAMESPACE"])
 }
 
 fn row(found: &MessageMatch, with_namespace: bool) -> [String; 7] {
     let message = found.message.clone().unwrap_or_default();
     [
-        match with_namespace {
-            true => name(&found.namespace),
-            false => String::new(),
-        },
+        only_if(with_namespace, || name(&found.namespace)),
         name(&found.queue),
         message.message_id.to_string(),
         message.offset.to_string(),

@@ -4,7 +4,7 @@ use ticketrail_client::proto::{Group, Queue};
 use ticketrail_views::settings::Owner;
 use ticketrail_views::text::units::{count_of, show_count};
 
-use super::{about, key, name, queue, quoted, time};
+use super::{about, key, name, only_if, queue, quoted, time};
 
 pub(crate) use ticketrail_views::json::group::{json, seek_json};
 
@@ -31,11 +31,7 @@ pub(crate) fn table(
     let rows = groups.iter().map(|group| {
         let stats = group.stats.unwrap_or_default();
         [
-            if with_stream {
-                name(&group.stream)
-            } else {
-                String::new()
-            },
+            only_if(with_stream, || name(&group.stream)),
             name(&group.name),
             show_count(group.next_offset),
             show_count(group.lag),
@@ -44,18 +40,14 @@ pub(crate) fn table(
             stats.consumers.saturating_add(receivers(group)).to_string(),
             show_count(stats.parked),
             show_count(stats.dead_lettered_out),
-            if stats.cut > 0 {
-                show_count(stats.cut)
-            } else {
-                String::new()
-            },
+            only_if(stats.cut > 0, || show_count(stats.cut)),
             state(group).to_owned(),
         ]
     });
-    super::table_with_optional(&TITLES, &rows.collect::<Vec<_>>(), &["STREAM", "#CUT"])
+    super::table_of(&TITLES, &rows.collect::<Vec<_>>(), &["STREAM", "#CUT"])
 }
 
-/// `until`: what its dead letters wait for, where their target does not take them.
+/// The names and values that `show` prints. `until` says what parked dead letters wait for, if their target refuses them.
 pub(crate) fn pairs(
     group: &Group,
     receivers: u32,
@@ -84,17 +76,7 @@ pub(crate) fn pairs(
         ("lag time", lag_time(group)),
     ]);
     pairs.extend((group.lag > 0).then(|| count(("oldest pending", group.oldest_pending_offset))));
-    let now = [
-        ("ready", stats.ready),
-        ("in flight", stats.in_flight),
-        ("delayed", stats.delayed),
-        ("parked", stats.parked),
-        (
-            "consumers",
-            stats.consumers.saturating_add(receivers).into(),
-        ),
-    ];
-    pairs.extend(now.map(count));
+    pairs.extend(queue::current_counts(&stats, receivers));
     pairs.extend(key::stats_pairs(&stats));
     pairs.extend(queue::failing_pairs(&as_queue, &stats));
     pairs.push(gap());

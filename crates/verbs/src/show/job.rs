@@ -16,7 +16,7 @@ const TITLES: [&str; 9] = [
 /// A table of jobs. The filter column is omitted if no job has a filter.
 pub(crate) fn table(jobs: &[Job], clock: Clock) -> String {
     let rows: Vec<_> = jobs.iter().map(|job| row(job, clock)).collect();
-    super::table_of(&TITLES, &rows, "WHICH")
+    super::table_of(&TITLES, &rows, &["WHICH"])
 }
 
 fn row(job: &Job, clock: Clock) -> [String; 9] {
@@ -71,7 +71,7 @@ fn state(job: &Job) -> String {
     }
 }
 
-/// What it has done so far: `12 dead letters sent back`.
+/// What a job has done so far: `12 dead letters sent back`.
 pub(crate) fn done(job: &Job) -> String {
     let letters = letters(job.moved);
     match job.kind() {

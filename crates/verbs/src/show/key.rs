@@ -37,7 +37,7 @@ pub(crate) fn table(keys: &[WaitingKey], clock: Clock) -> String {
             failed.unwrap_or_default(),
         ]
     });
-    super::table_of(&TITLES, &rows.collect::<Vec<_>>(), "FAILURES")
+    super::table_of(&TITLES, &rows.collect::<Vec<_>>(), &["FAILURES"])
 }
 
 /// `key customer-12`, for a message that has one.

@@ -19,7 +19,7 @@ const TITLES: [&str; 7] = [
 
 /// A table of holders; their queues stand there only if they are given.
 pub(crate) fn table(rows: &[[String; 7]]) -> String {
-    super::table_of(&TITLES, rows, "QUEUE")
+    super::table_of(&TITLES, rows, &["QUEUE"])
 }
 
 pub(crate) fn row(queue: &str, group: &str, holder: &LeaseHolder) -> [String; 7] {

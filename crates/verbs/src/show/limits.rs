@@ -2,7 +2,7 @@
 
 use ticketrail_client::{OverflowPolicy, QueueSettings};
 use ticketrail_views::settings::Owner;
-use ticketrail_views::text::units::{show_count, show_duration, show_size};
+use ticketrail_views::text::units::{plural, show_count, show_duration, show_size};
 
 use super::{duration, key, name};
 
@@ -60,13 +60,9 @@ pub(super) fn in_short(settings: &QueueSettings) -> String {
 
 /// The limits on messages and bytes; `unit` follows the number of messages.
 pub(super) fn most(settings: &QueueSettings, unit: &str) -> Vec<String> {
-    let messages = settings.max_messages.map(|max| {
-        let many = if max != 1 && !unit.is_empty() {
-            "s"
-        } else {
-            ""
-        };
-        format!("{}{unit}{many}", show_count(max))
+    let messages = settings.max_messages.map(|max| match unit {
+        "" => show_count(max),
+        unit => format!("{}{unit}{}", show_count(max), plural(max)),
     });
     let bytes = settings.max_bytes.map(show_size);
     messages.into_iter().chain(bytes).collect()

@@ -7,8 +7,8 @@ use ticketrail_client::proto::{CorrectedFrom, PeekedMessage};
 use ticketrail_client::{Clock, DeathRecord, Delivery, Message, Receipt};
 use ticketrail_views::text::units;
 
-use super::name::is_command;
-use super::{Show, about, failures, group, key, name, time_json};
+use super::name::is_terminal_control;
+use super::{Show, about, failures, group, key, name, only_if, time_json};
 
 pub(crate) use ticketrail_views::json::message::{
     corrected_from_json, deaths_json, extend, failures_json, header_text, message_json,
@@ -102,18 +102,12 @@ pub(crate) fn delivery_block(delivery: &Delivery) -> String {
         let set = texts.into_iter().filter(|(_, text)| !text.is_empty());
         lines.extend(set.map(|(what, text)| format!("  {what}: {}", name(text))));
     }
-    lines.extend(
-        delivery
-            .message()
-            .headers()
-            .map(|(key, value)| format!("  {key}: {}", header_text(&value))),
-    );
-    lines.extend(
-        delivery
-            .deaths()
-            .iter()
-            .map(|death| format!("  died: {}", death_text(death))),
-    );
+    for (key, value) in delivery.message().headers() {
+        lines.push(format!("  {key}: {}", header_text(&value)));
+    }
+    for death in delivery.deaths() {
+        lines.push(format!("  died: {}", death_text(death)));
+    }
     let failed = delivery.failures().map(failures::text);
     lines.extend(failed.map(|failed| format!("  {failed}")));
     let corrected = delivery.corrected_from().map(corrected_from);
@@ -148,22 +142,17 @@ pub(crate) fn delivery_line(delivery: &Delivery) -> String {
 pub(crate) fn kept_line(kept: &PeekedMessage) -> String {
     let time = time_json(kept.published_at.as_ref()).unwrap_or_default();
     let origin = origin(&kept.exchange, &kept.routing_key);
-    let properties = kept
-        .message
-        .as_ref()
-        .and_then(|message| message.properties.as_ref());
+    let message = kept.message.as_ref();
+    let properties = message.and_then(|message| message.properties.as_ref());
     let remarks = origin.into_iter().chain(key::of_message(properties));
     let remarks: String = remarks.map(|remark| format!(" ({remark})")).collect();
-    let body = kept
-        .message
-        .as_ref()
-        .map(|message| body_text(&message.body));
+    let body = message.map(|message| body_text(&message.body));
     let line = format!(
         "{}  {time}{remarks}  {}",
         kept.offset,
         body.unwrap_or_default()
     );
-    line.replace(is_command, " ").trim_end().to_owned()
+    line.replace(is_terminal_control, " ").trim_end().to_owned()
 }
 
 /// A message's priority, unless it is the default.
@@ -192,40 +181,31 @@ pub(crate) fn peeked_row(peeked: &PeekedMessage, with_body: bool, clock: Clock) 
         expires_at.map(|time| format!("expires in {}", units::show_about(clock.until(time)))),
     );
     remarks.extend(peeked.corrected_from.as_ref().map(corrected_from));
-    remarks.extend(
-        message
-            .headers()
-            .map(|(key, value)| format!("{key}={}", header_text(&value))),
-    );
-    remarks.extend(
-        peeked
-            .deaths
-            .iter()
-            .map(|death| format!("died: {}", death_text(death))),
-    );
-    remarks.extend(
-        peeked
-            .failures
-            .as_ref()
-            .map(|failed| format!("({})", failures::in_short(failed))),
-    );
-    let state = match &peeked.time_remaining {
-        Some(remaining) => format!("{} ({})", state(peeked), about(Some(remaining))),
-        None => state(peeked).to_owned(),
-    };
+    for (key, value) in message.headers() {
+        remarks.push(format!("{key}={}", header_text(&value)));
+    }
+    for death in &peeked.deaths {
+        remarks.push(format!("died: {}", death_text(death)));
+    }
+    let failed = peeked.failures.as_ref().map(failures::in_short);
+    remarks.extend(failed.map(|failed| format!("({failed})")));
     [
         peeked.offset.to_string(),
         peeked.message_id.to_string(),
-        state,
+        state_with_time(peeked),
         peeked.delivery_count.to_string(),
         units::show_bytes(peeked.body_bytes),
-        remarks.join(" ").replace(is_command, " "),
-        if with_body {
-            beginning(peeked)
-        } else {
-            String::new()
-        },
+        remarks.join(" ").replace(is_terminal_control, " "),
+        only_if(with_body, || beginning(peeked)),
     ]
+}
+
+/// A message's state, with the time for which that state still lasts.
+pub(super) fn state_with_time(peeked: &PeekedMessage) -> String {
+    match &peeked.time_remaining {
+        Some(remaining) => format!("{} ({})", state(peeked), about(Some(remaining))),
+        None => state(peeked).to_owned(),
+    }
 }
 
 /// The message that another one replaced.
@@ -235,11 +215,7 @@ pub(super) fn corrected_from(letter: &CorrectedFrom) -> String {
 }
 
 fn death_text(death: &DeathRecord) -> String {
-    let times = if death.count > 1 {
-        format!(" {} times", death.count)
-    } else {
-        String::new()
-    };
+    let times = only_if(death.count > 1, || format!(" {} times", death.count));
     format!(
         "{} in {}{times}",
         reason(death.reason()),
@@ -273,7 +249,7 @@ pub(super) fn headers(peeked: &PeekedMessage) -> String {
 
 /// Shortens a text to one line of at most `most` characters.
 pub(super) fn shorten(text: &str, most: usize) -> String {
-    let plain = |c: char| if is_command(c) { ' ' } else { c };
+    let plain = |c: char| if is_terminal_control(c) { ' ' } else { c };
     let mut short: String = text.chars().take(most).map(plain).collect();
     if text.chars().nth(most).is_some() {
         short.pop();

@@ -158,17 +158,8 @@ pub(crate) fn table(titles: &[&str]) -> Table {
     table
 }
 
-/// Renders a table, omitting the column with this title if it is empty in every row.
+/// Renders a table. A column whose title is in `optional` is left out if it is empty in every row.
 pub(crate) fn table_of<const N: usize>(
-    titles: &[&str; N],
-    rows: &[[String; N]],
-    optional: &str,
-) -> String {
-    table_with_optional(titles, rows, &[optional])
-}
-
-/// Renders a table with several optional columns.
-pub(crate) fn table_with_optional<const N: usize>(
     titles: &[&str; N],
     rows: &[[String; N]],
     optional: &[&str],
@@ -186,11 +177,12 @@ pub(crate) fn table_with_optional<const N: usize>(
 
 /// The lines of a table, without the blanks at their ends.
 pub(crate) fn lines(table: &Table) -> String {
-    table
-        .lines()
-        .map(|line| line.trim_end().to_owned())
-        .collect::<Vec<_>>()
-        .join("\n")
+    join_trimmed(table.lines())
+}
+
+fn join_trimmed(lines: impl Iterator<Item = String>) -> String {
+    let lines: Vec<_> = lines.map(|line| line.trim_end().to_owned()).collect();
+    lines.join("\n")
 }
 
 /// Names and values, one pair a line, the values in one column.
@@ -199,10 +191,7 @@ pub(crate) fn pairs(pairs: &[(&str, String)]) -> String {
     let lines = pairs
         .iter()
         .map(|(name, value)| format!("{name:width$}   {value}"));
-    lines
-        .map(|line| line.trim_end().to_owned())
-        .collect::<Vec<_>>()
-        .join("\n")
+    join_trimmed(lines)
 }
 
 /// A point in time for people: with milliseconds only where it has some. JSON takes [`time_json`].
@@ -218,6 +207,11 @@ pub(crate) fn second(time: Option<&prost_types::Timestamp>) -> String {
 
 pub(crate) fn about(value: Option<&prost_types::Duration>) -> String {
     duration(value).map_or_else(|| "-".to_owned(), units::show_about)
+}
+
+/// The text if the condition holds, else an empty string.
+pub(crate) fn only_if(condition: bool, text: impl FnOnce() -> String) -> String {
+    if condition { text() } else { String::new() }
 }
 
 /// A cell of a table, with a dash in the place of an empty text.
@@ -248,7 +242,7 @@ mod tests {
     #[test]
     fn a_column_that_says_nothing_may_be_left_out() {
         let row = |limits: &str| ["a".to_owned(), limits.to_owned(), String::new()];
-        let table = |rows: &[[String; 3]]| table_of(&["NAME", "LIMITS", "BODY"], rows, "LIMITS");
+        let table = |rows: &[[String; 3]]| table_of(&["NAME", "LIMITS", "BODY"], rows, &["LIMITS"]);
         assert_eq!(table(&[row(""), row("")]), "NAME   BODY\na\na");
         let limited = "NAME   LIMITS   BODY\na      5\na";
         assert_eq!(table(&[row("5"), row("")]), limited);

@@ -27,11 +27,11 @@ pub fn name(name: &str) -> String {
 fn is_unseen(character: char) -> bool {
     let zero_width = ['\u{ad}', '\u{200b}', '\u{2060}', '\u{feff}'];
     let is_blank = character.is_whitespace() && character != ' ';
-    is_blank || is_command(character) || zero_width.contains(&character)
+    is_blank || is_terminal_control(character) || zero_width.contains(&character)
 }
 
 /// Whether a terminal interprets the character instead of showing it: control characters, and those that change the text direction.
-pub(super) fn is_command(character: char) -> bool {
+pub(super) fn is_terminal_control(character: char) -> bool {
     character.is_control() || matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 

@@ -9,7 +9,7 @@ use super::{hex, name, time};
 pub(crate) fn table(producers: &[NamedProducer]) -> String {
     let mut table = super::table(&["NAME", "#MESSAGES", "LAST USED"]);
     for producer in producers {
-        // To the hour: an age would look more exact than it is.
+        // The cluster records this time only to the hour, so an age would look more exact than it is.
         let last_used = time(producer.last_used_at.as_ref());
         table.add_row([
             name(&producer.name),

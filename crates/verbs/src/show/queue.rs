@@ -27,13 +27,13 @@ pub(crate) fn table(queues: &[(Queue, QueueStats)], receivers: impl Fn(&Queue) -
     let rows = queues
         .iter()
         .map(|(queue, stats)| row(queue, stats, receivers(queue)));
-    super::table_with_optional(&TITLES, &rows.collect::<Vec<_>>(), &["#KEPT", "LIMITS"])
+    super::table_of(&TITLES, &rows.collect::<Vec<_>>(), &["#KEPT", "LIMITS"])
 }
 
 fn row(queue: &Queue, stats: &QueueStats, receivers: u32) -> [String; 10] {
     let settings = queue.settings.clone().unwrap_or_default();
     if settings.kind() == QueueKind::Stream {
-        // Its groups have these counts.
+        // A stream has no delivery counts; only its groups do.
         let none = || "-".to_owned();
         return [
             name(&queue.name),
@@ -62,7 +62,7 @@ fn row(queue: &Queue, stats: &QueueStats, receivers: u32) -> [String; 10] {
     ]
 }
 
-/// `until`: what its dead letters wait for, where their target does not take them.
+/// The names and values that `show` prints. `until` says what parked dead letters wait for, if their target refuses them.
 pub(crate) fn pairs(
     queue: &Queue,
     stats: &QueueStats,
@@ -147,17 +147,19 @@ pub(super) fn settings_pairs(
     ]
 }
 
+/// The counts of messages by state, and of consumers, of a work queue or a group.
+pub(super) fn current_counts(stats: &QueueStats, receivers: u32) -> [(&'static str, String); 5] {
+    let consumers = stats.consumers.saturating_add(receivers);
+    [
+        ("ready", show_count(stats.ready)),
+        ("in flight", show_count(stats.in_flight)),
+        ("delayed", show_count(stats.delayed)),
+        ("parked", show_count(stats.parked)),
+        ("consumers", show_count(consumers.into())),
+    ]
+}
+
 fn stats_pairs(queue: &Queue, stats: &QueueStats, receivers: u32) -> Vec<(&'static str, String)> {
-    let counts = [
-        ("ready", stats.ready),
-        ("in flight", stats.in_flight),
-        ("delayed", stats.delayed),
-        ("parked", stats.parked),
-        (
-            "consumers",
-            stats.consumers.saturating_add(receivers).into(),
-        ),
-    ];
     let ever = [
         ("published", stats.published),
         ("dead-lettered in", stats.dead_lettered_in),
@@ -171,19 +173,13 @@ fn stats_pairs(queue: &Queue, stats: &QueueStats, receivers: u32) -> Vec<(&'stat
         ("delivered", stats.granted),
         ("redelivered", stats.redelivered),
     ];
-    let mut pairs: Vec<_> = counts
-        .into_iter()
-        .map(|(name, count)| (name, show_count(count)))
-        .collect();
+    let mut pairs = Vec::from(current_counts(stats, receivers));
     pairs.push(("bytes", show_bytes(stats.bytes)));
     pairs.push(("oldest ready", about(stats.oldest_ready_age.as_ref())));
     pairs.extend(key::stats_pairs(stats));
     pairs.extend(failing_pairs(queue, stats));
     pairs.push(("", String::new()));
-    pairs.extend(
-        ever.into_iter()
-            .map(|(name, count)| (name, show_count(count))),
-    );
+    pairs.extend(ever.map(|(name, count)| (name, show_count(count))));
     pairs
 }
 

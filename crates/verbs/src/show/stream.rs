@@ -34,22 +34,12 @@ pub(super) fn pairs(
         limits if limits.is_empty() => "all messages, for ever".to_owned(),
         limits => format!("at most {limits}; then the oldest are cut"),
     };
-    let message = |offset: u64, time| {
-        let time = show_with_zone(time)?;
-        Some(format!("offset {} of {time}", show_count(offset)))
+    let message = |offset: u64, time: Option<_>| match time.and_then(show_with_zone) {
+        Some(time) => format!("offset {} of {time}", show_count(offset)),
+        None => "-".to_owned(),
     };
-    let first = stream.first_time.as_ref();
-    let last = stream.last_time.as_ref();
-    let ends = [
-        (
-            "oldest",
-            first.and_then(|time| message(stream.first_offset, time)),
-        ),
-        (
-            "newest",
-            last.and_then(|time| message(stream.end_offset.saturating_sub(1), time)),
-        ),
-    ];
+    let oldest = message(stream.first_offset, stream.first_time.as_ref());
+    let last_offset = stream.end_offset.saturating_sub(1);
     let mut pairs = vec![("keeps", keeps)];
     pairs.extend(Owner::Stream.shown(settings));
     pairs.extend(key::settings_pairs(settings));
@@ -57,9 +47,8 @@ pub(super) fn pairs(
         ("", String::new()),
         ("kept", show_count(stats.kept)),
         ("bytes", show_bytes(stream.bytes)),
-    ]);
-    pairs.extend(ends.map(|(what, text)| (what, text.unwrap_or_else(|| "-".to_owned()))));
-    pairs.extend([
+        ("oldest", oldest),
+        ("newest", message(last_offset, stream.last_time.as_ref())),
         ("next offset", show_count(stream.end_offset)),
         ("delayed", show_count(stats.delayed)),
     ]);

@@ -8,6 +8,8 @@ use ticketrail_tls::{NODE_GRACE, time_text};
 use ticketrail_views::overview::{expiry_warning, tls_policy};
 use ticketrail_views::text::units::plural;
 
+use super::only_if;
+
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 pub(crate) fn used_for(certificate: &CertificateInUse) -> &'static str {
@@ -97,11 +99,7 @@ fn expiry(
         (true, false) => (" for clients", "clients refuse it".to_owned()),
         (false, _) => (" for nodes", nodes_refuse),
     };
-    let effect = if end < now {
-        format!("; {effect}")
-    } else {
-        String::new()
-    };
+    let effect = only_if(end < now, || format!("; {effect}"));
     Some(format!(
         "the certificate of node {id}{which} {when}{effect}: renew it, with `ticketrail certificate renew` if Ticketrail made it"
     ))

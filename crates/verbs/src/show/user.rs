@@ -9,7 +9,7 @@ use ticketrail_views::json::text;
 use ticketrail_views::json::user::permission_json;
 use ticketrail_views::text::units::plural;
 
-use super::{name, or_dash, quoted, second, table_of, table_with_optional, time_json};
+use super::{name, or_dash, quoted, second, table_of, time_json};
 
 pub(crate) use ticketrail_client::ANONYMOUS;
 
@@ -56,7 +56,7 @@ impl Grant<'_> {
             _ => {}
         }
         let rights = rights(&self.rights, ", ");
-        // Only in a refusal, where any name would have done.
+        // The name is empty only in a refusal for which a right on any name would have been enough.
         if self.name.is_empty() {
             return format!("{rights} anything in namespace `{}`", name(self.namespace));
         }
@@ -79,7 +79,7 @@ impl Grant<'_> {
         }
     }
 
-    /// `verb`: `allow` or `disallow`. `here`: the namespace that the command would have without the option.
+    /// The `user allow` or `user disallow` command for this grant. `here` is the namespace that applies without --namespace.
     pub(crate) fn command(&self, verb: &str, user: &str, here: &str) -> String {
         let (user, rights) = (quoted(user), rights(&self.rights, ","));
         let mut command = format!("ticketrail user {verb} {user} {rights}");
@@ -127,7 +127,7 @@ pub(crate) fn permissions(user: &User) -> String {
         [rights, namespace, names, groups]
     });
     let titles = ["RIGHTS", "NAMESPACE", "NAMES", "GROUPS"];
-    table_of(&titles, &rows.collect::<Vec<_>>(), "GROUPS")
+    table_of(&titles, &rows.collect::<Vec<_>>(), &["GROUPS"])
 }
 
 pub(crate) fn list(users: &[User], clock: Clock) -> String {
@@ -141,7 +141,7 @@ pub(crate) fn list(users: &[User], clock: Clock) -> String {
         ]
     });
     let titles = ["NAME", "RIGHTS", "SECRETS", "STATE", "DESCRIPTION"];
-    table_with_optional(&titles, &rows.collect::<Vec<_>>(), &titles[3..])
+    table_of(&titles, &rows.collect::<Vec<_>>(), &titles[3..])
 }
 
 /// Counts the secrets that are still valid: `2 tokens, 1 password`.
@@ -194,7 +194,7 @@ pub(crate) fn secrets(user: &User, uses: &BTreeMap<&str, &SecretUse>, clock: Clo
         ]
     });
     let titles = ["SECRET", "KIND", "CREATED", "ENDS", "LAST USED", "FROM"];
-    table_of(&titles, &rows.collect::<Vec<_>>(), "ENDS")
+    table_of(&titles, &rows.collect::<Vec<_>>(), &["ENDS"])
 }
 
 pub(crate) fn kind(kind: SecretKind) -> &'static str {

@@ -22,7 +22,7 @@ const FOLLOW_EVERY: Duration = Duration::from_secs(1);
 const PAGE_SIZE_MAX: u32 = 1_000;
 /// The maximum number of entries that the cluster keeps.
 const ENTRIES_MAX: u32 = 100_000;
-/// Room for the usual values, since those of later entries are not known when the titles are printed.
+/// The initial column widths for --follow. They fit usual values, since the titles are printed before later entries are known.
 const FOLLOW_WIDTHS: [usize; 7] = [20, 12, 21, 17, 12, 24, 0];
 
 pub(super) async fn run(context: &Context, args: &Audit) -> Result {
@@ -84,7 +84,7 @@ async fn changes(context: &Context, args: &Audit, mut filter: ListAuditEntriesRe
         let numbers = entries.iter().map(|entry| entry.number);
         filter.after_number = numbers.fold(filter.after_number, u64::max);
         sleep(FOLLOW_EVERY).await;
-        let found = outage.outlast(newest(context, filter.clone(), ENTRIES_MAX).await)?;
+        let found = outage.tolerate(newest(context, filter.clone(), ENTRIES_MAX).await)?;
         entries = found.map(|(entries, _)| entries).unwrap_or_default();
         print(context, &entries, needs_titles, columns.as_mut())?;
     }
@@ -116,10 +116,7 @@ fn print(
 ) -> Result {
     let entries = newest_first.iter().rev();
     if context.show.is_json() {
-        for entry in entries {
-            context.show.json(&audit_entry_json(entry))?;
-        }
-        return Ok(());
+        return context.json_lines(entries.map(audit_entry_json));
     }
     let rows = entries.map(|entry| {
         [
@@ -147,7 +144,7 @@ fn print(
     let rows: Vec<_> = rows.collect();
     let table = match columns {
         Some(columns) => columns.table(titles, &rows),
-        None => show::table_of(&titles, &rows, "DETAIL"),
+        None => show::table_of(&titles, &rows, &["DETAIL"]),
     };
     print_table(context, &table, with_titles)
 }
@@ -199,7 +196,7 @@ async fn refusals(context: &Context, args: &Audit, filter: &ListAuditEntriesRequ
     loop {
         let mut totals = access::totals(&activity, |node| &node.refusals);
         totals.retain(|total| fits(&total.count, filter));
-        // By its count: the time of a refusal differs by some milliseconds from answer to answer.
+        // New refusals are recognised by their counts, because their times vary by milliseconds between answers.
         let last = |total: &Total| (access::subject(&total.count), total.count.count);
         let before = std::mem::replace(&mut told, totals.iter().map(last).collect());
         totals.retain(|total| before.get(&last(total).0) < Some(&last(total).1));
@@ -210,9 +207,7 @@ async fn refusals(context: &Context, args: &Audit, filter: &ListAuditEntriesRequ
         };
         let totals = &totals[left_out..];
         if context.show.is_json() {
-            for total in totals {
-                context.show.json(&access::json(total))?;
-            }
+            context.json_lines(totals.iter().map(access::json))?;
         } else if is_first && totals.is_empty() {
             let since = access::complete_since(&activity);
             show::remark(&format!(
@@ -238,7 +233,7 @@ async fn refusals(context: &Context, args: &Audit, filter: &ListAuditEntriesRequ
         }
         (is_first, told_silent) = (false, silent);
         sleep(FOLLOW_EVERY).await;
-        let again = outage.outlast(context.client.login_activity(&filter.user).await)?;
+        let again = outage.tolerate(context.client.login_activity(&filter.user).await)?;
         activity = again.unwrap_or(activity);
     }
 }
@@ -260,7 +255,7 @@ struct Outage {
 }
 
 impl Outage {
-    fn outlast<T>(&mut self, answer: Result<T, Error>) -> Result<Option<T>, Error> {
+    fn tolerate<T>(&mut self, answer: Result<T, Error>) -> Result<Option<T>, Error> {
         match answer {
             Err(error) if error.is_retryable() || error.is_outcome_unknown() => {
                 if !std::mem::replace(&mut self.is_told, true) {

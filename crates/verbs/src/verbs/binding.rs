@@ -72,13 +72,13 @@ async fn create(context: &Context, options: &BindingOptions, labels: Labels) -> 
     let mut object = show::binding::json(&binding);
     object["labels"] = json!(response.labels);
     object["already_existed"] = response.already_existed.into();
-    context.show.done(&sentence, &object)?;
-    look_at_key(context, options).await;
+    context.done(&sentence, &object)?;
+    warn_of_key(context, options).await;
     Ok(())
 }
 
 /// Warns of a key that is valid but probably a mistake.
-async fn look_at_key(context: &Context, options: &BindingOptions) {
+async fn warn_of_key(context: &Context, options: &BindingOptions) {
     let remark = match &options.key {
         None if options.headers.is_empty() => {
             "without --key this takes only messages with an empty key"
@@ -108,22 +108,15 @@ async fn list(context: &Context, exchange: Option<String>, queue: Option<String>
     let filter = exchange.map(BindingFilter::Exchange);
     let filter = filter.or(queue.map(BindingFilter::Queue));
     let bindings = context.client.list_bindings(filter).await?;
-    let mut rows = Vec::new();
-    for binding in &bindings {
-        if context.show.is_json() {
-            context.show.json(&show::binding::with_labels(binding))?;
-        } else {
-            rows.push(show::binding::row(binding));
-        }
-    }
     if context.show.is_json() {
-        return Ok(());
+        return context.json_lines(bindings.iter().map(show::binding::with_labels));
     }
     if bindings.is_empty() {
         show::remark(&format!("there are no bindings: {next}"));
         return Ok(());
     }
-    let table = show::table_of(&show::binding::TITLES, &rows, "LABELS");
+    let rows: Vec<_> = bindings.iter().map(show::binding::row).collect();
+    let table = show::table_of(&show::binding::TITLES, &rows, &["LABELS"]);
     Ok(context.show.line(&table)?)
 }
 
@@ -134,13 +127,8 @@ async fn label(context: &Context, options: &BindingOptions, changes: &LabelChang
     {
         binding = meant;
     }
-    labels::run(
-        context,
-        &context.client,
-        Labelled::Binding(binding),
-        changes,
-    )
-    .await
+    let labelled = Labelled::Binding(binding);
+    labels::run(context, &context.client, labelled, changes).await
 }
 
 async fn delete(context: &Context, options: &BindingOptions) -> Result {
@@ -160,16 +148,16 @@ async fn delete(context: &Context, options: &BindingOptions) -> Result {
     })?;
     let sentence = format!("binding {} deleted", show::binding::text(&binding));
     let object = json!({ "binding": show::binding::json(&binding), "deleted": true });
-    Ok(context.show.done(&sentence, &object)?)
+    context.done(&sentence, &object)
 }
 
-/// The binding that is listed as this one would be, if there is exactly one: what is typed is text, and its header may be a number.
+/// The existing binding that differs at most in its header types, if there is exactly one. Typed header values are always text.
 async fn only_alike(context: &Context, binding: &proto::Binding) -> Option<proto::Binding> {
     let filter = match binding.destination.clone()? {
         Destination::Queue(queue) => BindingFilter::Queue(queue),
         Destination::ToExchange(exchange) => BindingFilter::ToExchange(exchange),
     };
-    // A second failure would only hide the first.
+    // An error of this lookup is ignored, because it would hide the error that is being explained.
     let there = context.client.list_bindings(Some(filter)).await.ok()?;
     let mut alike = there.into_iter();
     let mut next = || alike.find(|other| show::binding::are_alike(binding, other));

@@ -7,7 +7,7 @@ use ticketrail_client::proto::{PeekRequest, Right};
 use ticketrail_client::{MessageFilter, MessageState, Reason};
 use ticketrail_views::text::units::{count_of, plural, show_count};
 
-use super::queue::each_message;
+use super::queue::{each_message, list_with_stats};
 use crate::args::{Cancel, Ids};
 use crate::failure::{Effect, Failure, Result};
 use crate::invocation::rights::OwnRights;
@@ -44,7 +44,7 @@ pub(super) async fn run(context: &Context, args: Cancel) -> Result {
         if !copies.is_empty() {
             show::remark(&in_several(&copies, count));
             let question = "cancel them in all of these queues?".to_owned();
-            // A script is not asked: it has always meant all of them.
+            // A script is not asked, because existing scripts rely on cancelling all copies.
             if !args.consent.yes && consent::can_ask() && !consent::ask(context, question).await? {
                 return Err(Failure::Refused("nothing was cancelled".to_owned()));
             }
@@ -54,7 +54,7 @@ pub(super) async fn run(context: &Context, args: Cancel) -> Result {
     let cancelled = count.saturating_sub(missing.len()) as u64;
     let sentence = format!("{} cancelled", count_of(cancelled, "message"));
     let object = json!({ "cancelled": cancelled, "missing": missing });
-    context.show.done(&sentence, &object)?;
+    context.done(&sentence, &object)?;
     match missing.is_empty() {
         true => Ok(()),
         false => {
@@ -104,10 +104,7 @@ async fn forecast(context: &Context, args: &Cancel, ids: &[u64]) -> Result<Vec<L
                 ),
                 false => (0, ids.len()),
             };
-        let source = Source {
-            queue,
-            group: String::new(),
-        };
+        let source = Source::from(queue.as_str());
         let contents = Contents::before(context, &source, args.consent).await?;
         losses.extend(contents.map(|contents| contents.cancelled(found as u64, unchecked as u64)));
     }
@@ -142,17 +139,9 @@ async fn delayed_in(context: &Context, queue: &str, ids: &[u64]) -> Result<Vec<u
 }
 
 async fn queues_with_delays(context: &Context) -> Result<Vec<String>> {
-    let (mut names, mut token) = (Vec::new(), String::new());
-    loop {
-        let page = context.client.list_queues_page_with_stats(token).await?;
-        let queues = page.queues.into_iter();
-        let queues = queues.filter(|queue| queue.stats.is_none_or(|stats| stats.delayed > 0));
-        names.extend(queues.map(|queue| queue.name));
-        token = page.next_page_token;
-        if token.is_empty() {
-            return Ok(names);
-        }
-    }
+    let mut queues = list_with_stats(context).await?;
+    queues.retain(|queue| queue.stats.is_none_or(|stats| stats.delayed > 0));
+    Ok(queues.into_iter().map(|queue| queue.name).collect())
 }
 
 /// Names each queue in which messages wait that have copies; `named` messages are to be cancelled.

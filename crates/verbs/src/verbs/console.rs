@@ -34,9 +34,7 @@ pub(super) async fn run(context: &Context, args: &args::Console) -> Result {
     let hint = console.hint().map(|hint| format!(" ({hint})"));
     let hint = hint.unwrap_or_default();
     let sentence = format!("open {address} in a browser{hint}; Ctrl-C ends the console");
-    context
-        .show
-        .done(&sentence, &json!({ "address": address }))?;
+    context.done(&sentence, &json!({ "address": address }))?;
     let reloading = async {
         match https {
             Some(https) => https.keep_reloading().await,

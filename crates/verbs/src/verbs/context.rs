@@ -91,7 +91,7 @@ fn of_flags(global: &Global) -> Result<Stored> {
         is_session: false,
     });
     Ok(Stored {
-        // With their scheme, so that they stay encrypted if somebody takes the CA out of the file.
+        // The endpoints include their scheme, so that they stay encrypted if somebody removes the CA from the file.
         endpoints: client.endpoints().collect::<Vec<_>>().join(","),
         namespace: (given.namespace == By::Flag).then(|| global.namespace.clone()),
         server_name,
@@ -148,7 +148,7 @@ fn add(
     Ok(())
 }
 
-/// A cluster keeps some address when its members change, and some CA while that is replaced.
+/// Whether two contexts share an address and, with TLS, a CA. One of each survives a change of members or of the CA.
 fn is_same_cluster(old: &Stored, new: &Stored) -> bool {
     let addresses = |stored: &Stored| -> Vec<String> {
         let endpoints = stored.endpoints.split(',');

@@ -58,7 +58,7 @@ async fn create(
     };
     let mut object = show::exchange::json(&response.exchange.unwrap_or_default());
     object["already_existed"] = response.already_existed.into();
-    Ok(context.show.done(&sentence, &object)?)
+    context.done(&sentence, &object)
 }
 
 /// Advice for an exchange that already exists with other settings.
@@ -77,16 +77,8 @@ fn differs(name: &str, error: &Error) -> String {
 
 async fn list(context: &Context) -> Result {
     let exchanges = context.client.list_exchanges().await?;
-    let mut table = show::table(&show::exchange::TITLES);
-    for exchange in &exchanges {
-        if context.show.is_json() {
-            context.show.json(&show::exchange::json(exchange))?;
-        } else {
-            table.add_row(show::exchange::row(exchange));
-        }
-    }
     if context.show.is_json() {
-        return Ok(());
+        return context.json_lines(exchanges.iter().map(show::exchange::json));
     }
     if exchanges.is_empty() {
         let namespace = &context.global.namespace;
@@ -95,13 +87,15 @@ async fn list(context: &Context) -> Result {
         ));
         return Ok(());
     }
+    let mut table = show::table(&show::exchange::TITLES);
+    table.add_rows(exchanges.iter().map(show::exchange::row));
     Ok(context.show.line(&show::lines(&table))?)
 }
 
 async fn show(context: &Context, name: &str) -> Result {
     let exchange = context.client.get_exchange(name).await?;
     let text = show::pairs(&show::exchange::pairs(&exchange));
-    Ok(context.show.done(&text, &show::exchange::json(&exchange))?)
+    context.done(&text, &show::exchange::json(&exchange))
 }
 
 async fn update(context: &Context, name: &str, alternate: Option<String>) -> Result {
@@ -116,9 +110,7 @@ async fn update(context: &Context, name: &str, alternate: Option<String>) -> Res
         .set_alternate_exchange(name, alternate)
         .await?;
     let exchange = response.exchange.unwrap_or_default();
-    Ok(context
-        .show
-        .done(&sentence, &show::exchange::json(&exchange))?)
+    context.done(&sentence, &show::exchange::json(&exchange))
 }
 
 async fn delete(context: &Context, name: &str, with_bindings: bool) -> Result {
@@ -136,9 +128,7 @@ async fn delete(context: &Context, name: &str, with_bindings: bool) -> Result {
         count => format!(", and {} with it", count_of(count, "binding")),
     };
     let object = json!({ "exchange": name, "deleted": true, "deleted_bindings": count });
-    Ok(context
-        .show
-        .done(&format!("exchange `{name}` deleted{with}"), &object)?)
+    context.done(&format!("exchange `{name}` deleted{with}"), &object)
 }
 
 /// Advice for an exchange that something still depends on.

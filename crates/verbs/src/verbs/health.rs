@@ -57,7 +57,7 @@ pub(super) async fn run(context: &Context, args: Health) -> Result {
             Some(why) => format!("{} is {state}: {why}", one.endpoint),
             None => format!("{} is {state}", one.endpoint),
         };
-        context.show.done(&sentence, &object)?;
+        context.done(&sentence, &object)?;
         if !one.is_well() {
             unwell.push(one.endpoint);
         }
@@ -109,7 +109,7 @@ async fn look(context: &Context, of: HealthOf) -> Vec<HealthReport> {
 async fn ask(client: &Client, of: HealthOf) -> (Result<bool, Error>, Option<GetClusterResponse>) {
     let is_well = client.health(of).await;
     let seen = match (&is_well, of) {
-        // A probe without a login would be among the refusals for ever.
+        // On a closed cluster, each probe without a login would be recorded as a refusal.
         (Ok(true), HealthOf::Readiness) if is_shut_out(client).await => None,
         // A node that cannot report details has still answered.
         (Ok(_), HealthOf::Readiness) => client.cluster().await.ok(),

@@ -118,7 +118,7 @@ fn held_for((_, holder): &Held) -> Reverse<Option<(i64, i32)>> {
     Reverse(holder.held_for.map(|time| (time.seconds, time.nanos)))
 }
 
-/// `queue`: the one that was asked for.
+/// Summarises the leases, and says how to end them. `queue` is the queue that the user named, if any.
 fn in_words(held: &[Held], others: u64, queue: Option<&Source>) -> String {
     let messages: u64 = held.iter().map(|(_, holder)| holder.messages).sum();
     let mut name = queue.map_or_else(|| "QUEUE".to_owned(), Source::typed);
@@ -170,7 +170,7 @@ async fn end(context: &Context, source: &Source, whose: &Whose) -> Result {
         count_of(ended, "message")
     );
     let object = json!({ "queue": source.queue, "ended": ended });
-    Ok(context.show.done(&sentence, &object)?)
+    context.done(&sentence, &object)
 }
 
 /// The one holder with this id, or whose random id begins so. A name that a program chose must be whole: `worker-1` may have settled its

@@ -152,7 +152,7 @@ fn tell(context: &Context, user: &str, place: &str, end: Option<prost_types::Tim
         until.unwrap_or_default()
     );
     let object = json!({ "user": user, "context": context.global.context, "ends_at": time_json(end.as_ref()) });
-    Ok(context.show.done(&sentence, &object)?)
+    context.done(&sentence, &object)
 }
 
 /// The file is read again: it may have changed while somebody typed.
@@ -185,7 +185,7 @@ pub(super) async fn log_out(context: &Context) -> Result {
     let sentence = match &old {
         None => format!("the context `{context_name}` has no login"),
         Some(old) => {
-            // First, so that the token leaves this machine also while no node answers.
+            // Remove the stored token first, so that it is gone even if no node answers.
             store(context_name, None)?;
             if !old.is_session {
                 show::remark(
@@ -203,7 +203,7 @@ pub(super) async fn log_out(context: &Context) -> Result {
     };
     let object =
         json!({ "context": context_name, "had_login": old.is_some(), "token_ended": is_ended });
-    context.show.done(&sentence, &object)?;
+    context.done(&sentence, &object)?;
     remark_variables();
     Ok(())
 }
@@ -248,5 +248,5 @@ pub(super) async fn who_am_i(context: &Context) -> Result {
     object["secret_id"] = json!(own.map(|own| &own.id));
     object["open"] = me.open.into();
     let text = format!("{}\n\n{}", show::pairs(&pairs), shown::permissions(&user));
-    Ok(context.show.done(&text, &object)?)
+    context.done(&text, &object)
 }

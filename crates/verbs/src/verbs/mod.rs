@@ -69,7 +69,7 @@ async fn run_with_advice(arguments: Arguments, server: Server) -> Result {
         with_group: with_group(&arguments.verb),
         wants_stream: wants_stream(&arguments.verb),
     };
-    // The login that it tries is the one that was typed.
+    // `login` uses the credentials that were typed, so a hint about the stored login would mislead.
     let has_own_login = matches!(arguments.verb, Verb::Login(_));
     let mut global = arguments.global.clone();
     let Err(failure) = dispatch(arguments, server, &mut global.namespace).await else {
@@ -223,12 +223,8 @@ async fn dispatch(arguments: Arguments, server: Server, namespace: &mut String) 
         Verb::Console(args) => console::run(&context()?, &args).await,
         Verb::Init(args) if args.join => init::run(&context()?, &args, server).await,
         Verb::Init(args) => {
-            init::run(
-                &Context::without_cluster(arguments.global.clone())?,
-                &args,
-                server,
-            )
-            .await
+            let context = Context::without_cluster(arguments.global.clone())?;
+            init::run(&context, &args, server).await
         }
         Verb::Certificate(verb) => {
             certificate::run(Show::new(arguments.global.output), context, verb).await

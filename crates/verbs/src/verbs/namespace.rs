@@ -39,7 +39,7 @@ async fn create(context: &Context, name: String, labels: Labels) -> Result {
     let labels = response.namespace.unwrap_or_default().labels;
     let object =
         json!({ "namespace": name, "labels": labels, "already_existed": response.already_existed });
-    Ok(context.show.done(&sentence, &object)?)
+    context.done(&sentence, &object)
 }
 
 async fn list(context: &Context) -> Result {
@@ -59,7 +59,7 @@ async fn list(context: &Context) -> Result {
     if !context.show.is_json() {
         context
             .show
-            .line(&show::table_of(&["NAME", "LABELS"], &rows, "LABELS"))?;
+            .line(&show::table_of(&["NAME", "LABELS"], &rows, &["LABELS"]))?;
     }
     Ok(())
 }
@@ -72,9 +72,7 @@ async fn show(context: &Context, name: &str) -> Result {
     let limited = limits(&namespace).filter(|(.., limit)| limit != "none");
     pairs.extend(limited.map(|(what, used, limit)| (what, format!("{used} of {limit}"))));
     pairs.extend(show::labels::pairs(&namespace.labels));
-    Ok(context
-        .show
-        .done(&show::pairs(&pairs), &object(&namespace))?)
+    context.done(&show::pairs(&pairs), &object(&namespace))
 }
 
 fn object(namespace: &proto::Namespace) -> Value {
@@ -111,12 +109,12 @@ async fn quota(context: &Context, args: Quota) -> Result {
         Some(_) => show::lines(&table),
         None => format!("namespace `{}` has no quota", show::name(&namespace.name)),
     };
-    context.show.done(&text, &object(&namespace))?;
+    context.done(&text, &object(&namespace))?;
     tell_quota(context, &namespace);
     Ok(())
 }
 
-/// A full quota looks like workers that hang, so the commands that show these name it.
+/// Warns if the namespace is at or near its quota, which users could mistake for workers that hang.
 pub(super) async fn warn_of_quota(context: &Context) {
     if let Ok(namespace) = context
         .client
@@ -160,7 +158,5 @@ fn limits(namespace: &proto::Namespace) -> impl Iterator<Item = (&'static str, S
 async fn delete(context: &Context, name: String) -> Result {
     context.client.delete_namespace(&name).await?;
     let object = json!({ "namespace": name, "deleted": true });
-    Ok(context
-        .show
-        .done(&format!("namespace `{name}` deleted"), &object)?)
+    context.done(&format!("namespace `{name}` deleted"), &object)
 }

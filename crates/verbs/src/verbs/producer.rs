@@ -18,10 +18,7 @@ pub(super) async fn run(context: &Context, verb: Producer) -> Result {
 async fn list(context: &Context, prefix: &str) -> Result {
     let producers = context.client.list_producers(prefix).await?;
     if context.show.is_json() {
-        for producer in &producers {
-            context.show.json(&producer::json(producer))?;
-        }
-        return Ok(());
+        return context.json_lines(producers.iter().map(producer::json));
     }
     if producers.is_empty() {
         let namespace = &context.global.namespace;
@@ -44,7 +41,7 @@ async fn delete(context: &Context, names: &[String]) -> Result {
             Ok(_) => {
                 let sentence = format!("producer name `{name}` deleted");
                 let object = json!({ "producer": name, "deleted": true });
-                context.show.done(&sentence, &object)?;
+                context.done(&sentence, &object)?;
             }
             Err(error) if error.is(Reason::ProducerNotFound) => {
                 missing = Some(match missing {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use ticketrail_client::{Delivery, FateKind, Receipt, SettleOutcome, Settled, Settlement, Wanted};
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::{count_of, show_count};
 
 use super::queue;
 use crate::args::{Receive, Settle, SettleHow};
@@ -49,8 +49,8 @@ pub(super) async fn receive(context: &Context, args: Receive) -> Result {
 
 async fn why_nothing(context: &Context, source: &Source) -> String {
     let calls = source.calls(&context.client);
-    let (is_paused, stats) = tokio::join!(queue::is_paused(context, source), calls.stats());
-    if is_paused {
+    let (found, stats) = tokio::join!(source.get(&context.client), calls.stats());
+    if found.is_ok_and(|queue| queue.paused) {
         return queue::paused(source);
     }
     let all_wait = queue::keys::all_wait(context, source, &stats.unwrap_or_default());
@@ -114,11 +114,7 @@ async fn print_and_acknowledge(
 
 /// What became of messages that were to be printed and acknowledged.
 pub(super) fn acknowledged_text(acknowledged: u64, given_back: u64) -> String {
-    let text = format!(
-        "{} message{} acknowledged",
-        show_count(acknowledged),
-        plural(acknowledged)
-    );
+    let text = format!("{} acknowledged", count_of(acknowledged, "message"));
     match given_back {
         0 => text,
         _ => format!("{text}, {} released", show_count(given_back)),
@@ -148,7 +144,7 @@ pub(super) async fn settle(context: &Context, args: Settle) -> Result {
     let outcomes: Vec<_> = answers.iter().map(|answer| answer.outcome).collect();
     for (text, outcome) in args.receipts.iter().zip(&outcomes) {
         let object = json!({ "receipt": text, "outcome": outcome_word(*outcome) });
-        context.show.done(outcome_sentence(*outcome), &object)?;
+        context.done(outcome_sentence(*outcome), &object)?;
     }
     report_given_up(context, &args, &answers).await;
     all_settled(&outcomes)
@@ -186,8 +182,7 @@ async fn report_given_up(context: &Context, args: &Settle, answers: &[Settled]) 
         "given up"
     };
     for (place, count) in counts {
-        let messages = format!("{} message{}", show_count(count), plural(count));
-        show::remark(&format!("{messages} {how}: {place}"));
+        show::remark(&format!("{} {how}: {place}", count_of(count, "message")));
     }
 }
 

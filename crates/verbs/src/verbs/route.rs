@@ -27,7 +27,7 @@ async fn explain(context: &Context, args: &Explain) -> Result {
     let found = context.client.explain_route(&publication).await?;
     let text = route::picture(&args.exchange, &found);
     let object = route::json(&args.exchange, &args.key, &found);
-    context.show.done(&text, &object)?;
+    context.done(&text, &object)?;
     if found.queue_count > 0 {
         return Ok(());
     }
@@ -45,7 +45,7 @@ pub(super) async fn leads_nowhere(context: &Context, exchange: &str, key: &str) 
     }
     let reached = hops(&found).into_iter().map(|(_, to)| to);
     for exchange in reached.chain([exchange]) {
-        // Headers lead on from there, as far as can be told.
+        // A headers exchange, or one of unknown type, may route a message that has the right headers.
         let kind = type_of(&context.client, exchange).await;
         if matches!(kind, ExchangeType::Headers | ExchangeType::Unspecified) {
             return Ok(false);

@@ -31,7 +31,7 @@ async fn read(context: &Context, args: &Read) -> Result {
         reader = reader.without_bodies();
     }
     if args.follow {
-        // A follower waits for a cluster that is away. A person who gave the wrong endpoints should hear of it.
+        // Following retries for ever, so make one call first that fails on wrong endpoints.
         context.clock().await?;
         reader = reader.follow();
     }
@@ -44,13 +44,10 @@ async fn read(context: &Context, args: &Read) -> Result {
             let go_on = next_position
                 .as_ref()
                 .filter(|_| error.is_retryable() || error.is_outcome_unknown());
-            let failure = Failure::from(error).with_effect(Effect::Incomplete);
-            match go_on {
-                Some(position) => failure.hint(format!(
-                    "--from {position} continues after what was printed"
-                )),
-                None => failure,
-            }
+            let hint = go_on.map(|at| format!("--from {at} continues after what was printed"));
+            Failure::from(error)
+                .with_effect(Effect::Incomplete)
+                .hints(hint)
         })?;
         let Some(page) = page else {
             break;

@@ -53,10 +53,7 @@ pub(super) async fn explained(context: &Context, failure: Failure, verb: VerbHin
         "NODE_NOT_FOUND" => members(context).await,
         _ => None,
     };
-    match hint {
-        Some(hint) => failure.hint(hint),
-        None => failure,
-    }
+    failure.hints(hint)
 }
 
 /// Whether the error has a name under this key.
@@ -176,7 +173,7 @@ pub(super) async fn missing_queue(
     told: &str,
     may_create: bool,
 ) -> Option<String> {
-    // A second failure would only hide the first.
+    // An error of this lookup is ignored, because it would hide the error that is being explained.
     let queues = context.client.list_queues().await.unwrap_or_default();
     let names = queues.iter().map(|queue| queue.name.as_str());
     let nearest = nearest_name(wanted, names).filter(|name| !is_told(told, name));
@@ -253,7 +250,7 @@ fn hint(what: &str, wanted: &str, nearest: Option<&str>, may_create: bool) -> Op
         "exchange" => format!("create it: ticketrail exchange create {name} --type TYPE"),
         _ => format!("create it: ticketrail {what} create {name}"),
     };
-    // It may differ from the wanted one only in blanks.
+    // The nearest name is escaped, because it may differ from the typed one only in blanks.
     let meant = nearest.map(|name| format!("did you mean `{}`?", show::name(name)));
     match (meant, may_create) {
         (Some(meant), true) => Some(format!("{meant} or {create}")),

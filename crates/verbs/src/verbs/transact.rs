@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use ticketrail_client::{Error, Message, RefusedItem, Settlement, Transacted, Transaction};
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::count_of;
 
 use super::receive::receipt;
 use crate::args::Transact;
@@ -46,7 +46,7 @@ pub(super) async fn run(context: &Context, args: Transact) -> Result {
         "duplicate": done.duplicate,
         "request_id": request_id,
     });
-    Ok(context.show.done(&in_words(&args, &done), &object)?)
+    context.done(&in_words(&args, &done), &object)
 }
 
 /// The settlements, in their order in the transaction.
@@ -79,8 +79,7 @@ fn in_words(args: &Transact, done: &Transacted) -> String {
     }
     let settled = settlements(args).count() as u64;
     if settled > 0 {
-        let (count, s) = (show_count(settled), plural(settled));
-        lines.push(format!("{count} message{s} settled"));
+        lines.push(format!("{} settled", count_of(settled, "message")));
     }
     let stored = messages(args).zip(&done.published);
     lines.extend(stored.map(|((queue, _), published)| {
@@ -109,8 +108,7 @@ fn explained(args: &Transact, request_id: &str, error: Error) -> Failure {
             "for 5 minutes it is safe to run the same command with --request-id {request_id}"
         ));
     }
-    let failure = Failure::from(error).with_effect(effect);
-    hints.into_iter().fold(failure, Failure::hint)
+    Failure::from(error).with_effect(effect).hints(hints)
 }
 
 fn line(option: &str, value: &str, item: &RefusedItem) -> String {

@@ -3,14 +3,14 @@
 mod settings;
 
 use serde_json::{Value, json};
-use ticketrail_client::proto::{Group, Group as GroupInfo, Queue};
+use ticketrail_client::proto::{Group, Queue};
 use ticketrail_client::{Error, QueueStats, Reason};
 use ticketrail_views::advice::retention::{Count, Precision, unfinished};
 use ticketrail_views::text::units::{count_of, plural, show_count, show_duration};
 
 use super::source::Source;
 use crate::args::Consent;
-use crate::failure::{Effect, Failure, Result};
+use crate::failure::{Failure, Result};
 use crate::invocation::{Context, consent};
 use crate::show;
 
@@ -59,9 +59,7 @@ pub(crate) async fn confirm(context: &Context, consent: Consent, losses: &[Loss]
 pub(crate) fn dry_run(context: &Context, losses: &[Loss]) -> Result {
     let text = forecast(losses).unwrap_or_else(|| "no message would be deleted".to_owned());
     let object = json!({ "dry_run": true, "losses": json(losses) });
-    Ok(context
-        .show
-        .done(&format!("{text}\nnothing was changed"), &object)?)
+    context.done(&format!("{text}\nnothing was changed"), &object)
 }
 
 /// Whether anybody sees the losses before the command is carried out.
@@ -100,7 +98,7 @@ fn not_empty(losses: &[Loss]) -> impl Iterator<Item = &Loss> {
 }
 
 impl Contents {
-    /// Looks before a command. `None` if the user may not: the command itself is then refused, and names the right that it needs.
+    /// Reads the contents before a command changes them. `None` if that is not allowed: the command's own refusal then names the missing right.
     pub(crate) async fn before(
         context: &Context,
         source: &Source,
@@ -109,7 +107,7 @@ impl Contents {
         match Self::of(context, source).await {
             Ok(contents) => Ok(Some(contents)),
             Err(error) if error.is(Reason::NotAllowed) && !consent.dry_run => Ok(None),
-            Err(error) => Err(Failure::from(error).with_effect(Effect::Nothing)),
+            Err(error) => Err(Failure::before_change(error)),
         }
     }
 
@@ -132,12 +130,12 @@ impl Contents {
         })
     }
 
-    /// What its deletion loses.
+    /// The loss if the queue, stream or group is deleted.
     pub(crate) fn deleted(&self) -> Loss {
         self.with_all_kept(self.stats.kept + unfinished(&self.stats))
     }
 
-    /// What its purge loses.
+    /// The loss if the queue or stream is purged.
     pub(crate) fn purged(&self, include_delayed: bool) -> Loss {
         let delayed = if include_delayed {
             self.stats.delayed
@@ -280,9 +278,9 @@ fn shown(Count(count, precision): Count) -> String {
 }
 
 /// Explains the count `cut`, where it is not 0.
-pub(crate) fn tell_cut(groups: &[GroupInfo]) {
-    let cut = |group: &GroupInfo| group.stats.map_or(0, |stats| stats.cut);
-    let losing: Vec<&GroupInfo> = groups.iter().filter(|group| cut(group) > 0).collect();
+pub(crate) fn tell_cut(groups: &[Group]) {
+    let cut = |group: &Group| group.stats.map_or(0, |stats| stats.cut);
+    let losing: Vec<&Group> = groups.iter().filter(|group| cut(group) > 0).collect();
     let (who, count) = match losing[..] {
         [] => return,
         [group] => (Source::from(group).to_string(), cut(group)),

@@ -52,7 +52,7 @@ impl Change {
         Ok(Self { consent, lowered })
     }
 
-    /// As [`confirm`]. Counting may read messages, so a script is spared it.
+    /// Like [`confirm`]. Counting may read messages, so it is skipped if nobody would see the result.
     pub(crate) async fn confirm(&self, context: &Context) -> Result<bool> {
         match needs_forecast(self.consent) {
             true => confirm(context, self.consent, &self.forecast(context).await?).await,
@@ -60,7 +60,7 @@ impl Change {
         }
     }
 
-    /// What it would delete.
+    /// What the new settings would delete.
     pub(crate) async fn forecast(&self, context: &Context) -> Result<Vec<Loss>> {
         let mut losses = Vec::new();
         for (contents, lowered) in &self.lowered {
@@ -78,12 +78,12 @@ impl Change {
         Ok(losses)
     }
 
-    /// What it has deleted, by the cluster's counters. It may have been carried out only in part.
+    /// What the change has deleted, by the cluster's counters. The change may have been applied only in part.
     pub(crate) async fn outcome(&self, context: &Context) -> Vec<Loss> {
         let mut losses = Vec::new();
         for (before, lowered) in &self.lowered {
             let Ok(after) = Contents::of(context, &before.source).await else {
-                // One timeout is enough to wait for.
+                // Stop at the first error, since each further lookup might also time out.
                 show::remark(
                     "warning: the new settings may have deleted messages that could not be counted",
                 );

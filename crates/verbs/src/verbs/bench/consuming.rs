@@ -29,79 +29,54 @@ struct Acknowledging {
 }
 
 impl Consuming {
-    /// Acknowledges all that comes, until it is told to stop.
+    /// Acknowledges every delivery until the run stops.
     pub(super) async fn run(self) -> Result {
-        let Self {
-            consumer,
-            queue,
-            place,
-            prefetch,
-            counts,
-            stamps,
-            stop,
-        } = self;
-        let (acknowledged, answers) = mpsc::channel(prefetch as usize);
-        let counting = count(answers, &counts, place);
-        let taking = take(
-            consumer,
-            &queue,
-            place,
-            &counts,
-            &stamps,
-            stop,
-            acknowledged,
-        );
-        let (taken, counted) = tokio::join!(taking, counting);
-        taken?;
-        counted
+        let (acknowledged, answers) = mpsc::channel(self.prefetch as usize);
+        let counts = Arc::clone(&self.counts);
+        let counting = count(answers, &counts, self.place);
+        let (taken, counted) = tokio::join!(self.take(acknowledged), counting);
+        taken.and(counted)
+    }
+
+    async fn take(mut self, acknowledged: mpsc::Sender<Acknowledging>) -> Result {
+        let (mut consumer, queue, counts) = (self.consumer, self.queue, self.counts);
+        let mut stopped = std::pin::pin!(self.stop.wait_for(|stop| *stop));
+        loop {
+            let delivery = tokio::select! {
+                delivery = consumer.next() => delivery,
+                _ = &mut stopped => break,
+            };
+            let Some(delivery) = delivery.transpose()? else {
+                break;
+            };
+            let Some(at) = self.stamps.at(delivery.body()) else {
+                let id = delivery.message_id();
+                delivery.release();
+                // The requested settlements are done, and the reason for stopping is already known.
+                let _ = consumer.close().await;
+                return Err(Failure::Refused(format!(
+                    "message {id} of queue `{queue}` is not of this run: somebody else publishes to it"
+                )));
+            };
+            counts.record(&counts.deliver, self.place, at);
+            counts.received.fetch_add(1, Relaxed);
+            if delivery.delivery_count() > 1 {
+                counts.redelivered.fetch_add(1, Relaxed);
+            }
+            let acknowledging = Acknowledging {
+                at: counts.now(),
+                settling: delivery.ack(),
+            };
+            if acknowledged.send(acknowledging).await.is_err() {
+                break;
+            }
+        }
+        drop(acknowledged);
+        Ok(consumer.close().await?)
     }
 }
 
-async fn take(
-    mut consumer: Consumer,
-    queue: &str,
-    place: usize,
-    counts: &Counts,
-    stamps: &Stamps,
-    mut stop: watch::Receiver<bool>,
-    acknowledged: mpsc::Sender<Acknowledging>,
-) -> Result {
-    let mut stopped = std::pin::pin!(stop.wait_for(|stop| *stop));
-    loop {
-        let delivery = tokio::select! {
-            delivery = consumer.next() => delivery,
-            _ = &mut stopped => break,
-        };
-        let Some(delivery) = delivery.transpose()? else {
-            break;
-        };
-        let Some(at) = stamps.at(delivery.body()) else {
-            let id = delivery.message_id();
-            delivery.release();
-            // The requested settlements are done, and the reason for stopping is already known.
-            let _ = consumer.close().await;
-            return Err(Failure::Refused(format!(
-                "message {id} of queue `{queue}` is not of this run: somebody else publishes to it"
-            )));
-        };
-        counts.record(&counts.deliver, place, at);
-        counts.received.fetch_add(1, Relaxed);
-        if delivery.delivery_count() > 1 {
-            counts.redelivered.fetch_add(1, Relaxed);
-        }
-        let acknowledging = Acknowledging {
-            at: counts.now(),
-            settling: delivery.ack(),
-        };
-        if acknowledged.send(acknowledging).await.is_err() {
-            break;
-        }
-    }
-    drop(acknowledged);
-    Ok(consumer.close().await?)
-}
-
-/// Looks at the answers in their order.
+/// Counts the answers to acknowledgements, in order.
 async fn count(
     mut answers: mpsc::Receiver<Acknowledging>,
     counts: &Counts,

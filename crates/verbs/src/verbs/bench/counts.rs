@@ -34,7 +34,7 @@ pub(super) struct Counts {
     pub(super) retried: AtomicU64,
     /// From the publish to its confirm.
     pub(super) confirm: Latencies,
-    /// From the publish to the receipt.
+    /// From the publish to the delivery.
     pub(super) deliver: Latencies,
     /// From the acknowledgement to its confirm.
     pub(super) acknowledge: Latencies,
@@ -80,7 +80,7 @@ impl Counts {
         self.measuring.store(on, Relaxed);
     }
 
-    /// Records the time since a stamp, while it is measured.
+    /// Records the time since a stamp, but only during the measured phase.
     pub(super) fn record(&self, latencies: &Latencies, shard: usize, since: u64) {
         if self.measuring.load(Relaxed) {
             latencies.record(shard, self.now().saturating_sub(since) / 1_000);

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::Value;
-use ticketrail_client::{Client, OpenedProducer};
+use ticketrail_client::{CancellationToken, Client, OpenedProducer};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -17,7 +17,7 @@ use super::producing::Producing;
 use super::progress::Progress;
 use super::stamp::Stamps;
 use super::usage::Usage;
-use crate::failure::{Effect, Failure, Result};
+use crate::failure::{Failure, Result};
 use crate::invocation::Context;
 
 /// How often to check whether a phase of the run is over.
@@ -34,7 +34,7 @@ pub(super) struct LoadRun<'a> {
     plan: Arc<Plan>,
     pub(super) counts: Arc<Counts>,
     stamps: Stamps,
-    interrupted: watch::Receiver<bool>,
+    interrupted: CancellationToken,
     producers: JoinSet<Result>,
     consumers: JoinSet<Result>,
     stop_producers: watch::Sender<bool>,
@@ -42,7 +42,6 @@ pub(super) struct LoadRun<'a> {
     progress: Progress,
 }
 
-/// What was measured.
 #[derive(Debug, Default)]
 pub(super) struct Measured {
     pub(super) seconds: f64,
@@ -66,11 +65,17 @@ enum Interruption {
     Failed(Failure),
 }
 
+impl From<Failure> for Interruption {
+    fn from(failure: Failure) -> Self {
+        Self::Failed(failure)
+    }
+}
+
 impl<'a> LoadRun<'a> {
     pub(super) fn new(
         context: &'a Context,
         plan: &Arc<Plan>,
-        interrupted: watch::Receiver<bool>,
+        interrupted: CancellationToken,
     ) -> Self {
         let messages = match plan.extent {
             Extent::For { .. } => u64::MAX,
@@ -222,8 +227,6 @@ impl<'a> LoadRun<'a> {
         }
     }
 
-    // --- waiting -------------------------------------------------------------------------------
-
     async fn wait_for(&mut self, phase: &'static str, time: Duration) -> Result<(), Interruption> {
         let begun = Instant::now();
         let mode = self.plan.mode;
@@ -251,7 +254,6 @@ impl<'a> LoadRun<'a> {
     ) -> Result<(), Interruption> {
         self.progress.phase(phase, look(&self.counts, usize::MAX).0);
         let mut moved = (Instant::now(), self.counts.movement());
-        let mut interrupted = self.interrupted.clone();
         loop {
             let (count, share) = look(&self.counts, self.producers.len());
             if share >= 1.0 {
@@ -265,16 +267,14 @@ impl<'a> LoadRun<'a> {
                 return Err(Interruption::Failed(stalled()));
             }
             let ended = tokio::select! {
-                _ = interrupted.wait_for(|stop| *stop) => return Err(Interruption::Interrupted),
+                () = self.interrupted.cancelled() => return Err(Interruption::Interrupted),
                 Some(ended) = self.producers.join_next() => ended,
                 Some(ended) = self.consumers.join_next() => ended,
                 () = tokio::time::sleep(LOOK_EVERY) => continue,
             };
-            ended_well(ended).map_err(Interruption::Failed)?;
+            ended_well(ended)?;
         }
     }
-
-    // --- starting ------------------------------------------------------------------------------
 
     async fn start_producers(&mut self) -> Result<(), Interruption> {
         let count = self.plan.producers;
@@ -283,10 +283,8 @@ impl<'a> LoadRun<'a> {
             .map(|_| self.context.client.open_producer(""))
             .buffered(OPEN_AT_ONCE)
             .try_collect::<Vec<OpenedProducer>>();
-        let opened = opening.await.map_err(|error| {
-            Interruption::Failed(Failure::from(error).with_effect(Effect::Nothing))
-        })?;
-        let clients = self.clients(count).map_err(Interruption::Failed)?;
+        let opened = opening.await.map_err(Failure::before_change)?;
+        let clients = self.clients(count)?;
         for (place, (opened, client)) in opened.into_iter().zip(clients).enumerate() {
             let producing = Producing {
                 client,
@@ -306,7 +304,7 @@ impl<'a> LoadRun<'a> {
     async fn start_consumers(&mut self) -> Result<(), Interruption> {
         let plan = &self.plan;
         let queue = |place: usize| plan.queues[place % plan.queues.len()].clone();
-        let clients = self.clients(plan.consumers).map_err(Interruption::Failed)?;
+        let clients = self.clients(plan.consumers)?;
         let starting = stream::iter(clients.into_iter().enumerate()).map(|(place, client)| {
             client
                 .consumer(queue(place))
@@ -317,9 +315,7 @@ impl<'a> LoadRun<'a> {
                 .start()
         });
         let started = starting.buffered(OPEN_AT_ONCE).try_collect::<Vec<_>>();
-        let started = started
-            .await
-            .map_err(|error| Interruption::Failed(error.into()))?;
+        let started = started.await.map_err(Failure::from)?;
         for (place, consumer) in started.into_iter().enumerate() {
             let consuming = Consuming {
                 consumer,

@@ -20,8 +20,6 @@ mod usage;
 
 use std::sync::Arc;
 
-use tokio::sync::watch;
-
 use crate::args::Bench;
 use crate::failure::{Effect, Failure, Result};
 use crate::invocation::Context;
@@ -41,9 +39,9 @@ pub(super) async fn run(context: &Context, verb: Bench) -> Result {
         return Ok(());
     };
     Usage::check(&plan.pids, plan.device.as_deref())?;
-    let interrupted = interruption();
+    let interrupted = signals::watch_strictly();
     let cluster = context.client.cluster().await;
-    let cluster = cluster.map_err(|error| Failure::from(error).with_effect(Effect::Nothing))?;
+    let cluster = cluster.map_err(Failure::before_change)?;
     let plan = Arc::new(plan);
     let queues = Queues::prepare(&context.client, &plan).await;
     let queues = queues.map_err(|failure| failure.with_effect(Effect::Repeatable))?;
@@ -75,16 +73,4 @@ pub(super) async fn run(context: &Context, verb: Bench) -> Result {
     told?;
     removed?;
     report::lost(&counts)
-}
-
-/// Becomes true at the first request to end; a second one ends the process at once.
-fn interruption() -> watch::Receiver<bool> {
-    let (told, interrupted) = watch::channel(false);
-    tokio::spawn(async move {
-        signals::to_stop_or_end().await;
-        told.send_replace(true);
-        // Keeps the sender alive, so that receivers never see a closed channel.
-        std::future::pending::<()>().await;
-    });
-    interrupted
 }

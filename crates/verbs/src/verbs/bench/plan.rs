@@ -11,7 +11,7 @@ use crate::failure::{Failure, Result};
 
 /// Bytes of bodies that producers, or consumers, may hold together.
 const HELD_BYTES_MAX: u64 = 1024 * 1024 * 1024;
-/// The bytes that they hold if the command line sets no number of messages.
+/// The bytes that producers, or consumers, hold together if --window or --prefetch is not given.
 const HELD_BYTES: u64 = 256 * 1024 * 1024;
 const WINDOW: u32 = 500;
 const PREFETCH: u32 = 1_000;
@@ -89,9 +89,9 @@ impl Plan {
             {
                 return Err(usage("nothing to measure: --duration is 0s"));
             }
-            Bench::Publish(args) => (Mode::Publish, extent(args.count, &args), args.load),
-            Bench::E2e(args) => (Mode::E2e, extent(args.count, &args), args.load),
-            Bench::Fanout(args) => (Mode::Fanout, extent(args.count, &args), args.load),
+            Bench::Publish(args) => (Mode::Publish, extent(&args), args.load),
+            Bench::E2e(args) => (Mode::E2e, extent(&args), args.load),
+            Bench::Fanout(args) => (Mode::Fanout, extent(&args), args.load),
         };
         Self::checked(mode, extent, load).map(Some)
     }
@@ -200,8 +200,8 @@ impl Plan {
     }
 }
 
-fn extent(count: Option<u64>, args: &crate::args::Timed) -> Extent {
-    match count {
+fn extent(args: &crate::args::Timed) -> Extent {
+    match args.count {
         Some(count) => Extent::Messages(count),
         None => Extent::For {
             warmup: args.warmup,

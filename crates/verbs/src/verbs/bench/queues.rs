@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
+use serde::Serialize;
 use ticketrail_client::{Client, Error, QueueSettings, QueueStats};
 use ticketrail_views::advice::retention::unfinished;
 use tokio::time::Instant;
@@ -23,14 +24,14 @@ const DELETE_PAUSE: Duration = Duration::from_millis(500);
 pub(super) struct Queues {
     client: Client,
     names: Vec<String>,
-    /// What this run made, and nothing else: names and incarnations.
+    /// The names and incarnations of the queues that this run created.
     made: Vec<(String, u64)>,
     /// The counts before the run, of queues that existed.
     before: Vec<QueueStats>,
 }
 
 /// What the broker counted during the run.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub(super) struct Counted {
     pub(super) published: u64,
     pub(super) acknowledged: u64,
@@ -40,7 +41,7 @@ pub(super) struct Counted {
 }
 
 impl Queues {
-    /// Makes what is missing. What was made before something failed is deleted again.
+    /// Creates the missing queues. After a failure, deletes those that it has created.
     pub(super) async fn prepare(client: &Client, plan: &Plan) -> Result<Self> {
         let mut queues = Self {
             client: client.clone(),
@@ -91,7 +92,7 @@ impl Queues {
     }
 
     async fn make(&mut self, reuse: bool) -> Result {
-        // A lease that ends in an overloaded run is a delivery more, and never a lost message.
+        // No delivery limit, so that leases that expire under overload never cause a message to be given up.
         let settings = QueueSettings {
             max_deliveries: Some(0),
             ..Default::default()
@@ -144,7 +145,7 @@ impl Queues {
         Ok(sum)
     }
 
-    /// Deletes what it made, if it shall not be kept.
+    /// Deletes the queues that this run created, unless `keep` is set.
     pub(super) async fn remove(&self, keep: bool) -> Result {
         let made = if keep { &[][..] } else { &self.made };
         for (name, incarnation) in made {
@@ -164,7 +165,7 @@ async fn delete(client: &Client, name: &str, incarnation: u64) -> Result<(), Err
     let begun = Instant::now();
     loop {
         let deleted = async {
-            // In a long run somebody may have deleted it, and made a queue of their own by its name.
+            // During a long run, somebody may have replaced the queue with another of the same name.
             if client.get_queue(name).await?.incarnation == incarnation {
                 client.delete_queue(name).await?;
             }

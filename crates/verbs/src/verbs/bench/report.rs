@@ -1,7 +1,6 @@
 //! The figures of a run: as a table, as JSON, and as a file to compare with.
 
 use std::fs;
-use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 
 use serde_json::{Value, json};
@@ -15,7 +14,7 @@ use super::queues::Counted;
 use crate::failure::{Failure, Result};
 use crate::show::{self, Show};
 
-/// What the files begin with.
+/// The value of `format` in a saved result.
 pub(super) const FORMAT: &str = "ticketrail-bench-1";
 
 pub(super) struct Report<'a> {
@@ -28,17 +27,15 @@ pub(super) struct Report<'a> {
 }
 
 impl Report<'_> {
-    /// Prints it, and writes it to the file that was asked for.
+    /// Prints the report, and writes it to the file of --save.
     pub(super) fn tell(&self, show: Show) -> Result {
         let json = self.json();
-        match show.is_json() {
-            true => show.json(&json)?,
-            false => show.line(&text(self.plan, &json, self.interrupted))?,
-        }
-        match &self.plan.save {
-            Some(path) => save(path, &json),
-            None => Ok(()),
-        }
+        show.done(&text(self.plan, &json, self.interrupted), &json)?;
+        let Some(path) = &self.plan.save else {
+            return Ok(());
+        };
+        fs::write(path, format!("{json:#}\n"))
+            .map_err(|error| Failure::local(path.display(), error))
     }
 
     fn json(&self) -> Value {
@@ -80,12 +77,7 @@ impl Report<'_> {
             "settings": self.plan.json(),
             "measured": measured,
             "totals": self.counts.json(),
-            "broker": self.broker.map(|counted| json!({
-                "published": counted.published,
-                "acknowledged": counted.acknowledged,
-                "granted": counted.granted,
-                "held": counted.held,
-            })),
+            "broker": self.broker,
         })
     }
 }
@@ -107,21 +99,18 @@ fn text(plan: &Plan, json: &Value, interrupted: bool) -> String {
     if interrupted {
         text.push_str("\ninterrupted: this is what was measured until then");
     }
-    text.push_str("\n\n");
-    text.push_str(&show::pairs(&pairs(measured)));
-    let latencies = latencies(measured);
-    if !latencies.is_empty() {
-        text.push_str("\n\n");
-        text.push_str(&latencies);
-    }
-    text.push_str("\n\n");
-    text.push_str(&totals(json));
-    text
+    let figures = show::pairs(&pairs(measured));
+    let mut parts = vec![text, figures, latencies(measured), totals(json)];
+    parts.retain(|part| !part.is_empty());
+    parts.join("\n\n")
 }
 
 fn pairs(measured: &Value) -> Vec<(&'static str, String)> {
-    let number = |name: &str| measured[name].as_f64();
-    let count = |value: f64| show_count(value.round() as u64);
+    let number = |key: &str| measured[key].as_f64();
+    let count = |key| number(key).map(|value| show_count(value.round() as u64));
+    let decimal = |key| number(key).map(|value| format!("{value:.2}"));
+    let us = |key| number(key).map(|value| format!("{value:.1} us"));
+    let mib = |key| number(key).map(|value| format!("{value} MiB"));
     let messages = format!(
         "{} in {:.1}s",
         show_count(measured["messages"].as_u64().unwrap_or(0)),
@@ -129,36 +118,14 @@ fn pairs(measured: &Value) -> Vec<(&'static str, String)> {
     );
     let mut pairs = vec![("messages", messages)];
     let mut add = |name, value: Option<String>| pairs.extend(value.map(|value| (name, value)));
-    add("messages/s", number("messages_per_second").map(count));
-    add(
-        "MB/s",
-        number("megabytes_per_second").map(|value| format!("{value:.2}")),
-    );
-    add(
-        "filled with, messages/s",
-        number("fill_messages_per_second").map(count),
-    );
-    let us = |value: f64| format!("{value:.1} us");
-    add(
-        "nodes' CPU per message",
-        number("server_cpu_us_per_message").map(us),
-    );
-    add(
-        "nodes' cores in use",
-        number("server_cores").map(|value| format!("{value:.2}")),
-    );
-    add(
-        "memory of the largest node",
-        number("server_resident_mib_max").map(|value| format!("{value} MiB")),
-    );
-    add(
-        "own CPU per message",
-        number("client_cpu_us_per_message").map(us),
-    );
-    add(
-        "written to disk per byte",
-        number("written_per_byte").map(|value| format!("{value:.2}")),
-    );
+    add("messages/s", count("messages_per_second"));
+    add("MB/s", decimal("megabytes_per_second"));
+    add("filled with, messages/s", count("fill_messages_per_second"));
+    add("nodes' CPU per message", us("server_cpu_us_per_message"));
+    add("nodes' cores in use", decimal("server_cores"));
+    add("memory of the largest node", mib("server_resident_mib_max"));
+    add("own CPU per message", us("client_cpu_us_per_message"));
+    add("written to disk per byte", decimal("written_per_byte"));
     pairs
 }
 
@@ -222,10 +189,4 @@ fn totals(json: &Value) -> String {
         ));
     }
     text
-}
-
-fn save(path: &Path, json: &Value) -> Result {
-    let pretty = serde_json::to_string_pretty(json)
-        .map_err(|error| Failure::local(path.display(), error))?;
-    fs::write(path, pretty + "\n").map_err(|error| Failure::local(path.display(), error))
 }

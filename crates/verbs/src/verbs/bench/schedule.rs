@@ -11,7 +11,6 @@ use tokio::sync::Semaphore;
 
 use crate::failure::{Failure, Result};
 
-/// The schedule for publishing at a steady rate.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Schedule {
     pub(super) producers: u64,

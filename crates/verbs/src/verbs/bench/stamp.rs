@@ -32,7 +32,7 @@ impl Stamps {
         body.into()
     }
 
-    /// When it was published; none where it is not of this run.
+    /// The publish time in a body; `None` if the body is not from this run.
     pub(super) fn at(&self, body: &[u8]) -> Option<u64> {
         let rest = body.strip_prefix(&self.run)?;
         Some(u64::from_le_bytes(*rest.first_chunk()?))

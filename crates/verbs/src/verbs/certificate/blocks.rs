@@ -9,7 +9,6 @@ const BEGIN: &str = "-----BEGIN ";
 const END: &str = "-----END ";
 const DASHES: &str = "-----";
 
-/// What a block contains.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Kind {
     Certificate,

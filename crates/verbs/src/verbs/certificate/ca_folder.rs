@@ -36,7 +36,7 @@ impl CaFolder {
         files.into_iter().find(|file| is_there(file))
     }
 
-    /// Whether a file is a CA's, and no node's. A pattern of the shell finds these, too.
+    /// Whether a file belongs to the CA. A shell pattern for the nodes' files may match the CA's files, too.
     pub(super) fn is_of_ca(file: &Path) -> bool {
         file.ends_with(BUNDLE) || Self::is_key(file)
     }
@@ -114,7 +114,7 @@ impl CaFolder {
     /// Makes the new CA the only one. Its key's old file is to be removed once the files are written.
     pub(super) fn keep_only(&self, next: &Ca, files: &mut FileSet) -> Result {
         let key = files.read(&self.next_key_file())?;
-        // The key first, for the same reason.
+        // Replace the key first: the old key without its certificate would make the folder unreadable.
         match self.current {
             Some(_) => files.replace(&self.key_file(), key)?,
             None => files.create(&self.key_file(), key, Readers::Owner),

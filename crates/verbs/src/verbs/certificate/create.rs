@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 use ticketrail_tls::{NODE_NAME, time_text};
 
-use super::super::cluster::ask_members;
+use super::super::cluster::{ask_members, no_answer};
 use super::super::host::{SETTINGS_FOLDER, host_and_port, install, is_here};
 use super::{
-    Advised, CaFolder, INSTALLED_CA, INSTALLED_NODE, InUse, New, to_json, to_use_context,
-    warn_of_end, with_commands,
+    Advised, CaFolder, INSTALLED_CA, INSTALLED_NODE, InUse, NodeCertificate, to_json,
+    to_use_context, warn_of_end, with_commands,
 };
 use crate::args::CreateCertificates;
 use crate::failure::{Failure, Result};
@@ -57,7 +57,7 @@ pub(super) async fn run(
                 file.display()
             )));
         }
-        let new = New::of_node(ca, (node.id, &node.host), args.validity, place)?;
+        let new = NodeCertificate::of_node(ca, (node.id, &node.host), args.validity, place)?;
         files.create(&file, new.pem.key + &new.pem.certificate, Readers::Owner);
         made.push((node, file, new.certificate));
     }
@@ -85,11 +85,7 @@ pub(super) async fn run(
 async fn members(context: &Context) -> Result<(Vec<Node>, InUse)> {
     let answers = ask_members(context).await;
     let Some(newest) = answers.newest() else {
-        let nobody = || Failure::Usage("--endpoints names no node".to_owned());
-        let failure = answers
-            .first_error()
-            .cloned()
-            .map_or_else(nobody, Failure::from);
+        let failure = no_answer(&answers);
         return Err(failure.hint("without a running cluster, name the nodes with --nodes"));
     };
     let nodes = newest.nodes.iter().map(|member| {

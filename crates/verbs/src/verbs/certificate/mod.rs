@@ -61,13 +61,13 @@ pub(super) async fn run(
 }
 
 /// A node's new certificate with its key.
-pub(super) struct New {
+pub(super) struct NodeCertificate {
     pub(super) pem: Issued,
     pub(super) certificate: Certificate,
 }
 
-impl New {
-    /// `place`: how many nodes get one before this node does.
+impl NodeCertificate {
+    /// Issues a node's certificate. `place` is the node's index, which staggers the expiry date.
     pub(super) fn of_node(
         ca: &Ca,
         (id, host): (u64, &str),
@@ -205,7 +205,7 @@ fn to_json(file: &Path, certificate: &Certificate) -> Value {
 }
 
 /// A sentence about a file, and the commands that install it.
-fn with_commands(file: &Path, what: &str, commands: &[String]) -> String {
+pub(super) fn with_commands(file: &Path, what: &str, commands: &[String]) -> String {
     let lines: String = commands.iter().map(|line| format!("\n  {line}")).collect();
     format!("{}: {what}{lines}", quoted_path(file))
 }

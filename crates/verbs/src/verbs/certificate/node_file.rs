@@ -8,7 +8,7 @@ use toml::de::DeTable;
 
 use super::blocks::{self, Kind};
 use super::ca_folder::unreadable;
-use super::{New, refused};
+use super::{NodeCertificate, refused};
 use crate::failure::{Failure, Result};
 use crate::file_set::FileSet;
 
@@ -116,7 +116,7 @@ impl Pair {
         Ok((place, chain.swap_remove(place)))
     }
 
-    pub(super) fn replace(&self, new: &New, files: &mut FileSet) -> Result {
+    pub(super) fn replace(&self, new: &NodeCertificate, files: &mut FileSet) -> Result {
         let key = self.key.pem(files)?;
         if blocks::find(key.as_str(), Kind::Key).is_empty() {
             return Err(Failure::Refused(format!(

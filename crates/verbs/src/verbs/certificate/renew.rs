@@ -9,7 +9,9 @@ use ticketrail_tls::{CLUSTER_NAME, Ca, Certificate, NODE_NAME, time_text};
 
 use super::super::host::{SETTINGS, SETTINGS_FOLDER, install, is_here};
 use super::node_file::{NodeFile, Pair};
-use super::{CaFolder, INSTALLED_CA, INSTALLED_NODE, New, to_json, warn_of_end, with_commands};
+use super::{
+    CaFolder, INSTALLED_CA, INSTALLED_NODE, NodeCertificate, to_json, warn_of_end, with_commands,
+};
 use crate::args::{NodeFiles, Validity};
 use crate::failure::{Failure, Result};
 use crate::file_set::{FileSet, folder_of, in_folder, quoted_path};
@@ -172,7 +174,7 @@ fn left_out(nodes: &[Node], folder: &CaFolder) -> Vec<PathBuf> {
 }
 
 impl Node {
-    /// Gives it certificates of this CA, with the subjects and names that it has.
+    /// Issues new certificates for the node from this CA, with the same subjects and names.
     pub(super) fn renew(
         &mut self,
         ca: &Ca,
@@ -181,7 +183,7 @@ impl Node {
         files: &mut FileSet,
     ) -> Result {
         let renew = |pair: &Pair, old: &Certificate, files: &mut FileSet| -> Result<Certificate> {
-            let new = New::issue(ca, &old.subject, &old.names, validity, place)?;
+            let new = NodeCertificate::issue(ca, &old.subject, &old.names, validity, place)?;
             pair.replace(&new, files)?;
             Ok(new.certificate)
         };

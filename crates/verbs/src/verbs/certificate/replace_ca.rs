@@ -15,7 +15,7 @@ use ticketrail_client::proto::NodeTls;
 use ticketrail_tls::{Ca, Certificate};
 use ticketrail_views::overview::KnownNode;
 
-use super::super::cluster::ask_members;
+use super::super::cluster::{ask_members, no_answer};
 use super::renew::{self, Install, Node};
 use super::{CaFolder, blocks};
 use crate::args::{CaStep, NodeFiles};
@@ -57,7 +57,7 @@ pub(super) async fn run(
         CaStep::Finish => None,
     };
     if step == CaStep::Finish {
-        // Before the nodes' files, of which one may name the bundle itself.
+        // The bundle is changed first, because a node's settings may refer to that very file.
         folder.keep_only(next, &mut files)?;
     }
     for (place, node) in nodes.iter_mut().enumerate() {
@@ -116,11 +116,7 @@ fn check_file(step: CaStep, node: &Node, next: &Ca, files: &FileSet) -> Result {
 async fn check_members(context: &Context, nodes: &[Node], next: &Ca) -> Result {
     let answers = ask_members(context).await;
     if answers.newest().is_none() {
-        let nobody = || Failure::Usage("--endpoints names no node".to_owned());
-        let failure = answers
-            .first_error()
-            .cloned()
-            .map_or_else(nobody, Failure::from);
+        let failure = no_answer(&answers);
         let why = "this step asks the cluster whether each node has its file of the step before";
         return Err(failure.hint(format!("{why}; {OFFLINE}")));
     }
@@ -235,14 +231,14 @@ fn then(step: CaStep, args: &NodeFiles, folder: &CaFolder) -> String {
 mod tests {
     use ticketrail_client::proto::CertificateInUse;
 
-    use super::super::{New, valid_for};
+    use super::super::{NodeCertificate, valid_for};
     use super::*;
     use crate::args::Validity;
 
     #[test]
     fn a_member_needs_its_file_and_the_new_ca() {
         let (ca, _) = Ca::create(valid_for(1)).unwrap();
-        let issue = |id| New::of_node(&ca, (id, "a"), Validity::default(), 0).unwrap();
+        let issue = |id| NodeCertificate::of_node(&ca, (id, "a"), Validity::default(), 0).unwrap();
         let [file, previous, other] = [1, 1, 2].map(|id| issue(id).certificate);
         for (used, trusted, expected) in [
             (&file, "new", "nothing"),

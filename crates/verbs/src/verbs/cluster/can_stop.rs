@@ -9,7 +9,7 @@ use ticketrail_views::text::units::show_count;
 use tokio::time::sleep;
 
 use super::restart_check;
-use crate::failure::{Effect, Failure, Result};
+use crate::failure::{Failure, Result};
 use crate::invocation::Context;
 use crate::show;
 
@@ -45,14 +45,14 @@ pub(super) async fn run(context: &Context, node: u64, wait: bool, ignore_files: 
             && let Some(error) = answers.first_error()
             && (!wait || Instant::now() >= until)
         {
-            return Err(Failure::from(error.clone()).with_effect(Effect::Nothing));
+            return Err(Failure::before_change(error.clone()));
         }
         let mut verdict = verdict(&answers, node);
         if let Verdict::Yes { .. } = verdict
             && !ignore_files
             && let Some(own) = answers.seen().find(|seen| seen.answering_node_id == node)
         {
-            // A script copies the files, and asks at once.
+            // Wait for a fresh check, because a script may have replaced the node's files just now.
             if !restart_check::is_checked_within(own, waited) && waited < CHECK_WAIT_MAX {
                 sleep(LOOK_EVERY).await;
                 continue;
@@ -91,7 +91,7 @@ fn yes(context: &Context, node: u64, next: bool) -> Result {
     };
     let sentence = format!("node {node} can be stopped: the others go on without it{after}");
     let object = json!({ "node_id": node, "can_stop": true, "bears_another_loss": next });
-    Ok(context.show.done(&sentence, &object)?)
+    context.done(&sentence, &object)
 }
 
 fn no(context: &Context, node: u64, why: String) -> Result {

@@ -11,7 +11,7 @@ use ticketrail_views::text::units::{count_of, show_count};
 use crate::failure::Result;
 use crate::invocation::Context;
 use crate::show::user::ANONYMOUS;
-use crate::show::{self, about, duration, hex, name, or_dash};
+use crate::show::{self, about, duration, hex, name, only_if, or_dash};
 
 /// How long one node may take.
 const NODE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -43,13 +43,9 @@ pub(super) async fn run(
     let has_tls = seen.seen().any(|seen| seen.tls.is_some());
     let (mut rows, mut others) = (Vec::new(), 0);
     for answer in answers {
-        let ListClientsResponse {
-            node_id,
-            clients,
-            client_count,
-            plain_clients: _,
-        } = answer?;
-        others += u64::from(client_count).saturating_sub(clients.len() as u64);
+        let answer = answer?;
+        let (node_id, clients) = (answer.node_id, answer.clients);
+        others += u64::from(answer.client_count).saturating_sub(clients.len() as u64);
         let wanted = clients.into_iter().filter(|client| {
             queue.is_none_or(|queue| client.consumers.iter().any(|one| one.queue == queue))
         });
@@ -80,7 +76,7 @@ pub(super) async fn run(
         let rows: Vec<_> = rows.collect();
         context
             .show
-            .line(&show::table_with_optional(&TITLES, &rows, &["USER", "TLS"]))?;
+            .line(&show::table_of(&TITLES, &rows, &["USER", "TLS"]))?;
     }
     let count = rows.len() as u64;
     let more = match others {
@@ -117,10 +113,7 @@ fn cells(
     [
         node.to_string(),
         client.address.clone(),
-        match has_users {
-            true => or_dash(name(&client.user)),
-            false => String::new(),
-        },
+        only_if(has_users, || or_dash(name(&client.user))),
         match (has_tls, client.encrypted) {
             (false, _) => String::new(),
             (true, true) => "yes".to_owned(),

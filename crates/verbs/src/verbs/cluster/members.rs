@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use ticketrail_client::Reason;
+use ticketrail_client::{Error, Reason};
 use ticketrail_views::text::units::show_count;
 use tokio::time::sleep;
 
@@ -12,7 +12,7 @@ use crate::invocation::Context;
 use crate::show;
 
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// A learner that lags by no more has caught up; the servers' own bound is higher.
+/// A learner has caught up if it lags by at most this many entries. The servers allow a larger lag.
 const LAG_NONE: u64 = 1_000;
 /// How often a node is asked to lead while others win the elections.
 const TRANSFERS_MAX: u32 = 3;
@@ -27,7 +27,7 @@ pub(super) async fn add(
     let before = context.client.cluster().await;
     let is_member = before.is_ok_and(|seen| seen.nodes.iter().any(|one| one.node_id == node));
     let added = context.client.add_node(node, client, peer).await;
-    let added = added.map_err(|error| advised(error.into(), node))?;
+    let added = added.map_err(|error| with_hint(error, node))?;
     let sentence = match added.unchanged {
         true => format!("node {node} is a member already"),
         false if is_member => {
@@ -37,14 +37,8 @@ pub(super) async fn add(
             format!("node {node} is a learner: it follows, and has no vote until it is promoted")
         }
     };
-    told(
-        context,
-        "added",
-        node,
-        added.unchanged,
-        &sentence,
-        &added.warnings,
-    )?;
+    let (unchanged, warnings) = (added.unchanged, &added.warnings);
+    report(context, "added", node, unchanged, &sentence, warnings)?;
     if wait {
         caught_up(context, node).await?;
     }
@@ -56,29 +50,29 @@ pub(super) async fn promote(context: &Context, node: u64, wait: bool) -> Result 
         caught_up(context, node).await?;
     }
     let promoted = context.client.promote_node(node).await;
-    let promoted = promoted.map_err(|error| advised(error.into(), node))?;
+    let promoted = promoted.map_err(|error| with_hint(error, node))?;
     let sentence = match promoted.unchanged {
         true => format!("node {node} votes already"),
         false => format!("node {node} votes"),
     };
     let (unchanged, warnings) = (promoted.unchanged, &promoted.warnings);
-    told(context, "promoted", node, unchanged, &sentence, warnings)
+    report(context, "promoted", node, unchanged, &sentence, warnings)
 }
 
 pub(super) async fn demote(context: &Context, node: u64) -> Result {
     let demoted = context.client.demote_node(node).await;
-    let demoted = demoted.map_err(|error| advised(error.into(), node))?;
+    let demoted = demoted.map_err(|error| with_hint(error, node))?;
     let sentence = match demoted.unchanged {
         true => format!("node {node} is a learner already"),
         false => format!("node {node} follows, and votes no more"),
     };
     let (unchanged, warnings) = (demoted.unchanged, &demoted.warnings);
-    told(context, "demoted", node, unchanged, &sentence, warnings)
+    report(context, "demoted", node, unchanged, &sentence, warnings)
 }
 
 pub(super) async fn remove(context: &Context, node: u64) -> Result {
     let removed = context.client.remove_node(node).await;
-    let removed = removed.map_err(|error| advised(error.into(), node))?;
+    let removed = removed.map_err(|error| with_hint(error, node))?;
     let sentence = match removed.unchanged {
         true => format!("node {node} was removed before"),
         false => format!(
@@ -86,7 +80,7 @@ pub(super) async fn remove(context: &Context, node: u64) -> Result {
         ),
     };
     let (unchanged, warnings) = (removed.unchanged, &removed.warnings);
-    told(context, "removed", node, unchanged, &sentence, warnings)
+    report(context, "removed", node, unchanged, &sentence, warnings)
 }
 
 pub(super) async fn transfer(context: &Context, node: Option<u64>) -> Result {
@@ -102,18 +96,17 @@ pub(super) async fn transfer(context: &Context, node: Option<u64>) -> Result {
             other => break other,
         }
     };
-    let transferred =
-        transferred.map_err(|error| advised(error.into(), node.unwrap_or_default()))?;
+    let transferred = transferred.map_err(|error| with_hint(error, node.unwrap_or_default()))?;
     let leader = transferred.leader_node_id;
     let sentence = match transferred.unchanged {
         true => format!("node {leader} leads already"),
         false => format!("node {leader} leads"),
     };
     let unchanged = transferred.unchanged;
-    told(context, "leader", leader, unchanged, &sentence, &[])
+    report(context, "leader", leader, unchanged, &sentence, &[])
 }
 
-fn told(
+fn report(
     context: &Context,
     done: &str,
     node: u64,
@@ -123,11 +116,9 @@ fn told(
 ) -> Result {
     let object =
         json!({ "done": done, "node_id": node, "unchanged": unchanged, "warnings": warnings });
-    context.show.done(sentence, &object)?;
-    if !context.show.is_json() {
-        for warning in warnings {
-            show::remark(&format!("warning: {warning}"));
-        }
+    context.done(sentence, &object)?;
+    for warning in warnings {
+        context.show.note(&format!("warning: {warning}"));
     }
     Ok(())
 }
@@ -137,7 +128,7 @@ async fn caught_up(context: &Context, node: u64) -> Result {
     let until = Instant::now() + context.global.timeout;
     let mut told = None;
     loop {
-        let lag = lag(context, node).await;
+        let lag = super::status::ask_all(context).await.lag_entries(node);
         if lag.is_some_and(|lag| lag <= LAG_NONE) {
             return Ok(());
         }
@@ -159,26 +150,13 @@ async fn caught_up(context: &Context, node: u64) -> Result {
     }
 }
 
-/// A node's lag according to the leader, if the leader is among the endpoints.
-async fn lag(context: &Context, node: u64) -> Option<u64> {
-    super::status::ask_all(context).await.lag_entries(node)
-}
-
 /// What to do about a refusal.
-fn advised(failure: Failure, node: u64) -> Failure {
-    let Failure::Cluster { error, .. } = &failure else {
-        return failure;
+fn with_hint(error: Error, node: u64) -> Failure {
+    let hint = match error.reason() {
+        "NODE_LAGS" => &format!("wait for it with: ticketrail cluster promote {node} --wait"),
+        "NO_MAJORITY" => "see who belongs to it, and who is up: ticketrail cluster status",
+        "CHANGE_IN_PROGRESS" | "TRANSFER_FAILED" => "run the same command again in a moment",
+        _ => return error.into(),
     };
-    match error.reason() {
-        "NODE_LAGS" => failure.hint(format!(
-            "wait for it with: ticketrail cluster promote {node} --wait"
-        )),
-        "NO_MAJORITY" => {
-            failure.hint("see who belongs to it, and who is up: ticketrail cluster status")
-        }
-        "CHANGE_IN_PROGRESS" | "TRANSFER_FAILED" => {
-            failure.hint("run the same command again in a moment")
-        }
-        _ => failure,
-    }
+    Failure::from(error).hint(hint)
 }

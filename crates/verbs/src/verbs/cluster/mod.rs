@@ -14,7 +14,7 @@ use crate::failure::Result;
 use crate::invocation::Context;
 
 pub use status::by_role;
-pub(super) use status::{ask_members, refused_json};
+pub(super) use status::{ask_members, no_answer, refused_json};
 
 pub(super) async fn run(context: &Context, verb: Cluster) -> Result {
     match verb {

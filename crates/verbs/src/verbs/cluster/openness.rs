@@ -12,7 +12,7 @@ pub(super) fn of(newest: &GetClusterResponse, answers: &Answers) -> Option<Openn
     })
 }
 
-/// Nothing is said of a cluster that only this machine reaches, such as that of `dev`.
+/// The warning that the cluster is open. `None` if only this machine can reach it, as with `dev`.
 pub(super) fn remark(openness: &Openness) -> Option<String> {
     let rights = &openness.anonymous_rights;
     let may = match rights.iter().any(|right| right == "admin") {

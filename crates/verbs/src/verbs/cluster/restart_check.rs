@@ -36,7 +36,7 @@ pub(super) fn why_not<'a>(
     let mut others = all.filter(|other| other.answering_node_id != own.answering_node_id);
     others.find_map(|other| {
         let (id, theirs, next) = (other.answering_node_id, other.tls.as_ref()?, next?);
-        // Otherwise they fall back to plain connections.
+        // Unless TLS is required, nodes that distrust each other fall back to plain connections.
         if theirs.policy() != TlsPolicy::Require {
             return None;
         }

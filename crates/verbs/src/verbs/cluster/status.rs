@@ -22,7 +22,6 @@ const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The refresh interval when watching a cluster.
 const WATCH_EVERY: Duration = Duration::from_secs(1);
 
-/// Shows the status repeatedly.
 pub(super) async fn watch(context: &Context) -> Result {
     loop {
         show(context).await?;
@@ -78,6 +77,14 @@ pub(super) fn newest(answers: &Answers) -> Result<&GetClusterResponse> {
         let error = refusal.or(answers.first_error()).cloned();
         error.map_or_else(|| Failure::Usage("no endpoints".to_owned()), Failure::from)
     })
+}
+
+/// The failure for the case that no node answered: the first endpoint's error.
+pub(in crate::verbs) fn no_answer(answers: &Answers) -> Failure {
+    match answers.first_error() {
+        Some(error) => error.clone().into(),
+        None => Failure::Usage("--endpoints names no node".to_owned()),
+    }
 }
 
 /// The time by the cluster's clock.
@@ -166,7 +173,7 @@ fn table(answers: &Answers) -> String {
             node::state_cell(&row.state(), row.why_not_well),
         ]);
     }
-    show::table_of(&titles, &rows, "TLS")
+    show::table_of(&titles, &rows, &["TLS"])
 }
 
 /// The disk usage of each node that answers; `None` if none reports it.
@@ -263,11 +270,8 @@ fn remarks(newest: &GetClusterResponse, answers: &Answers) -> Vec<String> {
         .iter()
         .filter(|row| row.node.is_some_and(|node| node.voter));
     let all_have_answered = voters.clone().all(|row| row.own.is_some());
-    let answers_now: Vec<bool> = voters.map(|row| row.error.is_none()).collect();
-    let (up, all) = (
-        answers_now.iter().filter(|up| **up).count(),
-        answers_now.len(),
-    );
+    let all = voters.clone().count();
+    let up = voters.filter(|row| row.error.is_none()).count();
     if all > 0 && 2 * up <= all {
         remarks.push(format!(
             "only {up} of {all} voters answer: nothing can be stored"

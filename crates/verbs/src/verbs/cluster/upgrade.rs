@@ -69,7 +69,7 @@ fn known(node: &KnownNode<'_>, answers: &Answers) -> Option<u32> {
         Some(member.state_machine_version_max)
     };
     if let Some(own) = node.own {
-        // Release 0.1.0 does not say.
+        // Release 0.1.0 does not report its state version, which is 1.
         return Some(entry(own).unwrap_or_default().max(1));
     }
     let told = answers.seen().filter_map(entry).max()?;

@@ -125,7 +125,7 @@ impl Exec {
         source: Source,
         stop: &CancellationToken,
     ) -> Result<u64> {
-        // Nothing else sets it.
+        // This cannot fail, because only this call sets the source.
         let _ = self.source.set(source);
         let ended = match stop
             .run_until_cancelled(worker.run_until(self.ending.cancelled()))
@@ -145,8 +145,12 @@ impl Exec {
         };
         let progress = std::mem::take(&mut *self.progress());
         match (progress.unsettled, progress.fatal) {
-            // If the worker has an error, that is why the settlement got no answer.
-            (Some(error), _) => Err(ended.err().unwrap_or(error).into()),
+            // The settlement's error sets the exit code. The worker's error might claim that nothing was done.
+            (Some(error), _) => {
+                let cause = ended.err().filter(|cause| cause.reason() != error.reason());
+                let hint = cause.map(|cause| format!("the consumer ended: {cause}"));
+                Err(Failure::from(error).hints(hint))
+            }
             (None, Some(Failure::BrokenPipe)) => {
                 let back = "unfinished messages were released, without using up a delivery";
                 remark(&format!("stopped: the reader closed the output; {back}"));

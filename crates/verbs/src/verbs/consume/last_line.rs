@@ -1,6 +1,6 @@
 //! The last line that a command wrote, as plain text.
 
-/// This much of the end of a stream is kept. Of a longer line only this part is seen.
+/// How many bytes at the end of a command's output are kept. A longer last line loses its beginning.
 const TAIL_BYTES: usize = 16 * 1024;
 const ESCAPE: char = '\u{1b}';
 

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use ticketrail_client::proto::{Queue, Right};
 use ticketrail_client::{CancellationToken, Consumer, Error, Leased, Settling, Worker};
-use ticketrail_views::text::units::{plural, show_count};
+use ticketrail_views::text::units::{count_of, show_count};
 
 use super::receive::is_settled;
 use crate::args::Consume;
@@ -136,10 +136,9 @@ fn all_counted(args: &Consume, done: u64) -> Result {
         (Some(count), Some(by)) if done < count => Err(Failure::Stopped {
             by,
             text: format!(
-                "stopped after {} of {} message{}",
+                "stopped after {} of {}",
                 show_count(done),
-                show_count(count),
-                plural(count)
+                count_of(count, "message")
             ),
         }),
         _ => Ok(()),
@@ -157,9 +156,8 @@ async fn tell_delayed(context: &Context, source: &Source) {
     let delayed = stats.delayed;
     if delayed > 0 {
         remark(&format!(
-            "{} message{} of {source} will be ready after a while",
-            show_count(delayed),
-            plural(delayed)
+            "{} of {source} will be ready after a while",
+            count_of(delayed, "message")
         ));
     }
 }
@@ -206,9 +204,8 @@ fn all_in_time(lost: u64) -> Result {
     match lost {
         0 => Ok(()),
         lost => Err(Failure::Refused(format!(
-            "{} message{} could not be settled: the lease had ended, and they may be delivered again",
-            show_count(lost),
-            plural(lost)
+            "{} could not be settled: the lease had ended, and they may be delivered again",
+            count_of(lost, "message")
         ))),
     }
 }

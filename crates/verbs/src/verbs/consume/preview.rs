@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ratatui::crossterm::terminal;
 use ticketrail_client::{CancellationToken, Consumer, Leased};
-use ticketrail_views::text::units::{plural, show_count, show_duration};
+use ticketrail_views::text::units::{count_of, plural, show_count, show_duration};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::{give_back, is_only, printed};
@@ -74,9 +74,8 @@ pub(super) async fn run(
     closed?;
     if look.is_told {
         remark(&format!(
-            "{} message{} released to {}, without using up a delivery",
-            show_count(given_back),
-            plural(given_back),
+            "{} released to {}, without using up a delivery",
+            count_of(given_back, "message"),
             super::source(args)
         ));
     }
@@ -126,7 +125,7 @@ impl Preview<'_> {
 
     fn show(&mut self, delivery: Leased) -> Result {
         let text = printed(self.context, self.args, &delivery);
-        // Kept in any case, to be given back if nobody reads.
+        // Keep the delivery before printing, so that it is released if printing fails.
         self.shown.push(delivery);
         Ok(self.context.show.body(&text, is_only(self.args))?)
     }
@@ -138,7 +137,7 @@ impl Preview<'_> {
         let stats = calls.stats();
         let all = match timeout(ASK_MAX, stats).await {
             Ok(Ok(stats)) => shown + stats.ready,
-            // It is shown all the same.
+            // Without the queue's count, the remark has only the number shown.
             _ => shown,
         };
         let counts = match all == shown {

@@ -13,7 +13,7 @@ use tokio::process::Command;
 use super::command::in_own_session;
 use super::last_line::LastLine;
 
-/// A usual pipe holds this much. One read takes all of it, so that no line is torn that was written at once.
+/// The usual capacity of a pipe. One read empties the pipe, so a line that was written at once is not split.
 const CHUNK_BYTES: usize = 64 * 1024;
 /// The largest pipe holds this many chunks. Whatever follows them was written after the command had ended.
 const CHUNKS_LEFT_MAX: usize = 16;

@@ -1,7 +1,7 @@
 //! `ticketrail dead edit`: a changed message is sent in the place of a dead letter.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, BufRead, BufReader, Write};
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
@@ -17,7 +17,7 @@ use crate::args::Edit;
 use crate::failure::{Failure, Result};
 use crate::invocation::consent;
 use crate::queues::source::Source;
-use crate::records::{Records, Split};
+use crate::records::{Records, Split, open_input};
 
 pub(super) async fn run(context: &Context, args: &Edit) -> Result {
     let source = Source::given(&args.queue, &args.in_group);
@@ -48,7 +48,7 @@ pub(super) async fn run(context: &Context, args: &Edit) -> Result {
     };
     let message = corrected(old.clone(), body, args)?;
     tell_new_types(context, &Message::from(old), args);
-    // An empty name is the queue that gave it up.
+    // An empty name means the queue that dead-lettered the message.
     let queue = args.to.as_deref().unwrap_or_default();
     let publication = Publication::to_queue(queue, Message::from(message));
     let calls = source.calls(&context.client);
@@ -73,7 +73,7 @@ pub(super) async fn run(context: &Context, args: &Edit) -> Result {
     if in_place {
         object["group"] = origin.group.as_str().into();
     }
-    context.show.done(&sentence, &object)?;
+    context.done(&sentence, &object)?;
     if (in_place || !source.group.is_empty()) && !context.show.is_json() {
         context.remark(&effect_in_group(&origin, in_place));
     }
@@ -119,10 +119,7 @@ fn tell_new_types(context: &Context, old: &Message, args: &Edit) {
 /// All of a file, or of standard input.
 fn read(path: &Path) -> Result<Bytes> {
     let wrong = |error: io::Error| Failure::local(path.display(), error);
-    let input: Box<dyn BufRead + Send> = match path == Path::new("-") {
-        true => Box::new(BufReader::new(io::stdin())),
-        false => Box::new(BufReader::new(File::open(path).map_err(wrong)?)),
-    };
+    let input = open_input(path).map_err(wrong)?;
     let record = Records::new(input, Split::Whole).next().transpose();
     Ok(record
         .map_err(wrong)?

@@ -71,7 +71,7 @@ fn goes_on(job_id: u64) -> String {
 
 /// Reports the result of an undo, compared with what the original job sent.
 async fn tell_undone(context: &Context, ended: &Job) -> Result {
-    // Without an answer there is only what the undo saw itself.
+    // If the lookup fails, only the undo's own counts are reported.
     let jobs = context.client.jobs().await.unwrap_or_default();
     let (done, left) = match sent(&jobs, ended).filter(|sent| *sent > ended.moved) {
         Some(sent) => {
@@ -101,7 +101,7 @@ fn sent(jobs: &[Job], undo: &Job) -> Option<u64> {
 fn tell(context: &Context, ended: &Job, done: &str, count: u64) -> Result {
     let id = ended.id;
     let sentence = format!("job {id}: {done}");
-    context.show.done(&sentence, &job::json(ended))?;
+    context.done(&sentence, &job::json(ended))?;
     if ended.kind() == JobKind::Redrive && ended.moved > 0 && !context.show.is_json() {
         let text =
             format!("undo it for messages that are not delivered yet: ticketrail dead undo {id}");
@@ -156,7 +156,6 @@ fn left(ended: &Job, count: u64) -> String {
     }
 }
 
-/// Shows a job's progress.
 struct Progress<'a> {
     context: &'a Context,
     /// The progress bar; only at a terminal.
@@ -168,9 +167,9 @@ struct Progress<'a> {
 
 /// A period during which a job is blocked.
 struct Wait {
-    /// What it waits for.
+    /// What the job waits for.
     text: String,
-    /// What it had moved before.
+    /// How many dead letters the job had moved when the wait began.
     moved: u64,
     since: Instant,
 }

@@ -1,7 +1,5 @@
 //! `ticketrail dead jobs`, and what is done with one of them.
 
-use ticketrail_client::proto::Job;
-
 use super::Context;
 use crate::failure::Result;
 use crate::show::job;
@@ -10,10 +8,7 @@ pub(super) async fn list(context: &Context, count: usize) -> Result {
     let jobs = context.client.jobs().await?;
     let shown = &jobs[..count.min(jobs.len())];
     if context.show.is_json() {
-        for job in shown {
-            context.show.json(&job::json(job))?;
-        }
-        return Ok(());
+        return context.json_lines(shown.iter().map(job::json));
     }
     if jobs.is_empty() {
         let text = "no job has worked on dead letters yet: ticketrail dead redrive QUEUE";
@@ -28,22 +23,18 @@ pub(super) async fn list(context: &Context, count: usize) -> Result {
 pub(super) async fn pause(context: &Context, id: u64) -> Result {
     let paused = context.client.pause_job(id).await?;
     let text = format!("job {id} is paused; to go on: ticketrail dead resume {id}");
-    told(context, &text, &paused)
+    context.done(&text, &job::json(&paused))
 }
 
 pub(super) async fn resume(context: &Context, id: u64) -> Result {
     let resumed = context.client.resume_job(id).await?;
     let text = format!("job {id} goes on; to see how far it is: ticketrail dead follow {id}");
-    told(context, &text, &resumed)
+    context.done(&text, &job::json(&resumed))
 }
 
 pub(super) async fn cancel(context: &Context, id: u64) -> Result {
     let ended = context.client.cancel_job(id).await?;
     let done = job::done(&ended);
     let text = format!("job {id} is cancelled; what it did stays: {done}");
-    told(context, &text, &ended)
-}
-
-fn told(context: &Context, sentence: &str, job: &Job) -> Result {
-    Ok(context.show.done(sentence, &job::json(job))?)
+    context.done(&text, &job::json(&ended))
 }

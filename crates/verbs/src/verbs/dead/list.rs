@@ -85,15 +85,13 @@ pub(super) async fn list(
 pub(super) async fn show(context: &Context, source: &Source, which: &OneLetter) -> Result {
     let letter = choice::one(context, source, which).await?;
     let text = dead_letter::whole(&letter, &source.queue, &source.group);
-    context.show.done(&text, &dead_letter::json(&letter))?;
-    if !context.show.is_json() {
-        let (name, id, offset) = (source.typed(), letter.message_id, letter.offset);
-        let hints = format!(
-            "send it back: ticketrail dead redrive {name} --id {id} --offset {offset}; \
+    context.done(&text, &dead_letter::json(&letter))?;
+    let (name, id, offset) = (source.typed(), letter.message_id, letter.offset);
+    let hints = format!(
+        "send it back: ticketrail dead redrive {name} --id {id} --offset {offset}; \
              changed: ticketrail dead edit {name} {id} --offset {offset}"
-        );
-        context.remark(&hints);
-    }
+    );
+    context.advise(&hints);
     Ok(())
 }
 

@@ -35,14 +35,8 @@ pub(super) async fn run(context: &Context, verb: Dead) -> Result {
             dry_run,
             detach,
         } => {
-            work::delete(
-                context,
-                &Source::given(&queue, &in_group),
-                &filter,
-                Consent { dry_run, yes },
-                detach,
-            )
-            .await
+            let source = Source::given(&queue, &in_group);
+            work::delete(context, &source, &filter, Consent { dry_run, yes }, detach).await
         }
         Dead::Undo { job } => work::undo(context, job).await,
         Dead::Edit(args) => edit::run(context, &args).await,

@@ -197,12 +197,10 @@ pub(super) async fn undo(context: &Context, job_id: u64) -> Result {
 
 /// Explains why a job did not start. If no answer came, it may have started.
 fn not_begun(error: Error) -> Failure {
-    let is_unknown = error.is_outcome_unknown();
-    let failure = Failure::from(error);
-    match is_unknown {
-        true => failure.hint("see whether it began: ticketrail dead jobs"),
-        false => failure,
-    }
+    let hint = error
+        .is_outcome_unknown()
+        .then_some("see whether it began: ticketrail dead jobs");
+    Failure::from(error).hints(hint)
 }
 
 /// Shows how far a job is until it ends, or only that it began.
@@ -212,7 +210,7 @@ async fn wait_for(context: &Context, job: &Job, detach: bool) -> Result {
     }
     let id = job.id;
     let sentence = format!("job {id} is running: ticketrail dead follow {id}");
-    Ok(context.show.done(&sentence, &job::json(job))?)
+    context.done(&sentence, &job::json(job))
 }
 
 #[cfg(test)]

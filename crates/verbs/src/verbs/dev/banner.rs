@@ -6,18 +6,20 @@ use ticketrail_client::parse_endpoints;
 use ticketrail_client::proto::{GetClusterResponse, NodeRole};
 use ticketrail_views::text::units::plural;
 
+use super::node::Process;
 use super::plan::Plan;
 use crate::contexts;
-use crate::show::{self, quoted};
+use crate::file_set::quoted_path;
+use crate::show;
 
 pub(super) const KEYS: &str =
     "k 2 kills node 2, r 2 starts it again, s shows the nodes, q quits; each with Enter";
 
-/// `console`: where its pages are, or why there are none.
+/// The banner. `console` is the line with the console's address, or with the reason why it did not start.
 pub(super) fn text(
     plan: &Plan,
     seen: &GetClusterResponse,
-    pids: &BTreeMap<u64, u32>,
+    running: &BTreeMap<u64, Process>,
     console: &str,
 ) -> String {
     let program = program();
@@ -30,7 +32,7 @@ pub(super) fn text(
             plan.data_dir().display()
         ),
         String::new(),
-        table(plan, seen, pids),
+        table(plan, seen, running),
         String::new(),
         console.to_owned(),
         String::new(),
@@ -56,10 +58,7 @@ pub(super) fn text(
     for (name, file) in exports {
         // The other terminal may be in another folder.
         let file = std::path::absolute(&file).unwrap_or(file);
-        lines.push(format!(
-            "  export {name}={}",
-            quoted(&file.display().to_string())
-        ));
+        lines.push(format!("  export {name}={}", quoted_path(&file)));
     }
     for line in [
         "queue create hello",
@@ -87,7 +86,11 @@ fn way_here(context: Option<&str>, variables: &[&str], endpoints: Option<&str>) 
     lines
 }
 
-pub(super) fn table(plan: &Plan, seen: &GetClusterResponse, pids: &BTreeMap<u64, u32>) -> String {
+pub(super) fn table(
+    plan: &Plan,
+    seen: &GetClusterResponse,
+    running: &BTreeMap<u64, Process>,
+) -> String {
     let mut table = show::table(&["NODE", "ROLE", "#PID", "CLIENTS", "PEERS", "METRICS", "LOG"]);
     for id in plan.ids() {
         let role = seen
@@ -96,7 +99,7 @@ pub(super) fn table(plan: &Plan, seen: &GetClusterResponse, pids: &BTreeMap<u64,
             .find(|node| node.node_id == id)
             .map(|node| node.role());
         let role = match role {
-            _ if !pids.contains_key(&id) => "down",
+            _ if !running.contains_key(&id) => "down",
             _ if seen.leader_node_id == id => "leader",
             Some(NodeRole::Candidate) => "candidate",
             Some(NodeRole::Learner) => "learner",
@@ -105,7 +108,9 @@ pub(super) fn table(plan: &Plan, seen: &GetClusterResponse, pids: &BTreeMap<u64,
         table.add_row([
             id.to_string(),
             role.to_owned(),
-            pids.get(&id).map_or_else(|| "-".to_owned(), u32::to_string),
+            running
+                .get(&id)
+                .map_or_else(|| "-".to_owned(), |node| node.pid.to_string()),
             plan.endpoint(id),
             plan.peer_address(id),
             plan.metrics_address(id),

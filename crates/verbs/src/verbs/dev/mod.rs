@@ -39,11 +39,11 @@ pub(super) async fn run(args: Dev, server: Server) -> Result {
     (server.create_data_folder)(&args.data_dir)
         .map_err(|error| Failure::local(args.data_dir.display(), error))?;
     let plan = Plan::make(&args, server.new_token)?;
-    let look = StatusProbe::new(&plan)?;
+    let probe = StatusProbe::new(&plan)?;
     let (exits, exited) = mpsc::channel(16);
     let mut cluster = Cluster {
         plan,
-        look,
+        probe,
         exits,
         exited,
         running: BTreeMap::new(),
@@ -59,7 +59,7 @@ pub(super) async fn run(args: Dev, server: Server) -> Result {
 
 struct Cluster {
     plan: Plan,
-    look: StatusProbe,
+    probe: StatusProbe,
     exits: mpsc::Sender<Exit>,
     exited: mpsc::Receiver<Exit>,
     running: BTreeMap<u64, Process>,
@@ -93,7 +93,7 @@ impl Cluster {
                     Key::Quit => break,
                     key => self.press(key).await?,
                 },
-                Some(order) = self.orders.1.recv() => self.obey(order).await?,
+                Some(order) = self.orders.1.recv() => self.carry_out(order).await?,
                 _ = watch.tick() => self.watch().await?,
                 () = &mut stop => break,
             }
@@ -158,13 +158,9 @@ impl Cluster {
             let is_late = started.elapsed() >= VERSION_TIMEOUT;
             if let Some(seen) = seen.filter(|seen| is_late || has_newest_version(seen)) {
                 (self.leader, self.term) = (seen.leader_node_id, seen.term);
-                let pids = self
-                    .running
-                    .iter()
-                    .map(|(id, process)| (*id, process.pid))
-                    .collect();
                 let console = console::start(&self.plan, self.orders.0.clone()).await;
-                return Ok(say(&banner::text(&self.plan, &seen, &pids, &console))?);
+                let banner = banner::text(&self.plan, &seen, &self.running, &console);
+                return Ok(say(&banner)?);
             }
             if started.elapsed() >= START_TIMEOUT {
                 return Err(Failure::Local(format!(
@@ -181,7 +177,7 @@ impl Cluster {
     async fn ask_all(&self) -> Option<GetClusterResponse> {
         let mut seen: Option<GetClusterResponse> = None;
         for id in self.running.keys() {
-            let answer = self.look.of_node(&self.plan, *id).await.ok()?;
+            let answer = self.probe.of_node(&self.plan, *id).await.ok()?;
             let agrees = seen
                 .as_ref()
                 .is_none_or(|one| one.leader_node_id == answer.leader_node_id);
@@ -195,7 +191,7 @@ impl Cluster {
 
     async fn ask_any(&self) -> Result<GetClusterResponse, Error> {
         let running = self.running.keys().next().copied();
-        self.look.of_any(&self.plan, running.unwrap_or(1)).await
+        self.probe.of_any(&self.plan, running.unwrap_or(1)).await
     }
 
     fn exited(&mut self, exit: &Exit) -> Result {
@@ -231,7 +227,7 @@ impl Cluster {
     }
 
     /// Kills or starts a node at the console's request.
-    async fn obey(&mut self, order: NodeOrder) -> Result {
+    async fn carry_out(&mut self, order: NodeOrder) -> Result {
         let id = order.node_id;
         let done = match (self.running.contains_key(&id), order.start) {
             _ if !self.plan.has(id) => Err(format!("there is no node {id} here")),
@@ -247,14 +243,7 @@ impl Cluster {
 
     async fn status(&self) -> Result {
         match self.ask_any().await {
-            Ok(seen) => {
-                let pids = self
-                    .running
-                    .iter()
-                    .map(|(id, process)| (*id, process.pid))
-                    .collect();
-                say(&banner::table(&self.plan, &seen, &pids))?;
-            }
+            Ok(seen) => say(&banner::table(&self.plan, &seen, &self.running))?,
             Err(error) => say(&format!("nobody answers: {error}"))?,
         }
         Ok(())
@@ -282,24 +271,20 @@ impl Cluster {
         for process in self.running.values() {
             process.terminate().await;
         }
-        let all = async {
-            while !self.running.is_empty() {
-                let Some(exit) = self.exited.recv().await else {
-                    break;
-                };
-                self.running.remove(&exit.id);
-            }
-        };
-        if tokio::time::timeout(STOP_TIMEOUT, all).await.is_err() {
+        let in_time = tokio::time::timeout(STOP_TIMEOUT, self.all_exited()).await;
+        if in_time.is_err() {
             for process in self.running.values() {
                 process.kill().await;
             }
-            while !self.running.is_empty() {
-                let Some(exit) = self.exited.recv().await else {
-                    break;
-                };
-                self.running.remove(&exit.id);
-            }
+            self.all_exited().await;
+        }
+    }
+
+    async fn all_exited(&mut self) {
+        while !self.running.is_empty()
+            && let Some(exit) = self.exited.recv().await
+        {
+            self.running.remove(&exit.id);
         }
     }
 }

@@ -16,7 +16,6 @@ use crate::process::child::{pid, stop_with_parent};
 /// On Linux the file that a process was started from, whatever has become of its name.
 const RUNNING_PROGRAM: &str = "/proc/self/exe";
 
-/// A running node.
 #[derive(Debug)]
 pub(super) struct Process {
     pub(super) pid: u32,
@@ -41,13 +40,11 @@ pub(super) struct Exit {
 }
 
 impl Process {
-    /// Asks it to stop.
     pub(super) async fn terminate(&self) {
         // If the owner is gone, so is the process.
         let _ = self.orders.send(Order::Terminate).await;
     }
 
-    /// Kills it at once.
     pub(super) async fn kill(&self) {
         let _ = self.orders.send(Order::Kill).await;
     }

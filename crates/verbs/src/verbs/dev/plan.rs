@@ -46,8 +46,8 @@ impl Plan {
         let remembered = plan.remembered_id(args.secure)?;
         for id in plan.ids() {
             plan.check_port(plan.client_port(id))?;
-            plan.check_port(plan.peer_port(id))?;
-            plan.check_port(plan.metrics_port(id))?;
+            plan.check_port(plan.client_port(id) + PEER_PORTS)?;
+            plan.check_port(plan.client_port(id) + METRICS_PORTS)?;
         }
         // Done only after the checks, so that the same folder can be retried with other ports.
         plan.cluster_id = match remembered {
@@ -89,11 +89,11 @@ impl Plan {
     }
 
     pub(super) fn peer_address(&self, id: u64) -> String {
-        format!("127.0.0.1:{}", self.peer_port(id))
+        format!("127.0.0.1:{}", self.client_port(id) + PEER_PORTS)
     }
 
     pub(super) fn metrics_address(&self, id: u64) -> String {
-        format!("127.0.0.1:{}", self.metrics_port(id))
+        format!("127.0.0.1:{}", self.client_port(id) + METRICS_PORTS)
     }
 
     pub(super) fn console_address(&self) -> SocketAddr {
@@ -170,17 +170,9 @@ impl Plan {
         lines[lines.len().saturating_sub(TAIL_LINES)..].join("\n")
     }
 
-    fn metrics_port(&self, id: u64) -> u16 {
-        self.client_port(id) + METRICS_PORTS
-    }
-
     fn client_port(&self, id: u64) -> u16 {
         // At most nine nodes: see the arguments.
         self.base_port + u16::try_from(id - 1).unwrap_or(0)
-    }
-
-    fn peer_port(&self, id: u64) -> u16 {
-        self.client_port(id) + PEER_PORTS
     }
 
     fn check_port(&self, port: u16) -> Result {
@@ -194,13 +186,13 @@ impl Plan {
         }
     }
 
-    fn memory(&self) -> PathBuf {
+    fn identity_file(&self) -> PathBuf {
         self.data_dir.join("dev.json")
     }
 
     /// The identity of the cluster in the data directory, where there is one.
     fn remembered_id(&self, is_secure: bool) -> Result<Option<String>> {
-        let path = self.memory();
+        let path = self.identity_file();
         let local = |error: &dyn std::fmt::Display| Failure::local(path.display(), error);
         match fs::read_to_string(&path) {
             Ok(text) => {
@@ -217,7 +209,7 @@ impl Plan {
 
     /// A random identity, so that two clusters never take each other's nodes for their own, even on the same ports.
     fn new_id(&self, is_secure: bool) -> Result<String> {
-        let path = self.memory();
+        let path = self.identity_file();
         let id = format!("{:032x}", rand::random_range(1..=u128::MAX));
         let value = json!({ "cluster_id": id, "nodes": self.nodes, "base_port": self.base_port, "secure": is_secure });
         fs::write(&path, format!("{value}\n"))

@@ -3,15 +3,15 @@
 mod seek;
 
 use serde_json::{Value, json};
+use ticketrail_client::Reason;
 use ticketrail_client::proto::Group as GroupInfo;
-use ticketrail_client::{Error, Reason};
 use ticketrail_views::settings::{self, QueueChanges, QueueOptions};
 use ticketrail_views::text::position::Position;
 use ticketrail_views::text::units::{count_of, show_count};
 
 use super::queue::{self, Workers};
 use crate::args::{Consent, Group};
-use crate::failure::{Effect, Failure, Result};
+use crate::failure::{Failure, Result};
 use crate::invocation::Context;
 use crate::queues::loss::{self, Change, Contents, tell_cut};
 use crate::queues::source::Source;
@@ -79,7 +79,7 @@ async fn create(
     let mut object = show::group::json(&group);
     object["already_existed"] = response.already_existed.into();
     object["tuned"] = drift::json(&response.tuned);
-    context.show.done(&sentence, &object)?;
+    context.done(&sentence, &object)?;
     drift::advise(context, source, &response.tuned);
     look_at_target(context, &group).await;
     queue::keys::explain_hold(context, options, group.settings.as_ref());
@@ -112,10 +112,7 @@ async fn list(context: &Context, stream: Option<&str>) -> Result {
     let (groups, workers) = tokio::join!(groups, Workers::ask(context, None));
     let groups = groups?;
     if context.show.is_json() {
-        for group in &groups {
-            context.show.json(&object(group, &workers))?;
-        }
-        return Ok(());
+        return context.json_lines(groups.iter().map(|group| object(group, &workers)));
     }
     if groups.is_empty() {
         context.advise(&none_yet(stream));
@@ -187,7 +184,7 @@ async fn update(
     let losses = change.outcome(context).await;
     let mut object = show::group::json(&group);
     object["losses"] = loss::json(&losses);
-    context.show.done(&sentence, &object)?;
+    context.done(&sentence, &object)?;
     loss::tell(context, &losses);
     if has_new_target {
         look_at_target(context, &group).await;
@@ -206,13 +203,13 @@ async fn set_paused(context: &Context, source: &Source, paused: bool) -> Result 
         format!("{source} delivers messages again")
     };
     let object = json!({ "stream": source.queue, "group": source.group, "paused": paused });
-    Ok(context.show.done(&sentence, &object)?)
+    context.done(&sentence, &object)
 }
 
 async fn delete(context: &Context, source: &Source, consent: Consent) -> Result {
     let calls = source.calls(&context.client);
-    // Fetched first, because this is not available afterwards.
-    let group = calls.get().await.map_err(before_anything)?;
+    // Read the group first: its position and counts are reported after the deletion.
+    let group = calls.get().await.map_err(Failure::before_change)?;
     let losses = [Contents::from(&group).deleted()];
     if !loss::confirm(context, consent, &losses).await? {
         return Ok(());
@@ -234,9 +231,7 @@ async fn delete(context: &Context, source: &Source, consent: Consent) -> Result 
         "oldest_pending_offset": offset,
         "losses": loss::json(&losses),
     });
-    context
-        .show
-        .done(&format!("{source} deleted{with}"), &object)?;
+    context.done(&format!("{source} deleted{with}"), &object)?;
     loss::tell(context, &losses);
     let create = format!("{} --from {offset}", source.command("create"));
     let advice = match offset == group.next_offset && parked == 0 {
@@ -247,8 +242,4 @@ async fn delete(context: &Context, source: &Source, consent: Consent) -> Result 
     };
     context.advise(&advice);
     Ok(())
-}
-
-fn before_anything(error: Error) -> Failure {
-    Failure::from(error).with_effect(Effect::Nothing)
 }

@@ -6,7 +6,6 @@ use ticketrail_views::text::position::Position;
 use ticketrail_views::text::times;
 use ticketrail_views::text::units::{count_of, show_count};
 
-use super::before_anything;
 use crate::args::Seek;
 use crate::failure::{Failure, Result};
 use crate::invocation::{Context, consent};
@@ -25,17 +24,18 @@ pub(super) async fn run(context: &Context, args: &Seek) -> Result {
     let before = match calls.get().await {
         // The seek is refused, too, and names the right that it needs.
         Err(error) if error.is(Reason::NotAllowed) => Group::default(),
-        found => found.map_err(before_anything)?,
+        found => found.map_err(Failure::before_change)?,
     };
     let is_previewed = args.dry_run || (!args.yes && consent::can_ask());
     if is_previewed {
-        let planned = calls.preview_seek(to).await.map_err(before_anything)?;
+        let planned = calls
+            .preview_seek(to)
+            .await
+            .map_err(Failure::before_change)?;
         let sentence = in_words(&source.group, &planned, time(&planned), false);
         warn(&before, &planned);
         if args.dry_run {
-            return Ok(context
-                .show
-                .done(&sentence, &show::group::seek_json(&planned))?);
+            return context.done(&sentence, &show::group::seek_json(&planned));
         }
         if !consent::ask(context, format!("{sentence}\nmove it?")).await? {
             return Err(Failure::Refused("the group was not moved".to_owned()));
@@ -51,9 +51,7 @@ pub(super) async fn run(context: &Context, args: &Seek) -> Result {
             false => error.into(),
         })?;
     let sentence = in_words(&source.group, &moved, time(&moved), true);
-    context
-        .show
-        .done(&sentence, &show::group::seek_json(&moved))?;
+    context.done(&sentence, &show::group::seek_json(&moved))?;
     if !is_previewed {
         warn(&before, &moved);
     }

@@ -1,7 +1,9 @@
 //! The cluster that new nodes join.
 
+use ticketrail_client::Error;
+
 use super::super::certificate::InUse;
-use super::super::cluster::ask_members;
+use super::super::cluster::{ask_members, no_answer};
 use super::super::host::quoted_address;
 use super::{Node, PEERS_ABOVE, quoted_in_toml};
 use crate::failure::{Failure, Result};
@@ -18,7 +20,7 @@ pub(super) struct Cluster {
     /// The lowest number that no node ever had there.
     pub(super) next_id: u64,
     pub(super) tls: InUse,
-    /// Its identity, if adding a node needs a login.
+    /// The cluster's id, if adding a node needs a login.
     pub(super) closed_id: Option<String>,
 }
 
@@ -36,15 +38,9 @@ impl Cluster {
     pub(super) async fn ask(context: &Context) -> Result<Self> {
         let answers = ask_members(context).await;
         let Some(newest) = answers.newest() else {
-            let error = answers.first_error().cloned();
-            return Err(error.map_or_else(
-                || Failure::Usage("--endpoints names no node".to_owned()),
-                |error| match error.reason() {
-                    "TLS_REQUIRED" => Failure::from(error)
-                        .hint("the new nodes need certificates, too: they get them with --secure"),
-                    _ => error.into(),
-                },
-            ));
+            let needs_tls = answers.first_error().map(Error::reason) == Some("TLS_REQUIRED");
+            let hint = "the new nodes need certificates, too: they get them with --secure";
+            return Err(no_answer(&answers).hints(needs_tls.then_some(hint)));
         };
         if newest.next_node_id == 0 {
             return Err(Failure::Refused(

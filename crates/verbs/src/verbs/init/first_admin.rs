@@ -9,7 +9,6 @@ use crate::show;
 
 pub(super) const TOKEN_FILE: &str = "admin.token";
 
-/// The first administrator of a new cluster.
 pub(super) struct FirstAdmin {
     pub(super) token_file: PathBuf,
     /// The token's id and hash: all that the nodes get.

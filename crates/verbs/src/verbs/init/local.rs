@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::super::certificate::{CaFolder, New};
+use super::super::certificate::{CaFolder, NodeCertificate};
 use super::first_admin::{FirstAdmin, TOKEN_FILE};
 use super::quoted_in_toml;
 use crate::args::Validity;
@@ -26,7 +26,8 @@ impl SecureFiles {
         files.create(&own.ca(), ca.bundle().to_owned(), Readers::Anybody);
         let admin = FirstAdmin::create(folder, new_token, &mut files);
         for (place, id) in (1..=nodes).enumerate() {
-            let new = New::of_node(ca.current()?, (id, "127.0.0.1"), Validity::default(), place)?;
+            let node = (id, "127.0.0.1");
+            let new = NodeCertificate::of_node(ca.current()?, node, Validity::default(), place)?;
             let text = format!(
                 "# What `ticketrail dev --secure` adds to the flags of node {id}.\n{}\n\
                  [tls]\nrequire = true\nplain_loopback = false\ncertificate = {}\nkey = {}\nca = {}\n",

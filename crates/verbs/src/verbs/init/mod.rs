@@ -14,7 +14,7 @@ use serde_json::json;
 use self::cluster::{Cluster, Member};
 use self::first_admin::FirstAdmin;
 use self::secure::Secure;
-use super::certificate::{Advised, time_for_programs, to_use_context};
+use super::certificate::{Advised, time_for_programs, to_use_context, with_commands};
 use super::host::{host_and_port, is_here, quoted_address};
 use crate::args::Init;
 use crate::failure::{Failure, Result};
@@ -30,7 +30,6 @@ const PORT_MAX: u16 = u16::MAX - METRICS_ABOVE;
 /// More voters make each confirm slower; whoever wants more adds them by `--join`.
 const NODES_MAX: usize = 9;
 
-/// One of the nodes.
 struct Node {
     id: u64,
     host: String,
@@ -100,17 +99,11 @@ pub(super) async fn run(context: &Context, args: &Init, server: Server) -> Resul
     for (place, node) in nodes.iter().enumerate() {
         let file = quoted_path(&node.file);
         let next = next(node, &file, args.secure);
-        let lines = next.iter().map(|line| format!("\n  {line}"));
         let instead = node.replaces.map(|lost| {
             format!(", instead of node {lost}, which does not answer: only if its disk is lost")
         });
-        let sentence = format!(
-            "{file}: node {} on {}{}{}",
-            node.id,
-            node.host,
-            instead.unwrap_or_default(),
-            lines.collect::<String>()
-        );
+        let what = format!("node {} on {}", node.id, node.host) + &instead.unwrap_or_default();
+        let sentence = with_commands(&node.file, &what, &next);
         let mut object = json!({
             "node_id": node.id,
             "file": node.file,

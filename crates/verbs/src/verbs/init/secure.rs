@@ -6,7 +6,7 @@ use futures::future::join_all;
 use ticketrail_client::proto::TlsPolicy;
 use ticketrail_tls::{Ca, Certificates, HandshakeFailure, NODE_NAME, Pem, Settings};
 
-use super::super::certificate::{CaFolder, InUse, New, refused, warn_of_end};
+use super::super::certificate::{CaFolder, InUse, NodeCertificate, refused, warn_of_end};
 use super::Node;
 use super::cluster::Cluster;
 use crate::args::{Init, Validity};
@@ -17,7 +17,7 @@ use crate::file_set::FileSet;
 pub(super) struct Secure {
     pub(super) folder: CaFolder,
     /// One certificate for each node, in order.
-    issued: Vec<New>,
+    issued: Vec<NodeCertificate>,
     /// Whether TLS is required: only if the cluster is new or requires it already. Else the node would refuse its peers and their clients.
     requires: bool,
     between_nodes: bool,
@@ -31,13 +31,11 @@ impl Secure {
         cluster: Option<&Cluster>,
         files: &mut FileSet,
     ) -> Result<Self> {
-        let secure = match cluster {
-            Some(cluster) => Self::to_join(args, nodes, cluster)?,
-            None => Self::of_new_cluster(args, nodes, files)?,
+        let Some(cluster) = cluster else {
+            return Self::of_new_cluster(args, nodes, files);
         };
-        if let Some(cluster) = cluster {
-            secure.shake_hands(cluster).await?;
-        }
+        let secure = Self::to_join(args, nodes, cluster)?;
+        secure.shake_hands(cluster).await?;
         Ok(secure)
     }
 
@@ -184,9 +182,9 @@ pub(super) fn plain_warning(in_use: Option<&InUse>) -> &'static str {
     }
 }
 
-fn issue(ca: &Ca, nodes: &[Node]) -> Result<Vec<New>> {
+fn issue(ca: &Ca, nodes: &[Node]) -> Result<Vec<NodeCertificate>> {
     let issue = |(place, node): (usize, &Node)| {
-        New::of_node(ca, (node.id, &node.host), Validity::default(), place)
+        NodeCertificate::of_node(ca, (node.id, &node.host), Validity::default(), place)
     };
     nodes.iter().enumerate().map(issue).collect()
 }

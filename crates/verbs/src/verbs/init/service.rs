@@ -13,7 +13,7 @@ const STATE_DIRECTORY: &str = "/var/lib/ticketrail";
 const DROP_INS: &str = "/etc/systemd/system/ticketrail.service.d";
 /// What `ProtectHome` hides from the service.
 const HOMES: [&str; 3] = ["/home", "/root", "/run/user"];
-/// What `PrivateTmp` hides from it.
+/// What `PrivateTmp` hides from the service.
 const TEMPORARY: [&str; 2] = ["/tmp", "/var/tmp"];
 
 /// `file`: the node's settings, quoted for a shell. `has_key`: only the service may read them.

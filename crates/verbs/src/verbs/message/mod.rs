@@ -28,9 +28,7 @@ async fn events(context: &Context, id: u64) -> Result {
     let answer = context.client.message_events(id).await;
     let answer = answer.map_err(|error| Failure::from(error).with_effect(Effect::Incomplete))?;
     if context.show.is_json() {
-        for event in &answer.events {
-            context.show.json(&event::json(event))?;
-        }
+        context.json_lines(answer.events.iter().map(event::json))?;
     } else if !answer.events.is_empty() {
         context.show.line(&event::table(&answer.events))?;
     }

@@ -118,7 +118,7 @@ impl ProducerState<'_> {
         });
         let mut tried = tried.buffered(AT_A_TIME);
         while let Some((known, part)) = tried.next().await {
-            // A second failure would only hide the first.
+            // An error of this lookup is ignored, because it would hide the error that is being explained.
             if let Some(published) = known.ok()? {
                 return Some((part, published.message_id));
             }

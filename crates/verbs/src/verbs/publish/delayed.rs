@@ -61,7 +61,7 @@ pub(super) fn is_any(args: &Publish) -> bool {
     args.delay.is_some_and(|delay| !delay.is_zero()) || args.at.is_some()
 }
 
-/// When they are ready, as the end of a sentence.
+/// When the messages become ready, as the end of a sentence.
 pub(super) fn in_words(args: &Publish) -> String {
     match (args.delay, &args.due) {
         (Some(delay), _) if !delay.is_zero() => format!(", ready in {}", show_duration(delay)),

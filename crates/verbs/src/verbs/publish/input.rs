@@ -60,7 +60,7 @@ impl<'a> Input<'a> {
         }
     }
 
-    /// How many messages were taken from it.
+    /// How many messages were read so far.
     pub(super) fn taken(&self) -> u64 {
         self.taken
     }

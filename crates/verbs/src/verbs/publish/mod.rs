@@ -112,7 +112,7 @@ async fn publish_one(context: &Context, args: &Publish, body: Bytes) -> Result {
         Value::Null,
         |position| json!({ "index": position.index, "place": position.place }),
     );
-    context.show.done(&stored(args, &published), &object)?;
+    context.done(&stored(args, &published), &object)?;
     if is_deduplicated(keys::has_ids(&args.keys), &published) {
         tell_deduplicated(context, args, 1);
         return Ok(());

@@ -10,8 +10,7 @@ use super::input::{Input, InputPosition};
 use super::resume_advice::refused;
 use super::{Context, publication};
 use crate::args::{NameMustBe, Publish};
-use crate::failure::{Effect, Failure, Result};
-use crate::show;
+use crate::failure::{Failure, Result};
 
 /// How many of a producer's first messages the cluster recognises for ever.
 const FIRST_KNOWN: u64 = 4;
@@ -39,15 +38,10 @@ pub(super) async fn open(context: &Context, args: &Publish) -> Result<OpenedProd
             "PRODUCER_NOT_FOUND" => Some("see the names that there are: ticketrail producer list"),
             _ => None,
         };
-        let failure = Failure::from(error).with_effect(Effect::Nothing);
-        match way_out {
-            Some(way_out) => failure.hint(way_out),
-            None => failure,
-        }
+        Failure::before_change(error).hints(way_out)
     })
 }
 
-/// The current state of the named producer.
 pub(super) struct ProducerState<'a> {
     pub(super) context: &'a Context,
     pub(super) args: &'a Publish,
@@ -215,10 +209,7 @@ pub(super) fn tell(context: &Context, args: &Publish, stored_before: u64) {
     let Some(name) = args.idempotent.as_deref() else {
         return;
     };
-    if context.show.is_json() {
-        return;
-    }
-    show::remark(&match stored_before {
+    context.show.note(&match stored_before {
         0 => format!("`{name}` is a new name: nothing was published under it before"),
         _ => format!(
             "{} had been stored before",

@@ -14,7 +14,7 @@ use crate::invocation::Context;
 use crate::show;
 
 const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
-/// Compaction lets the disk grow to twice the live bytes and this.
+/// Compaction lets disk use grow to twice the live bytes plus this slack.
 const DISK_SLACK_BYTES: u64 = 1 << 30;
 /// What the log takes for a message that was published by itself, beside its bytes.
 const DISK_BYTES_PER_MESSAGE: u64 = 100;
@@ -28,7 +28,7 @@ const EXAMPLE_PER_SECOND: f64 = 100.0;
 const PER_SECOND_MIN: f64 = 0.1;
 /// For how long the present rate is measured.
 const SAMPLE: Duration = Duration::from_secs(1);
-/// An average is of at least this time, so that a burst into a new queue is not taken for its rate.
+/// The shortest period over which a rate is averaged, so that a burst into a new queue is not taken for its rate.
 const AVERAGE_OF_MIN: Duration = Duration::from_secs(60 * 60);
 /// How long a node may take to report its disk usage.
 const NODE_TIMEOUT: Duration = Duration::from_secs(2);

@@ -30,10 +30,7 @@ pub(super) async fn run(context: &Context, args: Keys) -> Result {
     };
     let listed = context.client.list_keys(request).await?;
     if context.show.is_json() {
-        for waiting in &listed.keys {
-            context.show.json(&key::json(waiting))?;
-        }
-        return Ok(());
+        return context.json_lines(listed.keys.iter().map(key::json));
     }
     if listed.keys.is_empty() {
         show::remark(&none(&args, &source));

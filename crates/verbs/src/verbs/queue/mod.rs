@@ -103,7 +103,7 @@ async fn create(context: &Context, name: String, options: QueueOptions, labels: 
     let mut object = show::queue::json(&queue, None);
     object["already_existed"] = response.already_existed.into();
     object["tuned"] = drift::json(&response.tuned);
-    context.show.done(&sentence, &object)?;
+    context.done(&sentence, &object)?;
     drift::advise(context, &name.as_str().into(), &response.tuned);
     if is_stream {
         if !response.already_existed {
@@ -121,20 +121,22 @@ async fn create(context: &Context, name: String, options: QueueOptions, labels: 
     Ok(())
 }
 
-/// All queues with their counts.
-pub(super) async fn counted(context: &Context) -> Result<Vec<(QueueInfo, QueueStats)>> {
-    let (mut queues, mut page_token) = (Vec::new(), String::new());
+/// All pages of the list of queues.
+pub(super) async fn list_with_stats(context: &Context) -> Result<Vec<QueueInfo>> {
+    let (mut queues, mut token) = (Vec::new(), String::new());
     loop {
-        let page = context
-            .client
-            .list_queues_page_with_stats(page_token)
-            .await?;
+        let page = context.client.list_queues_page_with_stats(token).await?;
         queues.extend(page.queues);
-        page_token = page.next_page_token;
-        if page_token.is_empty() {
-            break;
+        token = page.next_page_token;
+        if token.is_empty() {
+            return Ok(queues);
         }
     }
+}
+
+/// All queues with their counts.
+pub(super) async fn counted(context: &Context) -> Result<Vec<(QueueInfo, QueueStats)>> {
+    let queues = list_with_stats(context).await?;
     let counted: Vec<Option<(QueueInfo, QueueStats)>> = futures::stream::iter(queues)
         .map(|mut queue: QueueInfo| async move {
             // A node of release 0.1.0 omits the counts.
@@ -158,10 +160,8 @@ async fn list(context: &Context) -> Result {
     let (counted, workers) = tokio::join!(counted(context), Workers::ask(context, None));
     let counted = counted?;
     if context.show.is_json() {
-        for (queue, stats) in &counted {
-            context.show.json(&object(queue, stats, &workers))?;
-        }
-        return Ok(());
+        let queues = counted.iter();
+        return context.json_lines(queues.map(|(queue, stats)| object(queue, stats, &workers)));
     }
     if counted.is_empty() {
         let namespace = &context.global.namespace;
@@ -271,7 +271,7 @@ async fn update(
     let losses = change.outcome(context).await;
     let mut object = show::queue::json(&queue, None);
     object["losses"] = loss::json(&losses);
-    context.show.done(&sentence, &object)?;
+    context.done(&sentence, &object)?;
     loss::tell(context, &losses);
     if let (Some(kept), Some(settings)) = (queue.stream, &queue.settings) {
         forecast::tell(context, settings, kept.bytes).await;
@@ -333,9 +333,7 @@ async fn delete(context: &Context, name: String, force: bool, consent: Consent) 
         "deleted_groups": response.deleted_groups,
         "losses": loss::json(lost.as_slice()),
     });
-    context
-        .show
-        .done(&format!("queue `{name}` deleted{with}"), &object)?;
+    context.done(&format!("queue `{name}` deleted{with}"), &object)?;
     loss::tell_groups(context, lost.as_slice());
     if !context.show.is_json() {
         dependents::look_at(context, &name, &exchanges).await;
@@ -383,7 +381,7 @@ async fn purge(context: &Context, name: String, include_delayed: bool, consent: 
         "groups": response.groups,
         "losses": loss::json(lost.as_slice()),
     });
-    context.show.done(&sentence, &object)?;
+    context.done(&sentence, &object)?;
     loss::tell_groups(context, lost.as_slice());
     if let Some(stats) = stats.filter(|stats| stats.parked > 0 && !context.show.is_json())
         && let Ok(queue) = context.client.get_queue(&name).await
@@ -391,12 +389,6 @@ async fn purge(context: &Context, name: String, include_delayed: bool, consent: 
         parked::tell(context, &name.as_str().into(), &queue, &stats).await;
     }
     Ok(())
-}
-
-/// Whether a queue grants no messages at the moment, as far as can be told.
-pub(super) async fn is_paused(context: &Context, source: &Source) -> bool {
-    let queue = source.get(&context.client).await;
-    queue.is_ok_and(|queue| queue.paused)
 }
 
 /// The remark that a queue is paused, and what to do.
@@ -408,17 +400,13 @@ pub(super) fn paused(source: &Source) -> String {
 async fn pause(context: &Context, name: String) -> Result {
     context.client.pause_queue(&name).await?;
     let sentence = paused(&name.as_str().into());
-    Ok(context
-        .show
-        .done(&sentence, &json!({ "queue": name, "paused": true }))?)
+    context.done(&sentence, &json!({ "queue": name, "paused": true }))
 }
 
 async fn resume(context: &Context, name: String) -> Result {
     context.client.resume_queue(&name).await?;
     let sentence = format!("queue `{name}` delivers messages again");
-    Ok(context
-        .show
-        .done(&sentence, &json!({ "queue": name, "paused": false }))?)
+    context.done(&sentence, &json!({ "queue": name, "paused": false }))
 }
 
 #[cfg(test)]

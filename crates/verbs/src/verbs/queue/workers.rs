@@ -27,19 +27,16 @@ impl Workers {
     /// Fetches the workers of one queue or group, or of the whole namespace.
     pub(in crate::verbs) async fn ask(context: &Context, source: Option<&Source>) -> Self {
         let is_table = source.is_some() && !context.show.is_json();
+        let Source { queue, group } = source.cloned().unwrap_or_default();
         let request = ListConsumersRequest {
-            queue: source
-                .map(|source| source.queue.clone())
-                .unwrap_or_default(),
-            group: source
-                .map(|source| source.group.clone())
-                .unwrap_or_default(),
+            queue,
+            group,
             consumers_per_queue: is_table.then_some(ROWS_MAX),
             ..ListConsumersRequest::default()
         };
         match context.client.list_consumers(request).await {
             Ok(answer) => Self::of(answer),
-            // An older cluster is shown as its own release showed it.
+            // An older cluster cannot list consumers, which needs no warning.
             Err(error) if error.is(Reason::NotYet) => Self::default(),
             Err(error) => Self {
                 gap: Some(for_people(&error).to_owned()),

@@ -37,10 +37,10 @@ const HELP: [(&str, &str); 11] = [
     ("arrows, PgUp, PgDn, Home, End", "move"),
 ];
 
-/// A column: its title and its priority (0 is dropped first).
+/// A column. In a narrow terminal, the one with the lowest priority is dropped first.
 struct Column {
     title: &'static str,
-    worth: u8,
+    priority: u8,
     kind: Kind,
     sort: Option<SortBy>,
 }
@@ -54,10 +54,10 @@ enum Kind {
     Text,
 }
 
-const fn column(title: &'static str, worth: u8, kind: Kind, sort: Option<SortBy>) -> Column {
+const fn column(title: &'static str, priority: u8, kind: Kind, sort: Option<SortBy>) -> Column {
     Column {
         title,
-        worth,
+        priority,
         kind,
         sort,
     }
@@ -338,7 +338,7 @@ impl Drawn<'_> {
         };
         while kept.len() > 1 && needed(&kept) > u32::from(width) {
             let least = kept.iter().enumerate();
-            let least = least.min_by_key(|(_, (place, _))| self.columns[*place].worth);
+            let least = least.min_by_key(|(_, (place, _))| self.columns[*place].priority);
             let Some((at, _)) = least else {
                 break;
             };

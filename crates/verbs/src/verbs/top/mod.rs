@@ -3,7 +3,7 @@
 //! One task polls the cluster ([`keep_looking`]); the other draws the result (`draw`) as the user's keys have chosen
 //! (`view`). So a node that hangs never blocks the keyboard.
 //!
-//! Start reading at [`run`], then `view`. How nodes and queues are asked is the client's `overview`.
+//! Start reading at [`run`], then `view`. The polling itself is in `ticketrail_views::overview`.
 
 mod draw;
 mod json;
@@ -29,9 +29,7 @@ use crate::process::signals;
 use crate::show::remark;
 use view::{Action, View};
 
-/// The minimum interval between polls.
 const INTERVAL_MIN: Duration = Duration::from_millis(200);
-/// The maximum interval between polls.
 const INTERVAL_MAX: Duration = Duration::from_secs(3_600);
 /// How often the key reader looks whether anybody still waits for keys.
 const KEYS_EVERY: Duration = Duration::from_millis(100);

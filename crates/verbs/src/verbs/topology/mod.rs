@@ -3,8 +3,6 @@
 #[cfg(test)]
 mod forgotten;
 
-use std::fs::File;
-use std::io::{self, BufReader};
 use std::path::Path;
 
 use serde_json::json;
@@ -21,6 +19,7 @@ use crate::failure::{Failure, Result};
 use crate::invocation::{Context, consent};
 use crate::queues::loss::{self, Change, Loss};
 use crate::queues::source::Source;
+use crate::records::{input_name, open_input};
 use crate::show::{self, change, quoted};
 
 pub(super) async fn run(context: &Context, verb: Topology) -> Result {
@@ -39,9 +38,7 @@ async fn export(context: &Context) -> Result {
         ));
         return Ok(());
     }
-    Ok(context
-        .show
-        .done(document.text().trim_end(), &document.json())?)
+    context.done(document.text().trim_end(), &document.json())
 }
 
 async fn apply(context: &Context, args: &ApplyFile) -> Result {
@@ -49,7 +46,7 @@ async fn apply(context: &Context, args: &ApplyFile) -> Result {
     if declared.is_empty() && args.delete_others {
         return Err(Failure::Usage(format!(
             "{} declares nothing: with --delete-others all that the namespace has would be deleted",
-            source(&args.file)
+            input_name(&args.file)
         )));
     }
     make(context, args, &declared).await?;
@@ -90,7 +87,7 @@ async fn make(context: &Context, args: &ApplyFile, declared: &Declared) -> Resul
         if let Some(text) = forecast.filter(|_| !context.show.is_json()) {
             context.show.line(&text)?;
         }
-        told(context, &planned, &losses, false)?;
+        report(context, &planned, &losses, false)?;
         return match obstacles.is_empty() {
             true => Ok(()),
             false => Err(Failure::Refused(format!(
@@ -137,7 +134,7 @@ async fn make(context: &Context, args: &ApplyFile, declared: &Declared) -> Resul
             )),
         });
     }
-    told(context, &planned, &losses, true)
+    report(context, &planned, &losses, true)
 }
 
 /// The queues and groups that a plan changes, with their new settings.
@@ -180,7 +177,7 @@ fn obstacles(planned: &[TopologyChange]) -> Vec<String> {
 }
 
 /// Prints the changes that were made, or would be.
-fn told(context: &Context, changes: &[TopologyChange], losses: &[Loss], is_done: bool) -> Result {
+fn report(context: &Context, changes: &[TopologyChange], losses: &[Loss], is_done: bool) -> Result {
     let namespace = &context.global.namespace;
     let sentence = match (changes.is_empty(), is_done) {
         (true, _) => format!("nothing to change: namespace `{namespace}` is as declared"),
@@ -189,47 +186,30 @@ fn told(context: &Context, changes: &[TopologyChange], losses: &[Loss], is_done:
     };
     let changes = changes.iter().map(change::json);
     let object = json!({ "changes": changes.collect::<Vec<_>>(), "applied": is_done, "losses": loss::json(losses) });
-    Ok(context.show.done(&sentence, &object)?)
+    context.done(&sentence, &object)
 }
 
 fn declared(path: &Path) -> Result<Declared> {
-    let wrong = |cause: &dyn std::fmt::Display| Failure::local(source(path), cause);
-    let text = match path == Path::new("-") {
-        true => read_text(Box::new(BufReader::new(io::stdin()))),
-        false => File::open(path).and_then(|file| read_text(Box::new(BufReader::new(file)))),
-    };
+    let wrong = |cause: &dyn std::fmt::Display| Failure::local(input_name(path), cause);
+    let text = open_input(path).and_then(read_text);
     let text = text.map_err(|error| wrong(&error))?;
     Declared::read(&text).map_err(|mistake| wrong(&mistake))
-}
-
-/// The name of the input, for people.
-fn source(path: &Path) -> String {
-    match path == Path::new("-") {
-        true => "standard input".to_owned(),
-        false => path.display().to_string(),
-    }
 }
 
 /// A refusal with the lines that it is about, and what to do.
 fn explained(error: Error, declared: &Declared, path: &Path) -> Failure {
     if let Some(mistakes) = declared.refused_for(&error) {
-        return Failure::Refused(format!("{}: {mistakes}", source(path)));
+        return Failure::Refused(format!("{}: {mistakes}", input_name(path)));
     }
     let line = error.field().and_then(|field| declared.line(field));
     let full = match error.reason() {
         "QUEUE_NOT_EMPTY" => error.metadata("queue").map(quoted),
         _ => None,
     };
-    let mut failure = Failure::from(error);
-    if let Some(line) = line {
-        failure = failure.hint(format!("see line {line} of {}", source(path)));
-    }
-    if let Some(queue) = full {
-        failure = failure.hint(format!(
-            "delete it with its messages: ticketrail queue delete {queue} --force"
-        ));
-    }
-    failure
+    let see = line.map(|line| format!("see line {line} of {}", input_name(path)));
+    let delete =
+        |queue| format!("delete it with its messages: ticketrail queue delete {queue} --force");
+    Failure::from(error).hints(see).hints(full.map(delete))
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use ticketrail_client::proto::{Permission, Right, UpdateUserRequest};
 use ticketrail_views::json::user::permission_json;
 
 use super::patterns::{ExistingNames, check_not_expanded, doubts, is_file};
-use super::{anonymous, before_any_change, named};
+use super::{anonymous, named};
 use crate::args::{By, Global, Permissions, Rights};
 use crate::failure::{Failure, Result};
 use crate::invocation::Context;
@@ -17,11 +17,8 @@ use crate::show::{self, quoted, user as shown};
 pub(super) async fn allow(context: &Context, args: &Permissions) -> Result {
     let global = &context.global;
     let wanted = to_allow(global, args)?;
-    let before = context
-        .client
-        .user(&args.name)
-        .await
-        .map_err(before_any_change)?;
+    let before = context.client.user(&args.name).await;
+    let before = before.map_err(Failure::before_change)?;
     let there = match args.patterns.is_empty() {
         true => ExistingNames::Unknown,
         false => ExistingNames::ask(context, &global.namespace).await,
@@ -48,9 +45,7 @@ pub(super) async fn allow(context: &Context, args: &Permissions) -> Result {
     let mut object = shown::json(&updated.user.unwrap_or_default());
     object["changed"] = updated.changed.into();
     object["added"] = shown::permissions_json(&new);
-    context
-        .show
-        .done(&lines.collect::<Vec<_>>().join("\n"), &object)?;
+    context.done(&lines.collect::<Vec<_>>().join("\n"), &object)?;
     for text in there
         .remarks_on_typed(&global.namespace, &args.patterns)
         .into_iter()
@@ -105,7 +100,7 @@ fn to_allow(global: &Global, args: &Permissions) -> Result<Vec<Permission>> {
 fn check_group(args: &Permissions) -> Result {
     let has_groups = |right: &Right| right.takes_groups();
     let wrong = match (args.group.as_deref(), &args.rights) {
-        // A variable that is not set must not widen a right to all groups.
+        // An empty value may come from an unset shell variable, and must not widen a right to all groups.
         (Some(""), _) => {
             "--group is empty: give a pattern, or leave it out for the queue and all its groups"
         }
@@ -135,11 +130,8 @@ fn each(
 
 pub(super) async fn disallow(context: &Context, args: &Permissions) -> Result {
     check_group(args)?;
-    let before = context
-        .client
-        .user(&args.name)
-        .await
-        .map_err(before_any_change)?;
+    let before = context.client.user(&args.name).await;
+    let before = before.map_err(Failure::before_change)?;
     let is_own = |name: &str| before.permissions.iter().any(|one| one.name == name);
     check_not_expanded(&args.patterns, |one| is_file(one) && !is_own(one))?;
     let global = &context.global;
@@ -196,7 +188,7 @@ pub(super) async fn disallow(context: &Context, args: &Permissions) -> Result {
     object["changed"] = (!removed.is_empty()).into();
     object["removed"] = shown::permissions_json(&removed);
     object["still_allowed_by"] = shown::permissions_json(&remaining);
-    context.show.done(&sentence, &object)?;
+    context.done(&sentence, &object)?;
     for text in &still {
         context.remark(text);
     }
@@ -232,13 +224,7 @@ struct Revocation<'a> {
 
 impl<'a> Revocation<'a> {
     fn new(args: &'a Permissions, namespace: Option<&'a String>) -> Self {
-        let namespace = namespace.map(|name| {
-            if name.is_empty() {
-                "default"
-            } else {
-                name.as_str()
-            }
-        });
+        let namespace = namespace.map(|name| if name.is_empty() { "default" } else { name });
         let rights = match &args.rights {
             // Every right includes `watch`.
             Rights::All => &[Right::Watch][..],
@@ -258,12 +244,7 @@ impl<'a> Revocation<'a> {
     }
 
     fn removes(&self, own: &Permission) -> bool {
-        let Permissions {
-            rights,
-            patterns,
-            group,
-            ..
-        } = self.args;
+        let (rights, patterns, group) = (&self.args.rights, &self.args.patterns, &self.args.group);
         let is_named = matches!(rights, Rights::These(rights) if rights.contains(&own.right()));
         if own.right().is_cluster_wide() {
             return is_named
@@ -345,9 +326,7 @@ pub(super) async fn explain(
         "disabled": answer.disabled,
         "permission": nearest.map(permission_json),
     });
-    Ok(context
-        .show
-        .done(&in_same_place(&sentence, &context.global), &object)?)
+    context.done(&in_same_place(&sentence, &context.global), &object)
 }
 
 #[cfg(test)]

@@ -52,7 +52,7 @@ pub(super) async fn show(context: &Context) -> Result {
     Ok(())
 }
 
-/// `used`: the rights that calls without a login have needed.
+/// The next step towards closing the cluster. `used` has the rights that calls without a login have needed.
 fn next_step(anonymous: &User, others: &[User], used: &BTreeSet<Right>) -> String {
     let mut rights = shown::rights_of(anonymous);
     if rights.is_empty() {
@@ -107,12 +107,9 @@ fn first_admin(others: &[User]) -> String {
 
 /// Prints how to undo this step of closing the cluster.
 pub(super) fn tell_way_back(context: &Context, removed: &[Permission]) {
-    if context.show.is_json() {
-        return;
-    }
     for grant in grants(removed) {
         let command = grant.command("allow", ANONYMOUS, &context.global.namespace);
-        context.remark(&format!("to take it back: {command}"));
+        context.advise(&format!("to take it back: {command}"));
     }
 }
 

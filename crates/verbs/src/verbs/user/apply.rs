@@ -1,8 +1,6 @@
 //! `user export` and `user apply`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
-use std::io::{self, BufReader};
 use std::path::Path;
 
 use serde_json::{Value, json};
@@ -12,23 +10,25 @@ use ticketrail_views::text::read_text;
 use ticketrail_views::text::units::plural;
 
 use super::file::{InFile, UsersFile};
+use super::named;
 use super::patterns::{ExistingNames, doubts};
-use super::{before_any_change, named};
 use crate::failure::{Failure, Result};
 use crate::invocation::Context;
+use crate::records::{input_name, open_input};
 use crate::show::user::{ANONYMOUS, grants};
 use crate::show::{self, quoted, user as shown};
 
 pub(super) async fn export(context: &Context) -> Result {
     let file = UsersFile::of(&context.client.users().await?);
-    Ok(context.show.done(file.text().trim_end(), &json!(file))?)
+    context.done(file.text().trim_end(), &json!(file))
 }
 
 pub(super) async fn apply(context: &Context, path: &Path, dry_run: bool) -> Result {
     let here = &context.global.namespace;
     let (mut declared, in_default) = read(path, here)?;
-    let users = context.client.users().await.map_err(before_any_change)?;
-    let me = context.client.who_am_i().await.map_err(before_any_change)?;
+    let client = &context.client;
+    let users = client.users().await.map_err(Failure::before_change)?;
+    let me = client.who_am_i().await.map_err(Failure::before_change)?;
     let is_old_export = declared
         .iter()
         .zip(&in_default)
@@ -54,13 +54,11 @@ pub(super) async fn apply(context: &Context, path: &Path, dry_run: bool) -> Resu
     // All changes come before any output, since a reader that has gone ends the command.
     let (made, result) = match dry_run {
         true => (&changes[..], Ok(())),
-        false => make_all(&context.client, &changes).await,
+        false => make_all(client, &changes).await,
     };
-    let shown = made.iter().try_for_each(|change| {
-        context
-            .show
-            .done(&change.lines(here), &change.json(dry_run))
-    });
+    let shown = made
+        .iter()
+        .try_for_each(|change| context.done(&change.lines(here), &change.json(dry_run)));
     result?;
     shown?;
     remark_on_patterns(context, &changes).await;
@@ -130,16 +128,7 @@ fn was_applied_in_default(here: &User, in_default: &User, users: &[User]) -> boo
 
 /// The users of the file twice: with `here` for a missing namespace, and with `default`.
 fn read(path: &Path, here: &str) -> Result<(Vec<InFile>, Vec<InFile>)> {
-    let (source, text) = match path.as_os_str() == "-" {
-        true => (
-            "standard input".to_owned(),
-            read_text(Box::new(BufReader::new(io::stdin()))),
-        ),
-        false => (
-            path.display().to_string(),
-            File::open(path).and_then(|file| read_text(Box::new(BufReader::new(file)))),
-        ),
-    };
+    let (source, text) = (input_name(path), open_input(path).and_then(read_text));
     let text = text.map_err(|error| Failure::local(&source, error))?;
     let read = |namespace| {
         UsersFile::read(&text, namespace).map_err(|why| Failure::Usage(format!("{source}: {why}")))

@@ -13,7 +13,7 @@ use serde_json::json;
 use ticketrail_client::proto::{SecretUse, UpdateUserRequest};
 
 use crate::args::User;
-use crate::failure::{Effect, Failure, Result};
+use crate::failure::{Failure, Result};
 use crate::invocation::{Context, consent};
 use crate::show::user::ANONYMOUS;
 use crate::show::{self, access, quoted, time_json, user as shown};
@@ -53,20 +53,12 @@ pub(super) async fn run(context: &Context, verb: User) -> Result {
             update(context, request, ["updated", "is like that already"]).await
         }
         User::Disable { name } => {
-            update(
-                context,
-                set_disabled(name, true),
-                ["disabled", "is disabled already"],
-            )
-            .await
+            let request = set_disabled(name, true);
+            update(context, request, ["disabled", "is disabled already"]).await
         }
         User::Enable { name } => {
-            update(
-                context,
-                set_disabled(name, false),
-                ["enabled", "is enabled already"],
-            )
-            .await
+            let request = set_disabled(name, false);
+            update(context, request, ["enabled", "is enabled already"]).await
         }
         User::Delete { name, yes } => delete(context, &name, yes).await,
         User::Rotate(args) => secrets::rotate(context, args).await,
@@ -86,22 +78,13 @@ fn named(user: &str) -> String {
     format!("user `{}`", show::name(user))
 }
 
-/// Converts the error of a read that precedes any change.
-fn before_any_change(error: ticketrail_client::Error) -> Failure {
-    Failure::from(error).with_effect(Effect::Nothing)
-}
-
 async fn list(context: &Context) -> Result {
     let users = context.client.users().await?;
-    if !context.show.is_json() {
-        return Ok(context
-            .show
-            .line(&shown::list(&users, context.clock().await?))?);
+    if context.show.is_json() {
+        return context.json_lines(users.iter().map(shown::json));
     }
-    for user in &users {
-        context.show.json(&shown::json(user))?;
-    }
-    Ok(())
+    let table = shown::list(&users, context.clock().await?);
+    Ok(context.show.line(&table)?)
 }
 
 async fn show(context: &Context, name: &str) -> Result {
@@ -153,7 +136,7 @@ async fn show(context: &Context, name: &str) -> Result {
     Ok(())
 }
 
-/// `words`: for a user that has changed, and for one that has not.
+/// Updates a user. The first of `words` is printed if the user has changed, else the second.
 async fn update(context: &Context, request: UpdateUserRequest, words: [&str; 2]) -> Result {
     let updated = context.client.update_user(request).await?;
     let user = updated.user.unwrap_or_default();
@@ -164,11 +147,12 @@ async fn update(context: &Context, request: UpdateUserRequest, words: [&str; 2])
     );
     let mut object = shown::json(&user);
     object["changed"] = updated.changed.into();
-    Ok(context.show.done(&sentence, &object)?)
+    context.done(&sentence, &object)
 }
 
 async fn delete(context: &Context, name: &str, yes: bool) -> Result {
-    let user = context.client.user(name).await.map_err(before_any_change)?;
+    let user = context.client.user(name).await;
+    let user = user.map_err(Failure::before_change)?;
     let (what, sentence) = match name {
         ANONYMOUS => (
             "all rights of `anonymous`".to_owned(),
@@ -183,9 +167,7 @@ async fn delete(context: &Context, name: &str, yes: bool) -> Result {
         return Err(Failure::Refused("nothing was deleted".to_owned()));
     }
     context.client.delete_user(name).await?;
-    context
-        .show
-        .done(&sentence, &json!({ "name": name, "deleted": true }))?;
+    context.done(&sentence, &json!({ "name": name, "deleted": true }))?;
     if name == ANONYMOUS {
         anonymous::tell_way_back(context, &user.permissions);
     }

@@ -17,7 +17,7 @@ pub(super) enum ExistingNames {
     /// Its queues and exchanges.
     Names(Vec<String>),
     NoNamespace,
-    /// It is a pattern, or the cluster did not answer.
+    /// The namespace is a pattern, or the cluster did not answer.
     Unknown,
 }
 

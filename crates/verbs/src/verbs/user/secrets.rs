@@ -10,7 +10,7 @@ use ticketrail_client::proto::{
 use ticketrail_client::{Login, Reason};
 use ticketrail_views::text::units::plural;
 
-use super::{before_any_change, named};
+use super::named;
 use crate::args::{CreateUser, Origin, Rotate};
 use crate::contexts::Token;
 use crate::failure::{Failure, Result};
@@ -34,7 +34,9 @@ pub(super) async fn create(context: &Context, args: CreateUser) -> Result {
         secret::check_private(&context.client)?;
         // Checked first, so that the user does not type a password twice in vain.
         match context.client.user(&args.name).await {
-            Err(error) if !error.is(Reason::UserNotFound) => return Err(before_any_change(error)),
+            Err(error) if !error.is(Reason::UserNotFound) => {
+                return Err(Failure::before_change(error));
+            }
             Err(_) => {}
             Ok(_) => {
                 return Err(Failure::Refused(format!(
@@ -69,7 +71,7 @@ pub(super) async fn create(context: &Context, args: CreateUser) -> Result {
     let object = with_secret(&user, user.secrets.first().map(|secret| &*secret.id));
     let done = format!("{} created{with}", named(&user.name));
     if created.token.is_empty() {
-        context.show.done(&done, &object)?;
+        context.done(&done, &object)?;
     } else {
         let words = [
             format!("{done}, with the token above"),
@@ -80,12 +82,10 @@ pub(super) async fn create(context: &Context, args: CreateUser) -> Result {
         }
         hand_over(context, &created.token, file.as_ref(), words, object)?;
     }
-    if !context.show.is_json() {
-        let user = quoted(&user.name);
-        context.remark(&format!(
-            "it may do nothing yet: ticketrail user allow {user} RIGHT PATTERN"
-        ));
-    }
+    let user = quoted(&user.name);
+    context.advise(&format!(
+        "it may do nothing yet: ticketrail user allow {user} RIGHT PATTERN"
+    ));
     Ok(())
 }
 
@@ -197,7 +197,7 @@ fn hand_over(
     if let Some(file) = file {
         object["token_file"] = file.path().display().to_string().into();
         let sentence = format!("{written} {}", quoted_path(file.path()));
-        return Ok(context.show.done(&sentence, &object)?);
+        return context.done(&sentence, &object);
     }
     object["token"] = token.into();
     // A reader that has gone would end the command quietly, with the token lost.
@@ -213,13 +213,13 @@ fn hand_over(
 
 pub(super) async fn password(context: &Context, user: String) -> Result {
     secret::check_private(&context.client)?;
-    let me = context.client.who_am_i().await.map_err(before_any_change)?;
-    let me = me.user.unwrap_or_default();
+    let me = context.client.who_am_i().await;
+    let me = me.map_err(Failure::before_change)?.user.unwrap_or_default();
     let has_password = matches!(context.global.login.login, Some(Login::Password { .. }));
     let mut client = context.client.clone();
     if me.name != user || shown::is_admin(&me) || context.global.is_admin_socket() {
         // Checked first, so that the user does not type a password twice in vain.
-        client.user(&user).await.map_err(before_any_change)?;
+        client.user(&user).await.map_err(Failure::before_change)?;
     } else if !has_password && user != ANONYMOUS {
         // A token that was left on some machine must not be enough to take a user over.
         let password = secret::read(&format!("the current password of `{}`", name(&user))).await?;
@@ -251,9 +251,7 @@ pub(super) async fn password(context: &Context, user: String) -> Result {
         count => format!("; {count} session{} of the old one ended", plural(count)),
     };
     let sentence = format!("{} has a new password{ended}", named(&user.name));
-    context
-        .show
-        .done(&sentence, &with_secret(&user, Some(&added.secret_id)))?;
+    context.done(&sentence, &with_secret(&user, Some(&added.secret_id)))?;
     for token in others.iter().filter(|_| !context.show.is_json()) {
         let (id, made, user) = (
             &token.id,
@@ -281,7 +279,7 @@ pub(super) async fn certificate(context: &Context, user: String, certificate: St
     };
     let added = context.client.add_secret(request).await?;
     let object = with_secret(&added.user.unwrap_or_default(), Some(&added.secret_id));
-    Ok(context.show.done(&sentence, &object)?)
+    context.done(&sentence, &object)
 }
 
 pub(super) async fn end(
@@ -290,7 +288,7 @@ pub(super) async fn end(
     id: String,
     after: Option<Duration>,
 ) -> Result {
-    // Whoever has found a token that leaked pastes it whole. No error may quote it.
+    // A user may paste a whole leaked token. Only its id is used, so that no error quotes the secret.
     let id = match Token::is_one(&id) {
         true => id
             .split('_')
@@ -317,9 +315,7 @@ pub(super) async fn end(
         None => "has ended".to_owned(),
     };
     let sentence = format!("secret {id} of {} {when}", named(&user.name));
-    Ok(context
-        .show
-        .done(&sentence, &with_secret(&user, Some(&id)))?)
+    context.done(&sentence, &with_secret(&user, Some(&id)))
 }
 
 fn with_secret(user: &User, secret_id: Option<&str>) -> Value {

@@ -36,7 +36,7 @@ pub(super) async fn set(context: &Context, wanted: TlsPolicy, force: bool) -> Re
         "unchanged": set.unchanged,
         "unanswered_node_ids": unanswered().map(|member| member.id).collect::<Vec<_>>(),
     });
-    context.show.done(&sentence, &object)?;
+    context.done(&sentence, &object)?;
     if let Some(nodes) = survey::named(unanswered()) {
         show::remark(&format!(
             "no answer from {nodes}: a node follows as soon as it has caught up"
@@ -67,8 +67,7 @@ async fn check(context: &Context) -> Result {
             "this command uses no TLS either: add --ca FILE; to require TLS all the same, add --force"
         }
     };
-    let lines = lines.into_iter().chain([way_out.to_owned()]);
-    Err(lines.fold(not_ready(sentence), Failure::hint))
+    Err(not_ready(sentence).hints(lines).hint(way_out))
 }
 
 /// The reason against requiring TLS now, with one line per detail.

@@ -207,7 +207,7 @@ impl Member {
         }
     }
 
-    /// What it enforces; none if it did not answer.
+    /// The policy that the member enforces; `None` if it did not answer.
     pub(super) fn policy(&self) -> Option<TlsPolicy> {
         match &self.said {
             TlsReport::Tls(own) => Some(own.policy()),
@@ -231,7 +231,7 @@ pub(super) fn gone_for(client: &PlainClient) -> Duration {
     show::duration(client.gone_for.as_ref()).unwrap_or_default()
 }
 
-/// None without clients.
+/// A table of clients without TLS; `None` if there are none.
 pub(super) fn table(clients: &[(u64, PlainClient)]) -> Option<String> {
     let mut table = show::table(&[
         "#NODE",
