@@ -7,7 +7,7 @@ import { chart } from "./plot.js";
 import { get, poll } from "./server.js";
 
 const HISTORY_EVERY_MS = 10_000;
-/** So many looks are drawn as this page saw them. The server's samples are further apart. */
+/** How many of this page's own snapshots are drawn. The server's samples are further apart. */
 const SEEN_MAX = 300;
 /** The spans by their names in the address. @type {Map<string, {words: string, ms: number}>} */
 const SPANS = new Map([

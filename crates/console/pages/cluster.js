@@ -72,7 +72,7 @@ export function clusterPage() {
       ["Node", "State", "Address", "Entries behind", "Disk taken", "Disk free", "Change"].map((title, place) =>
         h("th", { scope: "col", class: [place > 2 && place < 6 ? "number" : "", [2, 4, 5].includes(place) ? "wide" : ""].join(" ").trim() || null }, title)))), body)),
     tls.element,
-    // It is a playground, and creates a namespace.
+    // The demonstration is a playground, and creates a namespace.
     !lacks("admin") && [h("h2", {}, "Is anything lost when a node dies?"), proof.element],
     h("h2", {}, "What happened"), speed.element, events);
   const close = watch(show);

@@ -44,7 +44,7 @@ export function workerNames({ workers, consumers, done, in_flight }) {
   return others > 0 ? `${many(consumers, "worker")}: ${names.join(", ")}, …` : names.join(", ");
 }
 
-/** The same for a table, or else the last worker. @param {import("./live.js").Queue} queue */
+/** A table cell with the names of the workers, or else of the last worker. @param {import("./live.js").Queue} queue */
 export function workersCell(queue) {
   const [names, last] = [workerNames(queue), queue.last_worker];
   if (names) return h("span", { class: "names", title: names }, names);

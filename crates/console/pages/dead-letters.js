@@ -17,11 +17,11 @@ import { get, poll, post } from "./server.js";
 /** Between two counts of the same letters. */
 const COUNT_EVERY_MS = 3_000;
 const REASONS_EVERY_MS = 1_000;
-/** The main reason is shown for so many queues, those with most letters. */
+/** The main reason is shown for this many queues, those with most letters. */
 const REASONS_MAX = 20;
 /** A main reason is asked for again after this time, if the number of letters has changed. */
 const REASON_AGE_MS = 15_000;
-/** So many values of a header are shown, the most frequent ones. */
+/** At most this many values of a header are shown, the most frequent ones. */
 const VALUES_SHOWN = 8;
 
 /** All queues that have some. */
@@ -73,7 +73,7 @@ function nameOf({ namespace, name, group }) {
   return { namespace, queue: name, group: group?.name };
 }
 
-/** Those of one queue, or those that are parked in the `group` of a stream. @param {string} namespace @param {string} name @param {URLSearchParams} params which of them */
+/** The dead letters of one queue, or those that are parked in the `group` of a stream. @param {string} namespace @param {string} name @param {URLSearchParams} params the filter */
 export function lettersPage(namespace, name, params) {
   const of = { namespace, queue: name, group: params.get("group") ?? undefined };
   let which = whichOf(params);

@@ -24,7 +24,7 @@ export function h(name, attributes = {}, ...children) {
 }
 
 /**
- * The same of a picture.
+ * Like `h`, for an SVG element.
  * @param {string} name
  * @param {Record<string, any>} [attributes]
  * @param {...(Child | Child[])} children

@@ -3,7 +3,7 @@
 import { listen } from "./stream.js";
 
 const AGAIN_AFTER_MS = 1_000;
-/** The stream outlasts its last listener by so long: who changes tabs or loads a page needs no new one. */
+/** The stream outlasts its last listener by this time, so that changing tabs or loading a page needs no new stream. */
 const LINGER_MS = 1_000;
 const EVENTS_MAX = 500;
 

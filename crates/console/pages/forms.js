@@ -7,10 +7,10 @@ import { get } from "./server.js";
 
 /** @typedef {{key: string, type: string, text: string}} Header A value is always text here, so that no number is rounded. */
 
-/** An answer is fetched when nothing was typed for so long. */
+/** An answer is fetched when nothing was typed for this long. */
 const TYPING_MS = 200;
 const SUGGESTED_MAX = 200;
-/** So many names stand in a sentence. */
+/** At most this many names stand in a sentence. */
 const NAMED_MAX = 10;
 
 /** The types of a header's value, each with its words and an example. @type {Record<string, [string, string]>} */
@@ -41,7 +41,7 @@ export function readerLink(namespace, queue, group) {
   return group ? ["group ", h("a", { href: groupPath(namespace, queue, group) }, named(group)), " of ", queueLink(namespace, queue)] : queueLink(namespace, queue);
 }
 
-/** The same without links. @param {string} queue @param {string | null} [group] */
+/** Like `readerLink`, without links. @param {string} queue @param {string | null} [group] */
 export function readerName(queue, group) {
   return group ? ["group ", named(group), " of ", named(queue)] : named(queue);
 }
@@ -76,7 +76,7 @@ export function given(input) {
   return input.value === "" ? null : input.value;
 }
 
-/** The same as a number. @param {HTMLInputElement} input */
+/** Like `given`, as a number. @param {HTMLInputElement} input */
 export function numberIn(input) {
   const text = given(input);
   return text === null ? null : Number(text);

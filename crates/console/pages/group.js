@@ -22,7 +22,7 @@ import { givenUp, settingsForm } from "./settings.js";
 
 const LOOK_EVERY_MS = 2_000;
 
-/** Its counts as `/api/group` names them, each with its words. */
+/** The counts as `/api/group` names them, each with its words. */
 const COUNTS = {
   ready: "waiting", in_flight: "worked on", delayed: "to be retried", parked: "parked",
   acknowledged: "acknowledged", redelivered: "delivered again", dead_lettered_out: "dead letters out", expired: "expired", dropped: "dropped",

@@ -6,7 +6,7 @@ import { lacks } from "./rights.js";
 import { get, poll, post } from "./server.js";
 
 const JOBS_EVERY_MS = 1_000;
-/** So many jobs are shown, the newest ones. */
+/** At most this many jobs are shown, the newest ones. */
 const JOBS_SHOWN = 8;
 
 /**

@@ -11,7 +11,7 @@ export function labelList(labels) {
   return items.length > 0 ? h("ul", { class: "labels" }, items) : null;
 }
 
-/** The same below a heading. @param {string} title @param {Record<string, string>} labels */
+/** Like `labelList`, below a heading. @param {string} title @param {Record<string, string>} labels */
 export function labelSection(title, labels) {
   const list = labelList(labels);
   return list ? [h("h2", {}, title), list] : null;

@@ -23,7 +23,7 @@ import { readerLink } from "./forms.js";
 const NAMES = /** @type {const} */ (["source", "source_group", "reason", "kind", "pattern", "failure", "text"]);
 /** A header is `header.KEY=VALUE` there. */
 const HEADER = "header.";
-/** So many reasons of a group are shown, the most frequent ones. */
+/** At most this many reasons of a group are shown, the most frequent ones. */
 const REASONS_SHOWN = 3;
 
 /** @param {URLSearchParams} params @returns {Which} */

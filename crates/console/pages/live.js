@@ -40,9 +40,9 @@ import { me } from "./rights.js";
  * @property {import("./feed.js").Loss | null} lost why it is not connected; null before the first try has ended
  */
 
-/** Between two signs of life to the shared worker, which answers each. */
+/** The time between two heartbeats to the shared worker, which answers each. */
 const RENEW_EVERY_MS = 3_000;
-/** A worker that has not answered so many is dead, or never ran. */
+/** A worker that has not answered this many heartbeats is dead, or never ran. */
 const UNANSWERED_MAX = 3;
 
 /** Besides these it has every other field of the server's looks, as it was told last. @type {Live & Record<string, any>} */

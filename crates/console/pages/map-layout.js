@@ -11,9 +11,9 @@
 /** @typedef {{queue: Queue, row: number, groups: Group[], moreGroups: number}} PlacedQueue each of its groups has a row, from its own on */
 /** @typedef {{exchanges: Map<string, PlacedExchange>, queues: Map<string, PlacedQueue>, rows: number, columns: number, leftOut: number}} Layout */
 
-/** So many queues are drawn, and so many exchanges. */
+/** At most this many queues are drawn, and this many exchanges. */
 const DRAWN_MAX = 30;
-/** So many groups of a stream are drawn. */
+/** At most this many groups of a stream are drawn. */
 const GROUPS_MAX = 4;
 
 /**

@@ -22,7 +22,7 @@ const [MARGIN, ROW, BOX] = [12, 62, 46];
 const WIDTH = { exchange: 170, queue: 270, workers: 190 };
 /** The room to the left of each kind of box. */
 const GAP = { exchange: 100, queue: 140, workers: 50 };
-/** The ways of dead letters begin and end so far from the middle of a box, where the others do. */
+/** The ways of dead letters begin and end this far from the middle of a box, where the others do. */
 const OFFSET = 13;
 /** About how wide a letter is. */
 const LETTER = { large: 7.6, small: 6.2 };
@@ -124,7 +124,7 @@ function map(namespace, queues, topology, filter) {
   ];
 }
 
-/** Those in trouble, then the busiest. @template {Queue} T @param {T[]} queues */
+/** Sorts the queues: those in trouble, then the busiest. @template {Queue} T @param {T[]} queues */
 function mostTellingFirst(queues) {
   const ranked = queues.map((queue) => ({ queue, rank: trouble(queue)?.rank ?? Number.MAX_VALUE, busy: queue.came + queue.done + Math.log1p(queue.ready + queue.parked) }));
   return ranked.sort((one, other) => one.rank - other.rank || other.busy - one.busy).map(({ queue }) => queue);

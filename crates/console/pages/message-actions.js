@@ -13,7 +13,7 @@ import { post } from "./server.js";
 /** Shows what was done, and the message as it is then. @typedef {(...words: any[]) => void} Done */
 /** Names one message to the server. @typedef {QueueName & {id: number | string, offset: number | string}} Placed */
 
-/** So many queues are suggested as a target. */
+/** At most this many queues are suggested as a target. */
 const SUGGESTED_MAX = 200;
 
 /**

@@ -12,7 +12,7 @@ import { get } from "./server.js";
 /** @typedef {{key: string, text: string, type: string}} Header */
 
 const STATES = ["ready", "in flight", "delayed", "parked"];
-/** A filter may leave a page empty. So many pages are read before the reader is asked. */
+/** A filter may leave a page empty. At most this many pages are read before the reader is asked. */
 const EMPTY_PAGES_MAX = 5;
 const HEADERS_CHARS_MAX = 200;
 

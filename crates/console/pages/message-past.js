@@ -123,7 +123,7 @@ function consumer({ consumer_name: name, client }) {
   return [name ? h("b", {}, named(name)) : "a consumer", client ? ` at ${client}` : ""];
 }
 
-/** Its publish, and the deaths that no event tells. @param {any} message @param {MessageEvent[]} events @returns {Line[]} */
+/** The lines for the message's publish, and for its deaths that have no event. @param {any} message @param {MessageEvent[]} events @returns {Line[]} */
 function carried(message, events) {
   const from = message.corrected_from;
   const lines = [{ time: message.published_at, words: from ? [`corrected from message ${from.message_id}, at offset ${from.offset} of `, named(from.queue)] : ["published"] }];

@@ -22,7 +22,7 @@ import { lacks } from "./rights.js";
  */
 /** @typedef {{lines: Need[], more: number, more_aside: number}} Needs the worst first, and how many were left out */
 
-/** So many lines are shown at first. */
+/** At most this many lines are shown at first. */
 const SHOWN_MAX = 8;
 const WEIGHTS = ["grave", "notable", "minor"];
 

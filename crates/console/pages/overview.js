@@ -11,7 +11,7 @@ import { table } from "./table.js";
 
 /** @typedef {import("./live.js").Queue} Queue */
 
-/** A queue counts as stuck only after about so many looks, and a user's looks begin at the login. */
+/** A queue counts as stuck only after about this many polls, and a user's polls begin at the login. */
 const LOOKS_TO_JUDGE = 25;
 
 /** All queues but those of playgrounds. */

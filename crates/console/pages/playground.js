@@ -11,13 +11,13 @@ import { Stage } from "./stage.js";
 
 const DRAWN_PER_SECOND = 200;
 const TURN_AFTER_MS = 250;
-/** A tab that nobody sees stops playing after so long. */
+/** A tab that nobody sees stops playing after this long. */
 const UNSEEN_MS = 30_000;
 /** Figures of the last minutes are in the charts. */
 const SAMPLES_MAX = 300;
-/** So many messages are remembered that were taken before their confirm was heard of. */
+/** At most this many messages are remembered that were taken before their confirm was heard of. */
 const TAKEN_MAX = 2_000;
-/** The speed is that of so many seconds. */
+/** The number of seconds over which the speed is measured. */
 const REACHED_OVER = 5;
 
 /** The exchanges to choose from: how each routes, and a key or headers to try by hand. @type {Record<string, {label: string, rule: string, example?: string}>} */

@@ -5,7 +5,7 @@ import { about, clock, count, rate } from "./format.js";
 import { live } from "./live.js";
 
 const [WIDTH, HEIGHT] = [600, 120];
-/** A chart without a span shows at least so much time. */
+/** A chart without a span shows at least this much time. */
 const SPAN_MIN_MS = 60_000;
 /** A key moves the cursor by this part of the width. */
 const STEPS = /** @type {Record<string, number>} */ ({ ArrowLeft: -1 / 60, ArrowRight: 1 / 60, PageDown: -1 / 6, PageUp: 1 / 6, Home: -1, End: 1 });

@@ -9,7 +9,7 @@ import { post } from "./server.js";
 
 /** @typedef {{namespace: string, queue?: string, exchange?: string}} Address */
 
-/** So many copies are linked; the message's own page has all. */
+/** At most this many copies are linked; the message's own page has all. */
 const COPIES_MAX = 30;
 /** After these the message may be stored or not. */
 const UNSURE = ["NO_CONSOLE", "OUTCOME_UNKNOWN", "DEADLINE_EXCEEDED"];

@@ -6,7 +6,7 @@ import { count } from "./format.js";
 import { live, queueOf, sourcesOf } from "./live.js";
 import { givenUp } from "./settings.js";
 
-/** So many queues are named whose dead letters come here. */
+/** At most this many queues are named whose dead letters come here. */
 const SOURCES_MAX = 20;
 
 /** @param {{namespace: string, queue: string}} of @returns {{element: HTMLElement, show: (settings: Record<string, any>) => void, close: () => void}} */

@@ -17,7 +17,7 @@ import { queueActions, settingsForm } from "./settings.js";
 
 const LOOK_EVERY_MS = 2_000;
 
-/** Its counts as `/api/queue` names them, each with its words. */
+/** The counts as `/api/queue` names them, each with its words. */
 const COUNTS = {
   ready: "waiting", in_flight: "worked on", delayed: "delayed", parked: "parked",
   published: "published", acknowledged: "acknowledged", redelivered: "delivered again",

@@ -9,10 +9,10 @@ const LEG_MS = 420;
 /** How long a leg takes with a label, and how long it is between two labels: few enough to be read. */
 const [LABELLED_LEG_MS, LABEL_EVERY_MS] = [1_000, 1_500];
 const LABEL_FONT = '12px ui-monospace, "DejaVu Sans Mono", monospace';
-/** So many dots are there at most; the oldest of those that wait go first. */
+/** The maximum number of dots. The oldest waiting dots go first. */
 const DOTS_MAX = 1_500;
 const [RADIUS, SLOT_PX] = [4, 10];
-/** So many waiting dots are side by side in a box; the rest lies behind the last one. */
+/** At most this many waiting dots are side by side in a box; the rest lies behind the last one. */
 const SLOTS_MAX = 60;
 
 /** What the colors mean; the style sheet has them for light and dark. */
@@ -194,7 +194,7 @@ export class Scene {
   go(key, ...legs) {
     let dot = this.dots.get(key);
     if (!dot) {
-      // It was sent before this page drew anything.
+      // The message was sent before this page drew anything.
       const begin = this.center(legs[0].to === "exchange" ? "producer" : legs[0].to);
       dot = { ...begin, fromX: begin.x, fromY: begin.y, part: 0, color: legs[0].color, urgent: false, label: "", own: false, legs: [], at: "" };
       this.dots.set(key, dot);
@@ -218,7 +218,7 @@ export class Scene {
     this.dots.delete(key);
   }
 
-  /** It waits no more where it was. @param {string} key @param {Dot} dot */
+  /** Takes a dot out of the box in which it waited. @param {string} key @param {Dot} dot */
   leave(key, dot) {
     const line = this.waiting.get(dot.at);
     const place = line?.indexOf(key) ?? -1;
@@ -265,7 +265,7 @@ export class Scene {
     this.frame = requestAnimationFrame((next) => this.animate(next));
   }
 
-  /** Moves the dots on by so many milliseconds, and draws them. @param {number} passed */
+  /** Moves the dots on by `passed` milliseconds, and draws them. @param {number} passed */
   draw(passed) {
     /** @type {Dot[]} */
     const labelled = [];

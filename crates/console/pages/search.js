@@ -8,10 +8,10 @@ import { messageLink, queueLink } from "./message-list.js";
 import { eventWords } from "./message-past.js";
 import { get } from "./server.js";
 
-/** After this time, or after so many matches, the reader decides whether the search goes on. */
+/** After this time, or after this many matches, the reader decides whether the search goes on. */
 const LOOK_MS = 10_000;
 const LOOK_MATCHES = 50;
-/** So many queues are offered by their names. */
+/** At most this many queues are offered by their names. */
 const NAMES_MAX = 20;
 /** @type {Record<string, string>} */
 const PARTS = { id: "its id", routing_key: "in its routing key", correlation_id: "in its correlation id", header: "in a header", body: "in its body" };

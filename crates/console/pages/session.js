@@ -6,7 +6,7 @@ import { poll, post, read } from "./server.js";
 
 const ASK_EVERY_MS = 5_000;
 
-/** It goes on when the page changes, unlike `get`. @returns {Promise<import("./rights.js").Me | null>} null without an answer */
+/** Fetches the session. Unlike `get`, this request survives a change of page. @returns {Promise<import("./rights.js").Me | null>} null without an answer */
 async function ask() {
   const told = await fetch("/api/session").then(read).catch(() => null);
   if (told?.state !== "over") return told;

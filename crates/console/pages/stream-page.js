@@ -20,7 +20,7 @@ import { newSettings, retention, settingsForm, tunedWords } from "./settings.js"
 
 const LOOK_EVERY_MS = 2_000;
 
-/** Its counts as `/api/queue` names them, each with its words. */
+/** The counts as `/api/queue` names them, each with its words. */
 const COUNTS = { kept: "kept", delayed: "delayed", published: "published", dead_lettered_in: "dead letters in", cut: "cut by retention", purged: "purged" };
 
 /** @param {string} namespace @param {string} name @returns {import("./app.js").Page} */
@@ -85,7 +85,7 @@ function newGroupForm(of) {
   return form(null, h("div", { class: "form" }, field("Name of the group", name), start.fields), settings.element, action("Create the group", create, { class: "primary", refused: lacks("operate", { ...of, group: null }) }), made);
 }
 
-/** Its messages from any place on, in their order. @param {QueueName} of */
+/** The stream's messages from any position on, in their order. @param {QueueName} of */
 function keptMessages(of) {
   const refused = lacks("peek", of);
   if (refused) return h("p", { class: "note" }, `Looking at its messages ${refused}.`);

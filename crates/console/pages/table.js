@@ -1,5 +1,5 @@
 // A table that stays quick with 10,000 rows: only those in sight are there. It is a real table, for keyboards and screen readers.
-// Its order is `sort` in the address: a column's title, with `-` before it if the largest come first.
+// The table's order is `sort` in the address: a column's title, with `-` before it if the largest come first.
 
 import { h, refill, remember } from "./dom.js";
 import { noneOrUnknown } from "./live.js";

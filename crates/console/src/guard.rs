@@ -16,18 +16,14 @@
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use axum::Json;
 use axum::extract::{ConnectInfo, Request, State};
-use axum::http::header::{
-    ACCEPT, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST, LOCATION, ORIGIN,
-    REFERRER_POLICY, SET_COOKIE, X_CONTENT_TYPE_OPTIONS,
-};
+use axum::http::header::{ACCEPT, CONTENT_TYPE, HOST, LOCATION, ORIGIN, SET_COOKIE};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use serde_json::json;
 
 use crate::http::acceptor::Arrival;
+use crate::http::answer::Refused;
 use crate::http::credentials::{
     CookieSuffix, FETCH_SITE, HasToken, SECURE_PREFIX, bearer, cookies, is_from_here, text,
 };
@@ -40,13 +36,13 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; c
 
 /// Begins the name of the token's cookie.
 const COOKIE_PREFIX: &str = "ticketrail-";
-/// Our pages send it with each change. A browser lets the page of another origin send it only if we agree.
+/// A header that our pages send with each change. A page of another origin would need our consent (CORS) to send it.
 const OWN_PAGE: &str = "ticketrail-page";
 const OTHER_SITE: &str = "another site's page asked for this";
 
 /// Checks the host, origin and token of each request.
 pub(crate) struct Guard {
-    /// None where only this machine reaches the console, and it lends no login.
+    /// `None` if the console listens on loopback and has no login of its own.
     token: Option<String>,
     suffix: CookieSuffix,
 }
@@ -55,7 +51,7 @@ pub(crate) struct Guard {
 pub(crate) struct Gate {
     pub(crate) guard: Guard,
     pub(crate) logins: Arc<Logins>,
-    /// The console has a login of its own. Then its token stays, whatever the cluster says.
+    /// Whether visitors act with the console's own login. Then the token is required even in a closed cluster.
     pub(crate) lends_login: bool,
 }
 
@@ -63,9 +59,9 @@ pub(crate) struct Gate {
 #[derive(Clone, Copy, Default)]
 struct Circumstances {
     is_encrypted: bool,
-    /// It is in a session, or has a user's token.
+    /// The request belongs to a session, or has a user's token.
     has_login: bool,
-    /// Nobody gets anything without a login.
+    /// The cluster requires a login for everything.
     is_closed: bool,
 }
 
@@ -73,7 +69,7 @@ struct Circumstances {
 #[derive(Debug, PartialEq, Eq)]
 enum Verdict {
     Welcome,
-    /// It brought the token in the address, which the browser shall not show and keep. This is the address without it.
+    /// The token came in the URL. Set the cookie and redirect to this URL without it, so that the browser does not show or keep it.
     Enter(String),
     Refused(StatusCode, &'static str),
 }
@@ -87,9 +83,9 @@ pub(crate) async fn check(
     let (guard, is_encrypted) = (&gate.guard, arrival.is_encrypted);
     let has_token = guard.has_token(request.headers());
     request.extensions_mut().insert(HasToken(has_token));
-    let has_login = gate.logins.is_brought(request.headers(), arrival);
+    let has_login = gate.logins.has_login(request.headers(), arrival);
     let is_closed = !gate.lends_login && gate.logins.is_closed().await;
-    let is_api = api::is_one(request.uri().path());
+    let is_api = api::is_api_path(request.uri().path());
     let accepted = request.headers().get(ACCEPT).map(HeaderValue::as_bytes);
     let wants_page = accepted.is_some_and(|kinds| kinds.starts_with(b"text/html"));
     let verdict = guard.judge(
@@ -107,32 +103,27 @@ pub(crate) async fn check(
         Verdict::Welcome => next.run(request).await,
         Verdict::Enter(address) => guard.enter(&address, request.headers(), is_encrypted),
         Verdict::Refused(code, message) if is_api => {
-            let reason = "NOT_ALLOWED";
-            (code, Json(json!({ "message": message, "reason": reason }))).into_response()
+            Refused::new(code, "NOT_ALLOWED", message).into_response()
         }
         Verdict::Refused(code @ StatusCode::UNAUTHORIZED, message) if wants_page => {
             (code, pages::locked(message)).into_response()
         }
         Verdict::Refused(code, message) => (code, format!("{message}\n")).into_response(),
     };
+    let caching = if is_api { "no-store" } else { "no-cache" };
     let headers = response.headers_mut();
-    let mut set = |name: HeaderName, value: &'static str| {
+    for (name, value) in [
+        ("content-security-policy", POLICY),
+        ("x-content-type-options", "nosniff"),
+        ("referrer-policy", "no-referrer"),
+        ("cross-origin-opener-policy", "same-origin"),
+        ("cross-origin-resource-policy", "same-origin"),
+        // Otherwise nginx holds back a stream of events until its buffer is full.
+        ("x-accel-buffering", "no"),
+        ("cache-control", caching),
+    ] {
         headers.insert(name, HeaderValue::from_static(value));
-    };
-    set(CONTENT_SECURITY_POLICY, POLICY);
-    set(X_CONTENT_TYPE_OPTIONS, "nosniff");
-    set(REFERRER_POLICY, "no-referrer");
-    set(
-        HeaderName::from_static("cross-origin-opener-policy"),
-        "same-origin",
-    );
-    set(
-        HeaderName::from_static("cross-origin-resource-policy"),
-        "same-origin",
-    );
-    // Otherwise nginx holds back a stream of events until its buffer is full.
-    set(HeaderName::from_static("x-accel-buffering"), "no");
-    set(CACHE_CONTROL, if is_api { "no-store" } else { "no-cache" });
+    }
     response
 }
 
@@ -163,7 +154,7 @@ impl Guard {
             Some(token) => {
                 let is_known = self.has_token(headers);
                 let is_given = given_token(query).is_some_and(|given| is_same(given, token));
-                if is_given && !(is_known && api::is_one(path)) {
+                if is_given && !(is_known && api::is_api_path(path)) {
                     return Verdict::Enter(without_token(path, query));
                 }
                 if !is_known && !came.has_login && !came.is_closed {
@@ -176,7 +167,7 @@ impl Guard {
             None => {}
         }
         let only_reads = method == Method::GET || method == Method::HEAD;
-        if !is_from_here(headers) && (!only_reads || api::is_one(path)) {
+        if !is_from_here(headers) && (!only_reads || api::is_api_path(path)) {
             return Verdict::Refused(StatusCode::FORBIDDEN, OTHER_SITE);
         }
         if only_reads {
@@ -222,7 +213,7 @@ impl Guard {
         )
     }
 
-    /// Whether a request brings the token, as browsers do, or as scripts would; or needs none.
+    /// Whether the request has the token in a cookie or as a bearer token. True if the console has no token.
     fn has_token(&self, headers: &HeaderMap) -> bool {
         let Some(token) = &self.token else {
             return true;
@@ -242,11 +233,8 @@ impl Guard {
         };
         // A path that begins with two slashes would lead to another host. Browsers take a backslash for one.
         let address = format!("/{}", address.trim_start_matches(['/', '\\']));
-        (
-            StatusCode::SEE_OTHER,
-            [(SET_COOKIE, cookie), (LOCATION, address)],
-        )
-            .into_response()
+        let headers = [(SET_COOKIE, cookie), (LOCATION, address)];
+        (StatusCode::SEE_OTHER, headers).into_response()
     }
 }
 
@@ -282,7 +270,7 @@ fn is_this_machine(host: &str) -> bool {
     name.eq_ignore_ascii_case("localhost") || name.parse().is_ok_and(is_loopback)
 }
 
-/// Whether a host is an IP address, which no site can lead elsewhere.
+/// Whether a host is an IP address, which DNS rebinding cannot redirect.
 fn is_address(host: &str) -> bool {
     let name = host.split_once(':').map_or(host, |(name, _)| name);
     host.starts_with('[') || name.parse::<Ipv4Addr>().is_ok()

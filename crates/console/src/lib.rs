@@ -8,6 +8,7 @@
 //!
 //! | folder | subject |
 //! | --- | --- |
+//! | `mutex` | locking that ignores poisoning |
 //! | `http` | HTTP and HTTPS on one port, credentials, answers and their cache |
 //! | `pages` | the embedded files |
 //! | `live` | polls the cluster once for all pages of a user |
@@ -26,17 +27,17 @@ mod guard;
 mod http;
 mod live;
 mod login;
+mod mutex;
 mod pages;
 mod playground;
 mod shared;
 
-use std::future::Future;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use axum::middleware;
+use axum::middleware::from_fn_with_state;
 use ticketrail_client::Client;
 use ticketrail_tls::Certificates;
 use tokio::net::TcpListener;
@@ -55,7 +56,7 @@ use shared::ConsoleState;
 pub use shared::NodeOrder;
 
 /// How long playgrounds may take to clean up at the end.
-const FAREWELL_MAX: Duration = Duration::from_secs(5);
+const CLEANUP_MAX: Duration = Duration::from_secs(5);
 
 /// Where the console listens, and what it may do besides.
 #[derive(Debug)]
@@ -66,7 +67,7 @@ pub struct Options {
     pub nodes: Option<mpsc::Sender<NodeOrder>>,
 }
 
-/// A console that listens.
+/// A console that has bound its port, and is ready to [`serve`](Self::serve).
 #[derive(Debug)]
 pub struct Console {
     listener: TcpListener,
@@ -200,17 +201,11 @@ impl Console {
         let mut routes = api::routes(playgrounds.clone())
             .merge(login::routes(Arc::clone(&logins)))
             .merge(pages::routes())
-            .layer(middleware::from_fn_with_state(
-                Arc::clone(&logins),
-                login::admit,
-            ))
-            .layer(middleware::from_fn_with_state(gate, guard::check));
+            .layer(from_fn_with_state(Arc::clone(&logins), login::admit))
+            .layer(from_fn_with_state(gate, guard::check));
         if self.certificates.is_some() {
             // Before the guard, which would answer a token with a cookie.
-            routes = routes.layer(middleware::from_fn_with_state(
-                requires_tls,
-                redirect::check,
-            ));
+            routes = routes.layer(from_fn_with_state(requires_tls, redirect::check));
         }
         let acceptor = Acceptor::new(
             Bounded::new(self.listener, self.may_stay),
@@ -225,8 +220,8 @@ impl Console {
             never = live::keep_recording(&self.recorders, &console.record) => match never {},
         };
         // Streams end with the server; what the playgrounds made in the cluster does not.
-        let farewell = tokio::time::timeout(FAREWELL_MAX, playgrounds.end());
-        if farewell.await.is_err() {
+        let cleanup = tokio::time::timeout(CLEANUP_MAX, playgrounds.end());
+        if cleanup.await.is_err() {
             tracing::debug!("a playground is left to be cleaned up by the next console");
         }
         result

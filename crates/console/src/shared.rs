@@ -10,7 +10,7 @@ use ticketrail_client::proto::Right;
 use ticketrail_client::{Client, ConsumerGroup, Reason};
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::http::answer::{Answer, Refused};
+use crate::http::answer::Refused;
 use crate::http::cache::Cache;
 use crate::live::{History, Live, LiveViews, LoginStatus};
 
@@ -18,7 +18,7 @@ use crate::live::{History, Live, LiveViews, LoginStatus};
 pub(crate) struct Shared {
     pub(crate) client: Client,
     pub(crate) login_status: watch::Receiver<LoginStatus>,
-    /// The look of those who do not log in. It begins with the console; a user's begins when a page asks for it.
+    /// The live view of visitors without a login. `None` for a user, whose view starts when a page asks for it.
     pub(crate) own_look: Option<Arc<Live>>,
     pub(crate) cache: Cache,
     pub(crate) console: Arc<ConsoleState>,
@@ -61,12 +61,7 @@ impl Shared {
         self.of(&of.namespace).group(&of.queue, &of.group)
     }
 
-    /// The answer of `fetch`, or the one that another page just got for the same key. The key names the path and all of its parameters.
-    pub(crate) async fn cached(&self, key: String, fetch: impl Future<Output = Answer>) -> Answer {
-        self.cache.answer(key, fetch).await
-    }
-
-    /// The user's look at the cluster.
+    /// The user's live view of the cluster.
     pub(crate) fn live(&self) -> Result<Arc<Live>, Refused> {
         match &self.own_look {
             Some(own) => Ok(Arc::clone(own)),
@@ -90,7 +85,7 @@ impl Shared {
     }
 }
 
-/// Names a queue; each page that has one says so.
+/// The queue or consumer group that a request is about.
 #[derive(Debug, Clone, Deserialize)]
 pub(crate) struct QueueName {
     pub(crate) namespace: String,

@@ -6,19 +6,18 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ticketrail_client::{Bytes, HeaderValue, Message, proto};
 
-/// Returns the corrected message: with the new body if there is one, the given headers set, and the named headers removed. A
-/// text for a header of another type gets that type where it fits. The times are left out: the cluster adds those of the letter, and a
-/// node of release 0.2.0 would begin them again.
+/// Returns the message with the new body and headers. A text for an existing header gets that header's type, if it parses.
+///
+/// The TTL and the delay are cleared: the cluster copies them from the original, and a node of release 0.2.0 would restart them.
 ///
 /// # Errors
 /// The name of a header that should be removed but does not exist.
 pub fn changed(
-    old: proto::Message,
+    mut message: proto::Message,
     body: Option<Bytes>,
     headers: impl IntoIterator<Item = (String, HeaderValue)>,
     removed: &BTreeSet<String>,
 ) -> Result<proto::Message, String> {
-    let mut message = old;
     message.body = body.unwrap_or(message.body);
     if let Some(properties) = &mut message.properties {
         (properties.ttl, properties.delay, properties.deliver_at) = (None, None, None);

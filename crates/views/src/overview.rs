@@ -27,7 +27,7 @@ pub fn expiry_warning(lifetime: Duration) -> Duration {
     (30 * DAY).min(lifetime / 4)
 }
 
-/// How long before the end of such a certificate the warning becomes urgent.
+/// How long before its end the warning about a certificate with this lifetime becomes urgent.
 pub fn urgent_expiry_warning(lifetime: Duration) -> Duration {
     (7 * DAY).min(lifetime / 10)
 }

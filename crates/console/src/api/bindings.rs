@@ -7,6 +7,7 @@ use serde::Deserialize;
 use serde_json::json;
 use ticketrail_client::{Binding, BindingFilter, proto};
 use ticketrail_views::json::binding;
+use ticketrail_views::settings::HeadersMatch;
 
 use super::done;
 use super::headers::Typed;
@@ -31,15 +32,7 @@ pub(super) struct RawBinding {
     #[serde(default)]
     headers: Vec<Typed>,
     #[serde(default)]
-    r#match: Match,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum Match {
-    #[default]
-    All,
-    Any,
+    r#match: HeadersMatch,
 }
 
 impl RawBinding {
@@ -60,8 +53,8 @@ impl RawBinding {
         }
         let binding = binding.key(self.routing_key);
         Ok(match self.r#match {
-            Match::All => binding.into(),
-            Match::Any => binding.any_header().into(),
+            HeadersMatch::All => binding.into(),
+            HeadersMatch::Any => binding.any_header().into(),
         })
     }
 }
@@ -88,22 +81,22 @@ async fn list(shared: Caller, Query(which): Query<BindingsQuery>) -> Answer {
             "next_page_token": page.next_page_token,
         })))
     };
-    shared.cached(key, look).await
+    shared.cache.answer(key, look).await
 }
 
 #[derive(Deserialize)]
-struct One {
+struct BindingChange {
     namespace: String,
     binding: RawBinding,
 }
 
-async fn create(shared: Caller, Json(one): Json<One>) -> Answer {
+async fn create(shared: Caller, Json(one): Json<BindingChange>) -> Answer {
     let client = shared.of(&one.namespace);
     let created = client.create_binding(one.binding.binding()?).await?;
     Ok(Json(json!({ "already_existed": created.already_existed })))
 }
 
-async fn delete(shared: Caller, Json(one): Json<One>) -> Answer {
+async fn delete(shared: Caller, Json(one): Json<BindingChange>) -> Answer {
     let client = shared.of(&one.namespace);
     client.delete_binding(one.binding.binding()?).await?;
     done()

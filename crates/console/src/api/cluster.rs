@@ -60,8 +60,7 @@ async fn order(shared: Caller, Json(wanted): Json<Order>) -> Answer {
     };
     let stops = || cannot("the cluster stops");
     nodes.send(order).await.map_err(|_| stops())?;
-    match outcome.await.map_err(|_| stops())? {
-        Ok(()) => done(),
-        Err(why) => Err(cannot(&why)),
-    }
+    let outcome = outcome.await.map_err(|_| stops())?;
+    outcome.map_err(|why| cannot(&why))?;
+    done()
 }

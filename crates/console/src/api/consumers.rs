@@ -36,7 +36,10 @@ async fn show(shared: Caller, Query(of): Query<QueueName>) -> Answer {
             "holder_count": leases.holder_count,
         })))
     };
-    shared.cached(format!("consumers {of:?}"), fetch).await
+    shared
+        .cache
+        .answer(format!("consumers {of:?}"), fetch)
+        .await
 }
 
 /// Returns null if the node's release cannot list workers.
@@ -83,7 +86,7 @@ async fn end(shared: Caller, Json(wanted): Json<End>) -> Answer {
     };
     let ended = match whose {
         Some(whose) => group.end_leases(whose).await?,
-        // It has settled its messages meanwhile.
+        // The holder has settled its messages meanwhile.
         None => 0,
     };
     Ok(Json(json!({ "ended": ended })))

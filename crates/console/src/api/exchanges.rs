@@ -42,10 +42,10 @@ struct ExchangeName {
 async fn show(shared: Caller, Query(of): Query<ExchangeName>) -> Answer {
     let client = shared.of(&of.namespace);
     let key = format!("exchange {of:?}");
-    shared.cached(key, look(&client, &of.exchange)).await
+    shared.cache.answer(key, fetch(&client, &of.exchange)).await
 }
 
-async fn look(client: &Client, name: &str) -> Answer {
+async fn fetch(client: &Client, name: &str) -> Answer {
     let its_own = BindingFilter::Exchange(name.to_owned());
     let (found, page) = try_join!(
         client.get_exchange(name),
@@ -58,7 +58,7 @@ async fn look(client: &Client, name: &str) -> Answer {
     })))
 }
 
-/// The exchanges before and behind one. This lists all exchanges, so a page asks for it only after a change.
+/// The exchanges that route to and from this one. This lists all exchanges, so a page asks only after a change.
 async fn neighbours(shared: Caller, Query(of): Query<ExchangeName>) -> Answer {
     let (client, name) = (shared.of(&of.namespace), &of.exchange);
     let (own, to_it, all) = try_join!(
@@ -82,7 +82,7 @@ async fn neighbours(shared: Caller, Query(of): Query<ExchangeName>) -> Answer {
     Ok(Json(json!({
         "bound_from": names(&|other| before.contains(&other.name)),
         "alternate_of": names(&|other| alternate(other) == Some(name)),
-        // What is lost there is counted here, and an alternate exchange here does not get it.
+        // Messages that a downstream exchange drops count as unroutable here, but do not reach this exchange's alternate.
         "may_lose_at": names(&|other| behind.contains(&other.name) && !keeps_all(other)),
     })))
 }
@@ -159,7 +159,7 @@ struct Keep {
 async fn keep(shared: Caller, Json(wanted): Json<Keep>) -> Answer {
     let client = shared.of(&wanted.of.namespace);
     let request = ApplyTopologyRequest {
-        topology: Some(keeping(&client, &wanted.of.exchange, &wanted.name).await?),
+        topology: Some(topology_with_alternate(&client, &wanted.of.exchange, &wanted.name).await?),
         ..ApplyTopologyRequest::default()
     };
     let planned = plan::of(&client, &request).await?;
@@ -172,7 +172,11 @@ async fn keep(shared: Caller, Json(wanted): Json<Keep>) -> Answer {
 }
 
 /// Declares a fanout exchange with a queue as the alternate exchange. A fanout exchange or a queue that has this name is used as it is.
-async fn keeping(client: &Client, exchange: &str, name: &str) -> Result<Topology, Refused> {
+async fn topology_with_alternate(
+    client: &Client,
+    exchange: &str,
+    name: &str,
+) -> Result<Topology, Refused> {
     if name.is_empty() || name == exchange {
         let text = "`name` must name the queue that keeps them, and differ from this exchange's";
         return Err(Refused::field("name", text));
@@ -194,7 +198,7 @@ async fn keeping(client: &Client, exchange: &str, name: &str) -> Result<Topology
         bindings: vec![Binding::to_queue(name, name).into()],
         ..Topology::default()
     };
-    match if_there(client.get_exchange(name).await, Reason::ExchangeNotFound)? {
+    match if_found(client.get_exchange(name).await, Reason::ExchangeNotFound)? {
         Some(there) if type_of(&there) == ExchangeType::Fanout => {}
         Some(there) => {
             let kind = type_of(&there).word();
@@ -206,7 +210,7 @@ async fn keeping(client: &Client, exchange: &str, name: &str) -> Result<Topology
             topology.exchanges.push(declared(name, fanout));
         }
     }
-    if if_there(client.get_queue(name).await, Reason::QueueNotFound)?.is_none() {
+    if if_found(client.get_queue(name).await, Reason::QueueNotFound)?.is_none() {
         topology.queues.push(DeclaredQueue {
             name: name.to_owned(),
             ..DeclaredQueue::default()
@@ -215,7 +219,7 @@ async fn keeping(client: &Client, exchange: &str, name: &str) -> Result<Topology
     Ok(topology)
 }
 
-fn if_there<T>(found: Result<T, Error>, missing: Reason) -> Result<Option<T>, Error> {
+fn if_found<T>(found: Result<T, Error>, missing: Reason) -> Result<Option<T>, Error> {
     match found {
         Err(error) if error.is(missing) => Ok(None),
         found => found.map(Some),
@@ -226,7 +230,7 @@ fn if_there<T>(found: Result<T, Error>, missing: Reason) -> Result<Option<T>, Er
 struct Delete {
     #[serde(flatten)]
     of: ExchangeName,
-    /// Without it, an exchange that has bindings stays.
+    /// If false, an exchange that has bindings is not deleted.
     #[serde(default)]
     with_bindings: bool,
 }

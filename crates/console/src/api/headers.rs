@@ -9,17 +9,15 @@ use ticketrail_views::json::binding::{ANY_VALUE, type_word};
 use super::messages::header;
 use crate::http::answer::Refused;
 
-/// The headers of a message.
 #[derive(Debug, Deserialize)]
 #[serde(untagged)]
 pub(super) enum Headers {
-    /// In their order.
+    /// A list that keeps the order and the types of the headers.
     Typed(Vec<Typed>),
-    /// With the types that JSON has.
+    /// An object, whose JSON types become the types of the headers.
     Plain(Map<String, Value>),
 }
 
-/// One header.
 #[derive(Debug, Deserialize)]
 pub(super) struct Typed {
     pub(super) key: String,

@@ -34,29 +34,29 @@ enum Show {
     #[default]
     Wait,
     Count,
-    /// Only those that a parked message holds.
+    /// Only the keys that a parked message holds.
     Held,
 }
 
-async fn list(shared: Caller, Query(look): Query<KeysQuery>) -> Answer {
-    let order = match look.show {
+async fn list(shared: Caller, Query(query): Query<KeysQuery>) -> Answer {
+    let order = match query.show {
         Show::Wait | Show::Held => KeyOrder::LongestWait,
         Show::Count => KeyOrder::MostMessages,
     };
     let request = ListKeysRequest {
-        queue: look.of.queue.clone(),
-        group: look.of.group.clone(),
+        queue: query.of.queue.clone(),
+        group: query.of.group.clone(),
         order: order.into(),
-        key: look.key.clone(),
-        held_only: look.show == Show::Held,
+        key: query.key.clone(),
+        held_only: query.show == Show::Held,
         ..ListKeysRequest::default()
     };
     let fetch = async {
-        let found = shared.of(&look.of.namespace).list_keys(request).await?;
+        let found = shared.of(&query.of.namespace).list_keys(request).await?;
         let keys: Vec<Value> = found.keys.iter().map(for_page).collect();
         Ok(Json(json!({ "keys": keys, "total": found.total })))
     };
-    shared.cached(format!("keys {look:?}"), fetch).await
+    shared.cache.answer(format!("keys {query:?}"), fetch).await
 }
 
 fn for_page(waiting: &WaitingKey) -> Value {

@@ -63,17 +63,17 @@ impl LettersQuery {
     }
 }
 
-async fn list(shared: Caller, Query(look): Query<LettersQuery>) -> Answer {
+async fn list(shared: Caller, Query(query): Query<LettersQuery>) -> Answer {
     let request = PeekRequest {
-        filter: look.filter()?,
-        queue: look.of.queue,
-        group: look.of.group,
+        filter: query.filter()?,
+        queue: query.of.queue,
+        group: query.of.group,
         page_size: Some(PAGE_SIZE),
-        page_token: look.page_token.unwrap_or_default(),
+        page_token: query.page_token.unwrap_or_default(),
         dead_letters_only: true,
         ..PeekRequest::default()
     };
-    let page = shared.of(&look.of.namespace).peek(request).await?;
+    let page = shared.of(&query.of.namespace).peek(request).await?;
     Ok(Json(json!({
         "letters": page.messages.iter().map(beginning).collect::<Vec<_>>(),
         "next_page_token": page.next_page_token,
@@ -81,23 +81,21 @@ async fn list(shared: Caller, Query(look): Query<LettersQuery>) -> Answer {
 }
 
 /// Which headers the letters have, and how many have which value.
-async fn headers(shared: Caller, Query(look): Query<LettersQuery>) -> Answer {
-    let client = shared.of(&look.of.namespace);
-    let filter = look.filter()?;
+async fn headers(shared: Caller, Query(query): Query<LettersQuery>) -> Answer {
+    let client = shared.of(&query.of.namespace);
+    let mut request = PeekRequest {
+        filter: query.filter()?,
+        queue: query.of.queue,
+        group: query.of.group,
+        page_size: Some(LOOK_PAGE),
+        without_bodies: true,
+        dead_letters_only: true,
+        ..PeekRequest::default()
+    };
     let mut keys: BTreeMap<String, BTreeMap<String, u64>> = BTreeMap::new();
-    let (mut looked_at, mut page_token) = (0, String::new());
+    let mut looked_at = 0;
     let is_all = loop {
-        let request = PeekRequest {
-            queue: look.of.queue.clone(),
-            group: look.of.group.clone(),
-            page_size: Some(LOOK_PAGE),
-            page_token,
-            without_bodies: true,
-            filter: filter.clone(),
-            dead_letters_only: true,
-            ..PeekRequest::default()
-        };
-        let page = client.peek(request).await?;
+        let page = client.peek(request.clone()).await?;
         looked_at += page.messages.len();
         for letter in page.messages {
             let letter = Message::from(letter.message.unwrap_or_default());
@@ -106,12 +104,9 @@ async fn headers(shared: Caller, Query(look): Query<LettersQuery>) -> Answer {
                 *values.entry(message::header_text(&value)).or_default() += 1;
             }
         }
-        page_token = page.next_page_token;
-        if page_token.is_empty() {
-            break true;
-        }
-        if looked_at >= LOOKED_AT_MAX {
-            break false;
+        request.page_token = page.next_page_token;
+        if request.page_token.is_empty() || looked_at >= LOOKED_AT_MAX {
+            break request.page_token.is_empty();
         }
     };
     let keys = keys.into_iter().map(|(key, values)| {
@@ -127,17 +122,17 @@ async fn headers(shared: Caller, Query(look): Query<LettersQuery>) -> Answer {
 }
 
 #[derive(Deserialize)]
-struct Work {
+struct NewJob {
     #[serde(flatten)]
     of: QueueName,
     #[serde(default)]
     which: LetterFilter,
-    /// The queue that gets them; absent: each goes back to where it came from.
+    /// The target queue of a redrive. If absent, each letter returns to its source.
     to: Option<String>,
     messages_per_second: Option<f64>,
 }
 
-async fn redrive(shared: Caller, Json(work): Json<Work>) -> Answer {
+async fn redrive(shared: Caller, Json(work): Json<NewJob>) -> Answer {
     let request = RedriveDeadLettersRequest {
         queue: work.of.queue,
         group: work.of.group,
@@ -150,7 +145,7 @@ async fn redrive(shared: Caller, Json(work): Json<Work>) -> Answer {
     Ok(Json(job::json(&begun)))
 }
 
-async fn delete(shared: Caller, Json(work): Json<Work>) -> Answer {
+async fn delete(shared: Caller, Json(work): Json<NewJob>) -> Answer {
     let filter = work.which.filter()?;
     let begun = shared.group(&work.of).delete_dead_letters(filter).await?;
     Ok(Json(job::json(&begun)))
@@ -161,7 +156,7 @@ async fn delete(shared: Caller, Json(work): Json<Work>) -> Answer {
 struct Replacement {
     #[serde(flatten)]
     correction: Correction,
-    /// Absent: the queue that gave it up.
+    /// The target queue. If absent, the letter returns to its source.
     to: Option<String>,
 }
 
@@ -169,7 +164,7 @@ async fn replace(shared: Caller, Json(new): Json<Replacement>) -> Answer {
     let of = new.correction.of.clone();
     let client = shared.of(&of.namespace);
     let (letter, message) = new.correction.old_and_new(&client).await?;
-    // An empty name is the queue or group that gave it up.
+    // An empty name means the queue or group that gave the letter up.
     let to = new.to.unwrap_or_default();
     let publication = Publication::to_queue(to, Message::from(message));
     let published = shared
@@ -186,7 +181,7 @@ async fn jobs(shared: Caller, Query(of): Query<NamespaceName>) -> Answer {
         let jobs = jobs.iter().take(JOBS_MAX).map(job::json);
         Ok(Json(json!({ "jobs": jobs.collect::<Vec<_>>() })))
     };
-    shared.cached(format!("jobs {of:?}"), fetch).await
+    shared.cache.answer(format!("jobs {of:?}"), fetch).await
 }
 
 #[derive(Deserialize)]

@@ -41,11 +41,9 @@ pub(super) async fn of_plan(
     planned: &[TopologyChange],
 ) -> Result<Vec<Value>, Refused> {
     let mut losses = Vec::new();
-    for change in planned
-        .iter()
-        .filter(|change| change.kind() == ChangeKind::Update)
-    {
-        if let Some(Subject::Queue(name)) = &change.subject
+    for change in planned {
+        if change.kind() == ChangeKind::Update
+            && let Some(Subject::Queue(name)) = &change.subject
             && let Some(queue) = declared.queues.iter().find(|queue| queue.name == *name)
         {
             let group = queue.groups.iter().find(|group| group.name == change.group);
@@ -62,7 +60,7 @@ pub(super) async fn of_plan(
     Ok(losses)
 }
 
-/// Only a lower retention and a shorter idle expiry delete messages.
+/// The messages that new settings would delete. Only a lower retention or a shorter idle expiry deletes any.
 pub(super) async fn of_settings(
     shared: &Shared,
     of: &QueueName,
@@ -72,12 +70,8 @@ pub(super) async fn of_settings(
     if !of.group.is_empty() {
         let group = shared.group(of).get().await?;
         let messages = unfinished(&group.stats.unwrap_or_default());
-        return Ok(when_unused(
-            of,
-            &group.settings.unwrap_or_default(),
-            new,
-            messages,
-        ));
+        let old = group.settings.unwrap_or_default();
+        return Ok(when_unused(of, &old, new, messages));
     }
     let queue = client.get_queue(&of.queue).await?;
     let old = queue.settings.clone().unwrap_or_default();
@@ -105,10 +99,8 @@ fn when_unused(
     new: &QueueSettings,
     messages: u64,
 ) -> Option<Value> {
-    let expiry = lower(
-        duration(old.idle_expiry.as_ref()),
-        duration(new.idle_expiry.as_ref()),
-    )?;
+    let expiry = |settings: &QueueSettings| duration(settings.idle_expiry.as_ref());
+    let expiry = lower(expiry(old), expiry(new))?;
     (messages > 0).then(|| {
         json!({
             "queue": of.queue,

@@ -23,7 +23,6 @@ use crate::http::answer::{Answer, Refused};
 use crate::shared::{Caller, QueueName};
 use exact::{Exact, with_exact_ids};
 
-/// The number of messages on a page. Below: how much of each is shown.
 const PAGE_SIZE: u32 = 50;
 const BEGINNING_CHARS: usize = 200;
 /// The maximum number of messages with the same id that are offered to choose from.
@@ -51,16 +50,16 @@ struct PeekQuery {
     of: QueueName,
     /// `ready`, `in flight`, `delayed` or `parked`; absent: all.
     state: Option<String>,
-    /// Only those whose body has this text in it.
+    /// Selects messages whose body contains this text.
     text: Option<String>,
-    /// Only those of which a delivery has failed.
+    /// Selects messages with a failed delivery.
     #[serde(default)]
     failed: bool,
     page_token: Option<String>,
 }
 
-async fn list(shared: Caller, Query(look): Query<PeekQuery>) -> Answer {
-    let state = match look.state.as_deref().unwrap_or_default() {
+async fn list(shared: Caller, Query(query): Query<PeekQuery>) -> Answer {
+    let state = match query.state.as_deref().unwrap_or_default() {
         "" => None,
         "ready" => Some(MessageState::Ready),
         "in flight" => Some(MessageState::InFlight),
@@ -73,22 +72,22 @@ async fn list(shared: Caller, Query(look): Query<PeekQuery>) -> Answer {
             ));
         }
     };
-    let failures = FAILURES.into_iter().filter(|_| look.failed);
+    let failures = FAILURES.into_iter().filter(|_| query.failed);
     let filter = MessageFilter {
-        body_text: look.text.unwrap_or_default(),
+        body_text: query.text.unwrap_or_default(),
         failure_kinds: failures.map(i32::from).collect(),
         ..MessageFilter::default()
     };
     let request = PeekRequest {
-        queue: look.of.queue,
-        group: look.of.group,
+        queue: query.of.queue,
+        group: query.of.group,
         states: state.map(i32::from).into_iter().collect(),
         page_size: Some(PAGE_SIZE),
-        page_token: look.page_token.unwrap_or_default(),
+        page_token: query.page_token.unwrap_or_default(),
         filter: (filter != MessageFilter::default()).then_some(filter),
         ..PeekRequest::default()
     };
-    let page = shared.of(&look.of.namespace).peek(request).await?;
+    let page = shared.of(&query.of.namespace).peek(request).await?;
     Ok(Json(json!({
         "messages": page.messages.iter().map(beginning).collect::<Vec<_>>(),
         "next_page_token": page.next_page_token,
@@ -121,7 +120,7 @@ pub(super) fn beginning(peeked: &PeekedMessage) -> Value {
 }
 
 #[derive(Deserialize)]
-struct One {
+struct MessageQuery {
     #[serde(flatten)]
     of: QueueName,
     id: Exact,
@@ -129,7 +128,7 @@ struct One {
     offset: Option<Exact>,
 }
 
-async fn show(shared: Caller, Query(one): Query<One>) -> Answer {
+async fn show(shared: Caller, Query(one): Query<MessageQuery>) -> Answer {
     let (client, of) = (shared.of(&one.of.namespace), &one.of);
     let found = find(&client, of, one.id.0, one.offset.map(u64::from)).await?;
     let content = Message::from(found.message.clone().unwrap_or_default());
@@ -146,7 +145,7 @@ async fn show(shared: Caller, Query(one): Query<One>) -> Answer {
     })))
 }
 
-/// The history alone cannot answer this: a redriven message keeps its history.
+/// Asks the cluster, because `deaths` cannot tell: a redriven message keeps them.
 async fn is_dead_letter(
     client: &Client,
     of: &QueueName,
@@ -167,8 +166,7 @@ async fn is_dead_letter(
     Ok(page.messages.iter().any(|one| one.offset == found.offset))
 }
 
-/// The one message with this id, and at this offset where that is given. Another copy of the message never stands in for it: the
-/// refusal offers those that are there.
+/// Finds exactly one message by id and optional offset. If none or several match, the refusal lists the copies that exist.
 async fn find(
     client: &Client,
     of: &QueueName,

@@ -34,7 +34,7 @@ use crate::http::answer::{Answer, Refused};
 use crate::playground::{self, Playgrounds};
 use crate::shared::Caller;
 
-/// A message of the largest size that there can be, as base64.
+/// The limit of a request body: the largest message fits as base64.
 const BODY_BYTES_MAX: usize = 24 << 20;
 
 /// The maximum number of exchanges, and of bindings, on a page: a picture of more would be unreadable.
@@ -44,7 +44,7 @@ const DRAWN_MAX: usize = 500;
 const HISTORY_SPAN_MS: u64 = 3_600_000;
 
 /// Whether a path belongs to the API rather than to a page.
-pub(crate) fn is_one(path: &str) -> bool {
+pub(crate) fn is_api_path(path: &str) -> bool {
     path.starts_with("/api/")
 }
 
@@ -74,7 +74,6 @@ pub(crate) fn routes(playgrounds: Playgrounds) -> Router {
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
 }
 
-/// Names a namespace.
 #[derive(Debug, Clone, Deserialize)]
 pub(crate) struct NamespaceName {
     pub(crate) namespace: String,
@@ -89,7 +88,6 @@ async fn live(shared: Caller) -> Result<Response, Refused> {
 struct HistoryOf {
     /// The queue's incarnation; absent: all queues together.
     id: Option<u64>,
-    /// How far back; absent: an hour.
     span_ms: Option<u64>,
 }
 
@@ -107,12 +105,12 @@ async fn unknown() -> Refused {
     )
 }
 
-/// Whether the user lacks a right, where a page goes on without that part. `anonymous` is told to log in.
+/// Whether an error means that the user lacks a right. For `anonymous` the cluster reports that as a missing login.
 fn lacks_right(error: &Error) -> bool {
     error.code() == Code::PermissionDenied || error.metadata("login") == Some("missing")
 }
 
-/// An answer that says nothing but that it is done.
+/// The empty answer of a successful change.
 fn done() -> Answer {
     Ok(Json(json!({})))
 }

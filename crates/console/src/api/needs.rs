@@ -16,7 +16,7 @@ pub(super) fn routes() -> Router {
         .route("/api/needs/back", post(take_back))
 }
 
-/// Names a line, as a look does.
+/// Identifies a line of "What needs you".
 #[derive(Deserialize)]
 struct Line {
     namespace: String,
@@ -65,13 +65,9 @@ async fn relabel(
 }
 
 impl Line {
-    /// Whose label it is, and its key.
+    /// The queue or exchange that carries the line's snooze label, and the label's key.
     fn label(&self) -> Result<(Labelled, String), Refused> {
-        let key = match &self.group {
-            Some(group) => Snooze::key_of_group(self.kind, group),
-            None => Snooze::key(self.kind),
-        };
-        let Some(key) = key else {
+        let Some(key) = Snooze::key(self.kind, self.group.as_deref()) else {
             let message = "`kind` must be a trouble of a queue or of an exchange";
             return Err(Refused::field("kind", message));
         };

@@ -33,7 +33,7 @@ pub(super) fn routes() -> Router {
 async fn show(shared: Caller, Query(of): Query<QueueName>) -> Answer {
     let client = shared.of(&of.namespace);
     let key = format!("queue {of:?}");
-    shared.cached(key, look(&client, &of)).await
+    shared.cache.answer(key, look(&client, &of)).await
 }
 
 async fn look(client: &Client, of: &QueueName) -> Answer {
@@ -64,7 +64,7 @@ async fn look(client: &Client, of: &QueueName) -> Answer {
 struct Change {
     #[serde(flatten)]
     of: QueueName,
-    /// As `queue show --output json` names them; null is the default.
+    /// The changes, with the keys of `queue show --output json`. Null restores a default.
     settings: Map<String, Value>,
     /// Say what would change, and change nothing.
     #[serde(default)]
@@ -129,7 +129,7 @@ async fn change_settings(shared: Caller, Json(mut wanted): Json<Change>) -> Answ
     ))
 }
 
-/// The queue with new settings, or the stream as it is with a group that has them.
+/// Declares the queue with the changed settings. For a group, declares its unchanged stream with the changed group.
 fn declared(of: &QueueName, of_queue: QueueSettings, changed: QueueSettings) -> DeclaredQueue {
     let mut queue = DeclaredQueue {
         name: of.queue.clone(),

@@ -29,10 +29,10 @@ struct TrialMessage {
     headers: Headers,
 }
 
-async fn explain(shared: Caller, Json(thought): Json<TrialMessage>) -> Answer {
-    let message = thought.headers.on(Message::default())?;
-    let (exchange, key) = (&thought.exchange, &thought.routing_key);
-    let client = shared.of(&thought.namespace);
+async fn explain(shared: Caller, Json(trial): Json<TrialMessage>) -> Answer {
+    let message = trial.headers.on(Message::default())?;
+    let (exchange, key) = (&trial.exchange, &trial.routing_key);
+    let client = shared.of(&trial.namespace);
     let publication = Publication::to_exchange(exchange, key, message.clone());
     let way = client.explain_route(&publication).await?;
     let mut told = route::exact(exchange, key, &way);
@@ -48,7 +48,7 @@ async fn explain(shared: Caller, Json(thought): Json<TrialMessage>) -> Answer {
 }
 
 fn dead_end_json(end: &DeadEnd) -> Value {
-    // Without `..`: the pages say all that the command line says.
+    // No `..` here, so that a new field fails to compile until the pages get it, too.
     let DeadEnd {
         exchange,
         lacks_headers,

@@ -9,11 +9,11 @@ use crate::http::answer::Refused;
 
 /// The name of the setting whose default depends on another one.
 pub(super) const MAX_DELIVERIES: &str = "max_deliveries";
-/// Its default with a dead-letter target. Without one it is 0, which means no limit.
+/// The default of `max_deliveries` with a dead-letter target. Without a target it is 0, which means no limit.
 const DELIVERIES_WITH_TARGET: u32 = 10;
 
-/// Lets a default number of deliveries follow a new dead-letter target. The cluster fills defaults in, and does not tell whether somebody
-/// chose the same number. So the change names the default, and does in both cases what its preview says.
+/// Resets `max_deliveries` if it equals its default and the dead-letter target changes. The cluster does not report whether a user
+/// chose that number, so only an explicit reset makes the change match its preview.
 pub(super) fn let_default_follow(now: &QueueSettings, wanted: &mut Map<String, Value>) {
     if wanted.contains_key("dead_letter") && deliveries(now) == default_deliveries(now) {
         wanted.entry(MAX_DELIVERIES).or_insert(Value::Null);
@@ -56,13 +56,11 @@ pub(super) fn change(
     settings: &mut QueueSettings,
     wanted: &Map<String, Value>,
 ) -> Result<Vec<&'static str>, Refused> {
-    let mut fields = Vec::with_capacity(wanted.len());
-    for (name, value) in wanted {
-        let field = set(settings, name, value.clone())
-            .map_err(|wrong| Refused::field(name, &format!("`{name}`: {wrong}")))?;
-        fields.push(field);
-    }
-    Ok(fields)
+    let fields = wanted.iter().map(|(name, value)| {
+        set(settings, name, value.clone())
+            .map_err(|wrong| Refused::field(name, &format!("`{name}`: {wrong}")))
+    });
+    fields.collect()
 }
 
 #[cfg(test)]

@@ -18,7 +18,6 @@ use super::{done, settings};
 use crate::http::answer::{Answer, Refused};
 use crate::shared::{Caller, QueueName};
 
-/// The number of messages on a page.
 const PAGE_SIZE: u32 = 50;
 
 pub(super) fn routes() -> Router {
@@ -65,10 +64,10 @@ struct ReadQuery {
     start: String,
 }
 
-async fn messages(shared: Caller, Query(look): Query<ReadQuery>) -> Answer {
-    let start: Position = serde_json::from_str(&look.start)
+async fn messages(shared: Caller, Query(query): Query<ReadQuery>) -> Answer {
+    let start: Position = serde_json::from_str(&query.start)
         .map_err(|error| Refused::field("start", &format!("`start`: {error}")))?;
-    let (client, stream) = (shared.of(&look.of.namespace), &look.of.queue);
+    let (client, stream) = (shared.of(&query.of.namespace), &query.of.queue);
     let page = match start.read("start")? {
         StreamPosition::Latest => newest(&client, stream).await?,
         start => read(&client, stream, start).await?,
@@ -103,7 +102,7 @@ async fn read(client: &Client, stream: &str, start: StreamPosition) -> Result<Re
 
 async fn show(shared: Caller, Query(of): Query<QueueName>) -> Answer {
     let fetch = async { Ok(Json(group::json(&shared.group(&of).get().await?))) };
-    shared.cached(format!("group {of:?}"), fetch).await
+    shared.cache.answer(format!("group {of:?}"), fetch).await
 }
 
 #[derive(Deserialize)]
@@ -111,7 +110,7 @@ struct New {
     #[serde(flatten)]
     of: QueueName,
     start: Position,
-    /// As `group show --output json` names them.
+    /// The settings, with the keys of `group show --output json`.
     #[serde(default)]
     settings: Map<String, Value>,
 }

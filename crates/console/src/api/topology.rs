@@ -36,7 +36,7 @@ pub(super) fn routes() -> Router {
 async fn show(shared: Caller, Query(of): Query<NamespaceName>) -> Answer {
     let client = shared.of(&of.namespace);
     let key = format!("topology {of:?}");
-    shared.cached(key, look(&client)).await
+    shared.cache.answer(key, look(&client)).await
 }
 
 async fn look(client: &Client) -> Answer {
@@ -93,7 +93,7 @@ fn quota(namespace: &Namespace) -> Option<Value> {
 
 #[derive(Deserialize)]
 struct Shown {
-    /// Absent: the one that the console begins with.
+    /// If absent, the namespace that the pages begin with.
     namespace: Option<String>,
 }
 
@@ -103,7 +103,7 @@ async fn export(shared: Caller, Query(of): Query<NamespaceName>) -> Answer {
         "queues": topology.queues.len(),
         "exchanges": topology.exchanges.len(),
         "bindings": topology.bindings.len(),
-        "text": aside(move || Document::new(topology).text()).await?,
+        "text": run_blocking(move || Document::new(topology).text()).await?,
     })))
 }
 
@@ -121,9 +121,8 @@ struct Import {
 
 async fn import(shared: Caller, Json(import): Json<Import>) -> Answer {
     let declared = read(&import.file).await?;
-    let topology = declared.topology.clone();
-    let objects = topology.queues.len() + topology.exchanges.len() + topology.bindings.len();
-    if import.delete_others && objects == 0 {
+    let topology = &declared.topology;
+    if import.delete_others && declared.is_empty() {
         let text = "the file declares nothing, so all that the namespace has would be deleted: choose another file";
         return Err(Refused::field("file", text));
     }
@@ -138,7 +137,7 @@ async fn import(shared: Caller, Json(import): Json<Import>) -> Answer {
     let changes: Value = planned.iter().map(change::exact).collect();
     let fingerprint = fingerprint(&changes);
     let losses = match import.agreed {
-        None => losses::of_plan(&shared, &import.namespace, &topology, &planned).await?,
+        None => losses::of_plan(&shared, &import.namespace, topology, &planned).await?,
         Some(_) => Vec::new(),
     };
     if let Some(agreed) = &import.agreed {
@@ -162,7 +161,7 @@ async fn import(shared: Caller, Json(import): Json<Import>) -> Answer {
 async fn read(base64: &str) -> Result<Declared, Refused> {
     let bytes = STANDARD.decode(base64);
     let bytes = bytes.map_err(|_| Refused::field("file", "`file` must be base64"))?;
-    let declared = aside(move || {
+    let declared = run_blocking(move || {
         let text = read_text(Box::new(Cursor::new(bytes))).map_err(|error| error.to_string())?;
         Declared::read(&text)
     })
@@ -170,8 +169,10 @@ async fn read(base64: &str) -> Result<Declared, Refused> {
     declared.map_err(|mistakes| Refused::field("file", &mistakes))
 }
 
-/// Does long work on a thread of its own: a console may share the others with a node.
-async fn aside<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Refused> {
+/// Runs long work on a blocking thread: the console may share its async runtime with a node.
+async fn run_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Refused> {
     let done = tokio::task::spawn_blocking(work).await;
     done.map_err(|error| {
         let text = format!("the console failed at this file: {error}");

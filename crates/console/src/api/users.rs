@@ -62,7 +62,7 @@ async fn users(shared: Caller, Query(of): Query<Named>) -> Answer {
             "silent_node_ids": activity.silent,
         })))
     };
-    shared.cached(format!("users {of:?}"), fetch).await
+    shared.cache.answer(format!("users {of:?}"), fetch).await
 }
 
 fn user(user: &User, uses: &BTreeMap<&str, &SecretUse>) -> Value {
@@ -104,10 +104,10 @@ async fn refusals(shared: Caller, Query(of): Query<Named>) -> Answer {
             "silent_node_ids": activity.silent,
         })))
     };
-    shared.cached(format!("refusals {of:?}"), fetch).await
+    shared.cache.answer(format!("refusals {of:?}"), fetch).await
 }
 
-/// One line for what several nodes counted alike, the newest first.
+/// Adds up the nodes' counts of the same access. The newest line comes first.
 fn added_up<'a>(counts: impl Iterator<Item = &'a AccessCount>) -> Vec<Value> {
     let mut sums = BTreeMap::<String, (Value, u64, Option<Timestamp>)>::new();
     for one in counts {
@@ -131,7 +131,7 @@ fn added_up<'a>(counts: impl Iterator<Item = &'a AccessCount>) -> Vec<Value> {
     lines.take(SHOWN_MAX).collect()
 }
 
-/// From the latest start of a node on, no node has forgotten anything.
+/// The time since which the counts are complete: the latest start of any node.
 fn known_since(nodes: &[GetLoginActivityResponse]) -> Option<String> {
     let starts = nodes.iter().map(|node| node.since);
     time(starts.max_by_key(|at| order(*at))?.as_ref())

@@ -24,7 +24,7 @@ pub(crate) struct Acceptor {
     opening_max: Duration,
 }
 
-/// How a request came.
+/// The peer address and the encryption of a request's connection.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Arrival {
     pub(crate) is_encrypted: bool,
@@ -32,7 +32,7 @@ pub(crate) struct Arrival {
 }
 
 impl Arrival {
-    /// Whether nobody on the network could read it.
+    /// Whether nobody on the network could read the request.
     pub(crate) fn is_private(self) -> bool {
         self.is_encrypted || self.from.is_loopback()
     }
@@ -88,7 +88,7 @@ async fn open(connection: Connection, certificates: Certificates) -> Option<Stre
     let shaken = certificates
         .accept_client(connection, ClientProtocol::Http)
         .await;
-    // A browser tells its user what is wrong, and breaks off a handshake each time it does.
+    // Only a debug line: a browser aborts a handshake each time it warns its user about the certificate.
     shaken
         .inspect_err(|error| tracing::debug!(target: "ticketrail_console::door", %error, "a handshake with the console failed"))
         .ok()

@@ -3,13 +3,14 @@
 //! Pages repeat their questions at the same moments (`poll` in `server.js`). The first one asks the cluster, and the others get its answer.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
 use super::answer::Answer;
+use crate::mutex::lock;
 
 /// How long an answer is cached. A page that asks once a second gets a new one each time.
 const FRESH_FOR: Duration = Duration::from_millis(900);
@@ -26,7 +27,8 @@ pub(crate) struct Cache {
 }
 
 impl Cache {
-    /// If the page that fetches goes away, one of those that wait fetches instead.
+    /// Returns the fresh answer for `key`, or else runs `fetch`. The key must name the path and all of its parameters.
+    /// If the request that fetches is dropped, a waiting request fetches instead.
     pub(crate) async fn answer(&self, key: String, fetch: impl Future<Output = Answer>) -> Answer {
         let slot = self.slot(key);
         let fetched = slot.get_or_init(|| async {
@@ -38,11 +40,11 @@ impl Cache {
 
     /// Forgets all answers after a change, so that whoever made it sees it.
     pub(crate) fn forget(&self) {
-        self.lock().clear();
+        lock(&self.slots).clear();
     }
 
     fn slot(&self, key: String) -> Slot {
-        let mut slots = self.lock();
+        let mut slots = lock(&self.slots);
         slots.retain(|_, slot| match slot.get() {
             Some((came, _)) => came.elapsed() < FRESH_FOR,
             None => Arc::strong_count(slot) > 1,
@@ -51,11 +53,6 @@ impl Cache {
             return Slot::default();
         }
         Arc::clone(slots.entry(key).or_default())
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, Slot>> {
-        // The guarded data is changed by single calls that do not panic halfway.
-        self.slots.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -104,6 +101,6 @@ mod tests {
         for number in 0..2 * ANSWERS_MAX as u64 {
             assert_eq!(ask(&cache, &number.to_string(), number).await, number);
         }
-        assert!(cache.lock().len() <= ANSWERS_MAX);
+        assert!(lock(&cache.slots).len() <= ANSWERS_MAX);
     }
 }

@@ -7,7 +7,7 @@ use axum::http::header::{AUTHORIZATION, AsHeaderName, COOKIE, HOST};
 
 /// The name prefix of cookies set over HTTPS. If HTTP used the same name, a browser would not let a plain page set it afterwards.
 pub(crate) const SECURE_PREFIX: &str = "__Host-";
-/// Says whose page asks. No page can set it, and browsers send it only by HTTPS and to loopback.
+/// The header that says which site caused a request. No page can set it, and browsers send it only by HTTPS and to loopback.
 pub(crate) const FETCH_SITE: &str = "sec-fetch-site";
 
 /// Keeps the cookies of two consoles apart. Cookies know no ports, and through tunnels all consoles are on `localhost`.

@@ -29,22 +29,21 @@ pub(crate) struct Bounded {
     silence_max: Duration,
 }
 
-/// A connection, which gives its place back when it ends.
+/// A connection, which frees its slot when it is dropped.
 pub(crate) struct Connection {
     stream: TcpStream,
     silence_max: Duration,
     deadline: Pin<Box<Sleep>>,
     /// The bytes that must still be read before the deadline moves; 0 between two requests.
     unheard_bytes: usize,
-    _place: Option<OwnedSemaphorePermit>,
+    _slot: Option<OwnedSemaphorePermit>,
 }
 
 impl Bounded {
     pub(crate) fn new(listener: TcpListener, may_stay: fn() -> bool) -> Self {
-        let slots = Arc::new(Semaphore::new(CONNECTIONS_MAX));
         Self {
             listener,
-            slots,
+            slots: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
             may_stay,
             silence_max: SILENCE_MAX,
         }
@@ -57,7 +56,7 @@ impl Listener for Bounded {
 
     async fn accept(&mut self) -> (Connection, SocketAddr) {
         // The semaphore is never closed.
-        let place = Arc::clone(&self.slots).acquire_owned().await.ok();
+        let slot = Arc::clone(&self.slots).acquire_owned().await.ok();
         let (stream, from) = loop {
             let accepted = Listener::accept(&mut self.listener).await;
             if (self.may_stay)() {
@@ -69,7 +68,7 @@ impl Listener for Bounded {
             silence_max: self.silence_max,
             deadline: Box::pin(sleep(self.silence_max)),
             unheard_bytes: 0,
-            _place: place,
+            _slot: slot,
         };
         (connection, from)
     }

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::row::Queue;
 use super::snapshot::{NodeEvent, Snapshot};
 
-const HOUR_MS: u64 = 3_600_000;
+pub(super) const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
 /// The interval between samples. It is longer with many queues, so that the history stays small.
 const INTERVAL_MS: u64 = 10_000;
@@ -18,7 +18,6 @@ const QUEUES_PER_INTERVAL: u64 = 2_000;
 const SPARSE_QUEUES_PER_INTERVAL: u64 = QUEUES_PER_INTERVAL / 8;
 /// The number of fine samples in a coarse one.
 const FINE_PER_COARSE: u32 = 24;
-/// The maximum number of events that are kept.
 const EVENTS_MAX: usize = 500;
 
 /// A point of a chart: time, ready, in flight, arrivals per second, done per second, age of the oldest in seconds.
@@ -27,13 +26,13 @@ type Sample = (u64, u32, u32, f32, f32, u32);
 /// The last day's samples of each queue, and the events of the nodes.
 #[derive(Debug, Default)]
 pub(crate) struct History {
-    /// All queues together are number 0, which no queue has.
+    /// The series by queue incarnation. Key 0, which no queue has, is the sum of all queues.
     samples: HashMap<u64, Series>,
     /// Each queue's totals of arrived and finished messages at its last sample, so that bursts between samples count too.
     counted: HashMap<u64, (u64, u64)>,
     counted_at: u64,
     events: VecDeque<NodeEvent>,
-    /// The time of its first look at the nodes.
+    /// The time of the first snapshot that had nodes.
     began_at: Option<u64>,
     next_at: u64,
     is_sparse: bool,
@@ -51,7 +50,7 @@ struct Series {
 }
 
 impl History {
-    /// A history for when there are many of them: it keeps at most an eighth as many samples.
+    /// The history of one logged-in user. There may be many, so it keeps at most an eighth as many samples.
     pub(super) fn sparse() -> Self {
         Self {
             is_sparse: true,
@@ -67,7 +66,7 @@ impl History {
             return;
         }
         self.began_at.get_or_insert(look.at);
-        // After an error the queues are those of an earlier look, or none at all.
+        // After an error the queues are those of an earlier poll, or none at all.
         if look.at < self.next_at || look.cluster.error.is_some() {
             return;
         }
@@ -106,12 +105,6 @@ impl History {
         self.samples.insert(0, samples.with(all));
     }
 
-    /// The last hour of a queue, or of all of them.
-    #[cfg(test)]
-    pub(super) fn samples(&self, incarnation: Option<u64>) -> Vec<Sample> {
-        self.over(incarnation, HOUR_MS)
-    }
-
     /// The last `span_ms` of a queue, or of all of them, with one sample before it so that a line leads into it.
     pub(super) fn over(&self, incarnation: Option<u64>, span_ms: u64) -> Vec<Sample> {
         let Some(series) = self.samples.get(&incarnation.unwrap_or_default()) else {
@@ -144,7 +137,7 @@ impl History {
         let own_from = own.first().map_or(look.at, |first| first.0);
         let mut samples = match incarnation {
             _ if own_from.saturating_add(span_ms) <= look.at => Vec::new(),
-            // The list of queues is an old one, so it must not open newer samples.
+            // The user's list of queues is stale, so it must not grant access to newer samples.
             _ if own.is_empty() && look.cluster.error.is_some() => Vec::new(),
             None => record.sum_of(watched, span_ms),
             Some(id) if watched.any(|queue| queue.id == id) => record.over(incarnation, span_ms),
@@ -215,7 +208,7 @@ impl Series {
 fn add(all: &mut Sample, sample: Sample, of: &Queue) {
     all.1 = all.1.saturating_add(sample.1);
     all.2 = all.2.saturating_add(sample.2);
-    // What comes to a group has come to its stream.
+    // A group's arrivals are already counted at its stream.
     let came = if of.group.is_some() { 0.0 } else { sample.3 };
     (all.3, all.4) = (all.3 + came, all.4 + sample.4);
     all.5 = all.5.max(sample.5);

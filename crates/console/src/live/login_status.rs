@@ -1,4 +1,4 @@
-//! What the cluster last said of a login. It is asked every second, so that pages which only read a look end with their secret, too.
+//! Checks a login with the cluster every second, so that pages which only read the live view also end when its secret does.
 
 use std::time::Duration;
 
@@ -16,9 +16,9 @@ const REFUSED_PAUSE: Duration = Duration::from_secs(10);
 /// The status of a login, as the cluster last reported it.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct LoginStatus {
-    /// The first question has ended, with an answer or without.
+    /// Whether the first `WhoAmI` call has ended, with an answer or without.
     pub(crate) is_asked: bool,
-    /// None until a node has said it. Releases up to 0.2.0 never do.
+    /// `None` until a node has reported the user. Releases up to 0.2.0 never do.
     pub(crate) user: Option<User>,
     /// The cluster refuses the login; or there is none, and `anonymous` has no right.
     pub(crate) is_shut: bool,
@@ -29,7 +29,7 @@ impl LoginStatus {
     pub(crate) fn of_own(client: &Client, ended: CancellationToken) -> watch::Receiver<Self> {
         let (client, (told, login_status)) = (client.clone(), watch::channel(Self::default()));
         tokio::spawn(ended.run_until_cancelled_owned(async move {
-            // After a timeout it is asked again at once.
+            // After a timeout the loop below asks again at once.
             let _ = timeout(FIRST_ANSWER_MAX, ask(&client, &told)).await;
             told.send_modify(|login_status| login_status.is_asked = true);
             loop {
@@ -63,18 +63,18 @@ impl LoginStatus {
         login_status
     }
 
-    /// Waits until it is shut, or until it is not. False if the login ends first.
+    /// Waits until the login's `is_shut` has this value. False if the login ends first.
     pub(crate) async fn until_shut(
         login_status: &mut watch::Receiver<Self>,
         is_shut: bool,
     ) -> bool {
         let reached = login_status.wait_for(|now| now.is_asked && now.is_shut == is_shut);
-        // The last value stays after the end.
+        // A closed channel keeps its last value, so check that the channel is still open.
         reached.await.is_ok() && login_status.has_changed().is_ok()
     }
 }
 
-/// Says whether the login was refused. Without an answer the standing stays as it is.
+/// Updates the status, and returns whether the login was refused. Without an answer the status stays as it is.
 async fn ask(client: &Client, told: &watch::Sender<LoginStatus>) -> bool {
     match client.who_am_i().await {
         Ok(answer) => {

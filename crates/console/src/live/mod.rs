@@ -1,4 +1,4 @@
-//! What the cluster does now, for all pages of one user: one task looks, whoever watches gets what changed, and the last day is kept.
+//! The live view that all pages of one user share. One task polls the cluster, pages get the changes, and the last day is kept.
 
 mod history;
 mod login_status;
@@ -16,7 +16,7 @@ mod tls;
 mod workers;
 
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use axum::response::sse::Event;
@@ -29,6 +29,7 @@ use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::Instant;
 
 use crate::http::redirect::RequiresTls;
+use crate::mutex::lock;
 use snapshot::{Snapshot, Tracker};
 
 pub(crate) use history::History;
@@ -37,11 +38,11 @@ pub(crate) use needs::{Kind, Snooze};
 pub(crate) use per_user::LiveViews;
 pub(crate) use record::keep_recording;
 
-/// The interval between looks. Each queue adds to it, so that looks cost the cluster next to nothing however many queues there are.
+/// The interval between polls. Each queue adds to it, so that polls cost the cluster next to nothing however many queues there are.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 const LOOK_LATER_PER_QUEUE: Duration = Duration::from_micros(300);
 const FIRST_LOOK_MAX: Duration = Duration::from_secs(10);
-/// The maximum number of queues in a look.
+/// The maximum number of queues in a poll.
 const QUEUES_MAX: usize = 20_000;
 
 /// A live view of the cluster, shared by all pages of one user.
@@ -55,13 +56,6 @@ pub(crate) struct Live {
 impl Live {
     /// Starts polling the cluster, until this is dropped or the login ends. Polling pauses while the login is shut out.
     pub(crate) fn start(
-        client: &Client,
-        login_status: watch::Receiver<LoginStatus>,
-    ) -> Result<Self> {
-        Self::with(History::default(), client, login_status)
-    }
-
-    fn with(
         history: History,
         client: &Client,
         mut login_status: watch::Receiver<LoginStatus>,
@@ -71,9 +65,9 @@ impl Live {
         let list_again = Arc::new(Notify::new());
         let (rounds, listed) = mpsc::channel(1);
         let (policy, requires_tls) = watch::channel(None);
-        let mut looker = Poller {
+        let mut poller = Poller {
             watcher: Watcher::new(client, QUEUES_MAX)?.in_all_namespaces(),
-            table: Tracker::default(),
+            tracker: Tracker::default(),
             listed,
             looks,
             requires_tls: policy,
@@ -81,10 +75,10 @@ impl Live {
         };
         let (client, again) = (client.clone(), Arc::clone(&list_again));
         tokio::spawn(async move {
-            // Each look of a login that is shut out would be a refusal at a node.
-            while looker.is_let_in(&mut login_status).await {
+            // Each poll of a login that is shut out would be a refusal at a node.
+            while poller.is_let_in(&mut login_status).await {
                 tokio::select! {
-                    () = looker.keep_looking() => return,
+                    () = poller.keep_looking() => return,
                     () = namespaces::keep_listing(&client, &rounds, &again) => return,
                     _ = LoginStatus::until_shut(&mut login_status, true) => {}
                 }
@@ -107,35 +101,31 @@ impl Live {
         self.requires_tls.clone()
     }
 
-    /// The cluster's time at the last look, in milliseconds since 1970.
+    /// The cluster's time at the last poll, in milliseconds since 1970.
     pub(crate) fn at(&self) -> u64 {
         self.looks.borrow().at
     }
 
-    /// Lets the next look show a change of an exchange.
+    /// Lets the next poll show a change of an exchange.
     pub(crate) fn list_exchanges_again(&self) {
         self.list_again.notify_one();
     }
 
-    /// All that is known now, and then what changes. The stream holds the look, so that it is not given up for another user's.
+    /// The whole snapshot, and then its changes. The stream holds this view, so that it is not evicted for another user's.
     pub(crate) fn events(
         self: Arc<Self>,
     ) -> impl Stream<Item = std::result::Result<Event, Infallible>> + use<> {
-        // It has seen only the empty value before the first look, which a page would take for a cluster without queues.
+        // This receiver has already seen the empty initial value, which a page would take for a cluster without queues.
         let looks = self.looks.clone();
         stream::unfold((self, looks, None), async |(live, mut looks, told)| {
             looks.changed().await.ok()?;
             let look = Arc::clone(&looks.borrow_and_update());
-            let text = look.since(told);
-            Some((
-                Ok(Event::default().data(text)),
-                (live, looks, Some(look.version)),
-            ))
+            let event = Event::default().data(look.since(told));
+            Some((Ok(event), (live, looks, Some(look.version))))
         })
     }
 
-    /// The last `span_ms` of a queue, or of all of them together, and what happened to the nodes.
-    /// `record` has the time before this look began.
+    /// The last `span_ms` of one queue or of all, and the events of the nodes. `record` supplies the time before this view began.
     pub(crate) async fn history(
         &self,
         record: &Mutex<History>,
@@ -143,7 +133,7 @@ impl Live {
         span_ms: u64,
     ) -> Value {
         let mut looks = self.looks.clone();
-        // Until the first look, it is not known what this user may watch. Without one the answer is empty.
+        // Until the first poll, it is not known what this user may watch. Without one the answer is empty.
         let _ = tokio::time::timeout(FIRST_LOOK_MAX, looks.changed()).await;
         let look = Arc::clone(&looks.borrow());
         lock(&self.history).after(&lock(record), &look, incarnation, span_ms)
@@ -152,11 +142,6 @@ impl Live {
 
 fn pause_after(look: &Snapshot) -> Duration {
     LOOK_EVERY + LOOK_LATER_PER_QUEUE * u32::try_from(look.queues()).unwrap_or(u32::MAX)
-}
-
-fn lock(history: &Mutex<History>) -> MutexGuard<'_, History> {
-    // The guarded data is changed by single calls that do not panic halfway.
-    history.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Milliseconds since 1970; 0 for an earlier time.
@@ -168,7 +153,7 @@ fn epoch_ms(time: &Timestamp) -> u64 {
 /// The task that polls the cluster.
 struct Poller {
     watcher: Watcher,
-    table: Tracker,
+    tracker: Tracker,
     listed: mpsc::Receiver<namespaces::Round>,
     looks: watch::Sender<Arc<Snapshot>>,
     requires_tls: watch::Sender<Option<bool>>,
@@ -201,10 +186,10 @@ impl Poller {
                 self.requires_tls.send_replace(Some(is_required));
             }
             if let Ok(round) = self.listed.try_recv() {
-                self.table.note_losing(round.losing);
-                self.table.with_quota = round.with_quota;
+                self.tracker.note_losing(round.losing);
+                self.tracker.with_quota = round.with_quota;
             }
-            let look = self.table.note(seen);
+            let look = self.tracker.note(seen);
             lock(&self.history).note(&look);
             let pause = pause_after(&look);
             if self.looks.send(Arc::new(look)).is_err() {

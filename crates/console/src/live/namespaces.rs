@@ -1,4 +1,4 @@
-//! Lists the quotas of namespaces and their exchanges that have lost messages, beside the looks at the queues and less often.
+//! Lists the quotas of namespaces and their exchanges that have lost messages, beside the polls of the queues and less often.
 
 use std::time::Duration;
 
@@ -10,11 +10,10 @@ use tokio::time::Instant;
 use super::needs::Snooze;
 use super::playground_label::is_played;
 
-/// The minimum pause after a round. Below: its minimum as a multiple of the round's duration. So rounds take a small share of the
-/// cluster's time, however many namespaces and exchanges it has.
+/// The pause after a round is a multiple of the round's duration, so that rounds take a small share of the cluster's time.
 const PAUSE_MIN: Duration = Duration::from_secs(2);
 const PAUSE_PER_ROUND: u32 = 20;
-/// A round that waited for an election must not silence the next ones.
+/// The cap keeps a round that waited for an election from delaying the next one for long.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// The maximum number of exchanges with losses that are kept.
 const LOSING_MAX: usize = 2_000;
@@ -25,7 +24,7 @@ pub(super) struct Round {
     pub(super) losing: Vec<Exchange>,
 }
 
-/// Sends each whole round until nobody takes them. `again` ends a pause.
+/// Sends the result of each round until the receiver is dropped. `again` ends a pause early.
 pub(super) async fn keep_listing(client: &Client, rounds: &mpsc::Sender<Round>, again: &Notify) {
     loop {
         let began = Instant::now();
@@ -37,13 +36,10 @@ pub(super) async fn keep_listing(client: &Client, rounds: &mpsc::Sender<Round>, 
                 }
                 (took * PAUSE_PER_ROUND).clamp(PAUSE_MIN, PAUSE_MAX)
             }
-            // The looks at the queues tell what is wrong with the cluster.
+            // The polls of the queues tell what is wrong with the cluster.
             Err(_) => PAUSE_MIN,
         };
-        tokio::select! {
-            () = tokio::time::sleep(pause) => {}
-            () = again.notified() => {}
-        }
+        let _ = tokio::time::timeout(pause, again.notified()).await;
     }
 }
 

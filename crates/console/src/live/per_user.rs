@@ -1,7 +1,7 @@
-//! The looks of the users who are logged in: one for each, however many pages and browsers the user has.
+//! One live view for each logged-in user, however many pages and browsers the user has.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use axum::http::StatusCode;
 use ticketrail_client::Client;
@@ -11,8 +11,9 @@ use tokio::time::Instant;
 use super::history::History;
 use super::{Live, LoginStatus, epoch_ms};
 use crate::http::answer::{Refused, session_over};
+use crate::mutex::lock;
 
-/// The maximum number of users that have a look at once.
+/// The maximum number of users that have a live view at once.
 const LOOKS_MAX: usize = 32;
 
 /// A user's name, and when it was created: a new user of an old name gets nothing of the old one's.
@@ -21,12 +22,12 @@ type Owner = (String, Option<u64>);
 /// The live views of the cluster, one for each logged-in user.
 #[derive(Default)]
 pub(crate) struct LiveViews {
-    /// Each with the time at which it was last asked for.
+    /// Each view, with the time at which a page last asked for it.
     all: Mutex<HashMap<Owner, (Arc<Live>, Instant)>>,
 }
 
 impl LiveViews {
-    /// The look of this login's user. A new one uses this login, and ends with it.
+    /// The live view of this login's user. A new view polls with this login, and ends with it.
     pub(crate) fn of(
         &self,
         client: &Client,
@@ -38,21 +39,24 @@ impl LiveViews {
             .clone()
             .ok_or_else(session_over)?;
         let owner = (user.name, user.created_at.as_ref().map(epoch_ms));
-        // The guarded data is changed by single calls that do not panic halfway.
-        let mut all = self.all.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = lock(&self.all);
         all.retain(|_, (live, _)| !live.has_ended());
         if let Some((live, asked)) = all.get_mut(&owner) {
             *asked = Instant::now();
             return Ok(Arc::clone(live));
         }
         if all.len() >= LOOKS_MAX {
-            // A page that reads a look holds it.
+            // A page that streams a view holds a reference to it, so a count of 1 means that nobody reads.
             let unread = (all.iter()).filter(|(_, (live, _))| Arc::strong_count(live) == 1);
             let oldest = unread.min_by_key(|(_, (_, asked))| *asked);
             let oldest = oldest.map(|(owner, _)| owner.clone());
             all.remove(&oldest.ok_or_else(too_many)?);
         }
-        let live = Arc::new(Live::with(History::sparse(), client, login_status.clone())?);
+        let live = Arc::new(Live::start(
+            History::sparse(),
+            client,
+            login_status.clone(),
+        )?);
         all.insert(owner, (Arc::clone(&live), Instant::now()));
         Ok(live)
     }

@@ -15,7 +15,8 @@ use tokio::time::sleep;
 
 use super::history::History;
 use super::snapshot::Tracker;
-use super::{QUEUES_MAX, lock, pause_after};
+use super::{QUEUES_MAX, pause_after};
+use crate::mutex::lock;
 
 /// The factor by which the recorder polls less often than a user's pages: a sample is taken only every 10 s.
 const SLOWER: u32 = 5;
@@ -40,20 +41,20 @@ pub(crate) async fn keep_recording(clients: &[Client], record: &Mutex<History>) 
 }
 
 async fn until_lost(client: &Client, record: &Mutex<History>) -> Result<Infallible> {
-    // A closed cluster does not count this call as a refusal, as it would a look without a login.
+    // A closed cluster does not count this call as a refusal, as it would a poll without a login.
     let is_shut_out =
         |told: WhoAmIResponse| !told.open && told.user.is_some_and(|user| user.name == ANONYMOUS);
     while client.who_am_i().await.is_ok_and(is_shut_out) {
         sleep(REFUSED_PAUSE).await;
     }
     let mut watcher = Watcher::new(client, QUEUES_MAX)?.in_all_namespaces();
-    let mut table = Tracker::default();
+    let mut tracker = Tracker::default();
     loop {
         let seen = watcher.look().await;
         if let Some(error) = seen.nodes_error {
             return Err(error);
         }
-        let look = table.note(seen);
+        let look = tracker.note(seen);
         lock(record).note(&look);
         sleep(SLOWER * pause_after(&look)).await;
     }

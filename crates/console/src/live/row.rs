@@ -11,7 +11,7 @@ use super::needs::Need;
 use super::playground_label::is_played;
 use super::workers::{self, Worker};
 
-/// Ages that differ by less are those of the same message: they come from two clocks.
+/// Publish times closer than this count as those of the same message, since they are computed from two clocks.
 const SAME_AGE_MS: u64 = 1_500;
 
 /// A work queue, stream or consumer group, as pages get it. The `name` of a group is that of its stream.
@@ -26,15 +26,15 @@ pub(super) struct Queue {
     parked: u64,
     /// The number of streaming consumers and of programs that call `Receive`.
     consumers: u32,
-    /// The names of the first of them. None if the cluster cannot tell.
+    /// The names of the first few consumers. `None` if the cluster cannot tell.
     workers: Option<Vec<String>>,
     last_worker: Option<Worker>,
-    /// Its troubles, the worst first.
+    /// The queue's troubles, the worst first.
     pub(super) needs: Vec<Need>,
     bytes: u64,
     paused: bool,
     full: bool,
-    /// A playground made it.
+    /// Whether a playground created the queue.
     played: bool,
     /// Rates per second: messages that arrived, were acknowledged, and were redelivered after a failure.
     pub(super) came: f64,
@@ -45,7 +45,7 @@ pub(super) struct Queue {
     /// The queue or exchange that gets its dead letters.
     dead_letter_queue: Option<String>,
     dead_letter_exchange: Option<String>,
-    /// Totals since the queue was created, of normal outcomes and of worrying ones.
+    /// This field and the following counts are totals since the queue was created.
     #[serde(skip)]
     pub(super) published: u64,
     pub(super) acknowledged: u64,
@@ -82,7 +82,7 @@ pub(super) struct GroupPosition {
 }
 
 impl Queue {
-    /// Builds the row at time `at`. `known` is the row of the look `passed_ms` earlier.
+    /// Builds the row at time `at`. `known` is the row of the poll `passed_ms` earlier.
     pub(super) fn new(
         row: QueueRow,
         needs: Vec<Need>,
@@ -142,7 +142,7 @@ impl Queue {
         }
     }
 
-    /// A hash of its whole name. After a restore its `id` may be one that another queue had.
+    /// A hash of namespace, name and group. The `id` is not enough: after a restore it may be one that another queue had.
     pub(super) fn name_hash(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
         let group = self.group.as_ref().map(|place| &place.name);

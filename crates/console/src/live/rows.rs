@@ -1,4 +1,4 @@
-//! The queues and groups from look to look: what is remembered of each, and which of them have changed.
+//! The queues and groups between polls: what is remembered of each, and which of them have changed.
 
 use std::collections::HashMap;
 
@@ -8,17 +8,17 @@ use super::needs::{GroupMemory, QueueMemory, StreamMemory};
 use super::playground_label::is_played;
 use super::row::Queue;
 
-/// More time between two looks means that the cluster's clock has jumped, or that this machine has slept.
+/// More time between two polls means that the cluster's clock has jumped, or that this machine has slept.
 const PASSED_MS_MAX: u64 = 15_000;
 
-/// What the last look saw, by incarnation.
+/// What the last poll saw, by incarnation.
 #[derive(Debug, Default)]
 pub(super) struct Rows {
     queues: HashMap<u64, (Queue, (QueueMemory, StreamMemory))>,
     groups: HashMap<u64, (Queue, GroupMemory)>,
 }
 
-/// What differs from the look before.
+/// What differs from the previous poll.
 #[derive(Debug, Default)]
 pub(super) struct Changed {
     pub(super) queues: Vec<Queue>,
@@ -28,7 +28,7 @@ pub(super) struct Changed {
 }
 
 impl Rows {
-    /// All queues, all groups, and what has changed in the `passed_ms` since the look before.
+    /// All queues, all groups, and what has changed in the `passed_ms` since the previous poll.
     pub(super) fn note(
         &mut self,
         seen: Overview,
@@ -37,7 +37,7 @@ impl Rows {
     ) -> (Vec<Queue>, Vec<Queue>, Changed) {
         let mut before = std::mem::take(self);
         let (mut queues, mut groups, mut changed) = (Vec::new(), Vec::new(), Changed::default());
-        // Otherwise the rows are those of an earlier look: it would seem that nothing gets done.
+        // After an error the rows are those of an earlier poll, and it would seem that nothing gets done.
         let is_fresh = seen.queues_error.is_none();
         let watched_ms =
             |known: &Option<Queue>| known.as_ref().map_or(0, |_| passed_ms.min(PASSED_MS_MAX));

@@ -1,4 +1,4 @@
-//! One look at the cluster, as the pages get it: whole at first, then only what differs from the look before.
+//! One snapshot of the cluster, as the pages get it: whole at first, then only what differs from the previous poll.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -17,17 +17,17 @@ use super::tls::Tls;
 /// A snapshot of the cluster, with its differences from the previous one.
 #[derive(Debug, Default)]
 pub(crate) struct Snapshot {
-    /// The look's number. Numbers are consecutive.
+    /// Snapshots are numbered consecutively.
     pub(crate) version: u64,
-    /// The time of the look, by the cluster's clock, in milliseconds since 1970.
+    /// The time of the poll, by the cluster's clock, in milliseconds since 1970.
     pub(super) at: u64,
     pub(super) cluster: Cluster,
     pub(super) queues: Vec<Queue>,
     pub(super) groups: Vec<Queue>,
-    /// What happened to the nodes since the look before.
+    /// What happened to the nodes since the previous poll.
     pub(super) events: Vec<NodeEvent>,
     needs: Needs,
-    /// The update for pages that have the previous look.
+    /// The update for pages that have the previous snapshot.
     changes: String,
 }
 
@@ -38,7 +38,7 @@ pub(super) struct Cluster {
     pub(super) leader: Option<u64>,
     pub(super) term: u64,
     pub(super) nodes: Vec<Node>,
-    /// Why nothing is known now; what is shown is from before.
+    /// Why the last poll failed. The data shown is then from an earlier poll.
     pub(super) error: Option<String>,
     /// There are more queues than are looked at.
     more_queues: bool,
@@ -63,7 +63,7 @@ pub(super) struct Node {
     lag_entries: Option<u64>,
     disk_taken_bytes: Option<u64>,
     disk_free_bytes: Option<u64>,
-    /// Absent if it has no certificate, or does not answer.
+    /// Absent if the node has no certificate, or does not answer.
     #[serde(skip_serializing_if = "Option::is_none")]
     tls: Option<Tls>,
 }
@@ -77,12 +77,12 @@ pub(crate) struct NodeEvent {
 }
 
 impl Snapshot {
-    /// How many queues and groups it saw.
+    /// The number of queues and groups.
     pub(crate) fn queues(&self) -> usize {
         self.queues.len() + self.groups.len()
     }
 
-    /// Returns the update for a page whose last look had the version `told`.
+    /// Returns the update for a page whose last snapshot had the version `told`.
     pub(super) fn since(&self, told: Option<u64>) -> String {
         if told.is_some_and(|told| told + 1 == self.version) {
             return self.changes.clone();
@@ -100,15 +100,15 @@ impl Snapshot {
     }
 }
 
-/// What the last look saw.
+/// Turns each poll into a [`Snapshot`], and remembers what it needs to compute the changes.
 #[derive(Debug, Default)]
 pub(super) struct Tracker {
     version: u64,
     cluster: Cluster,
-    /// When it was made.
+    /// The time of the last snapshot.
     at: u64,
     rows: Rows,
-    /// The exchanges with losses, if they were listed since the last look.
+    /// The exchanges with losses, if they were listed since the last poll.
     listed: Option<Vec<Exchange>>,
     losses: Losses,
     /// The namespaces with a quota, as last listed.
@@ -116,7 +116,7 @@ pub(super) struct Tracker {
 }
 
 impl Tracker {
-    /// Records the exchanges that have lost messages. The next look reports them.
+    /// Records the exchanges that have lost messages. The next poll reports them.
     pub(super) fn note_losing(&mut self, exchanges: Vec<Exchange>) {
         self.listed = Some(exchanges);
     }
@@ -169,21 +169,18 @@ impl Tracker {
 }
 
 impl Cluster {
-    /// What happened between this and a later look.
+    /// What happened between this and a later poll.
     fn differences(&self, later: &Self, at: u64) -> Vec<NodeEvent> {
         let event = |kind, text| NodeEvent { at, kind, text };
         let mut events = Vec::new();
         for node in &later.nodes {
             let known = self.nodes.iter().find(|known| known.id == node.id);
-            match known.map(|known| (known.up, node.up)) {
-                Some((true, false)) => {
-                    events.push(event("down", format!("node {} does not answer", node.id)));
-                }
-                Some((false, true)) => {
-                    events.push(event("up", format!("node {} is back", node.id)));
-                }
-                _ => {}
-            }
+            let (kind, words) = match known.map(|known| (known.up, node.up)) {
+                Some((true, false)) => ("down", "does not answer"),
+                Some((false, true)) => ("up", "is back"),
+                _ => continue,
+            };
+            events.push(event(kind, format!("node {} {words}", node.id)));
         }
         let is_known = !self.nodes.is_empty();
         match later.leader {
@@ -240,7 +237,7 @@ fn node(row: &NodeRow, at: u64) -> Node {
     }
 }
 
-/// The cluster's time. This machine's counts only until a node has answered, while there is nothing to show.
+/// The cluster's time, or this machine's until a node has answered.
 fn now_ms(seen: &Overview) -> u64 {
     let now = seen.clock.map_or_else(SystemTime::now, |clock| clock.now());
     let now = now.duration_since(UNIX_EPOCH);

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use ticketrail_client::proto::StreamState;
 use ticketrail_views::overview::{GroupRow, NodeRow, NodeState, Overview, QueueRow};
 
-use super::history::History;
+use super::history::{HOUR_MS, History};
 use super::snapshot::Tracker;
 
 /// A console whose clock the test sets.
@@ -23,7 +23,7 @@ impl Watching {
 
     /// When the samples were taken.
     fn seconds(&self, queue: Option<u64>) -> Vec<u64> {
-        let samples = self.history.samples(queue);
+        let samples = self.history.over(queue, HOUR_MS);
         samples.iter().map(|sample| sample.0 / 1_000).collect()
     }
 }
@@ -51,16 +51,16 @@ fn each_queue_has_its_own_rates_since_its_last_sample() {
     console.look(100, seen(vec![queue(1, 10, 0), queue(2, 500, 400)]));
     console.look(105, seen(vec![queue(1, 90, 0), queue(2, 500, 400)]));
     console.look(110, seen(vec![queue(1, 110, 20), queue(2, 530, 410)]));
-    let second = |queue| console.history.samples(queue)[1];
+    let second = |queue| console.history.over(queue, HOUR_MS)[1];
     assert_eq!(second(Some(1)), (110_000, 89, 1, 10.0, 2.0, 0));
     assert_eq!(second(Some(2)), (110_000, 119, 1, 3.0, 1.0, 0));
     assert_eq!(second(None), (110_000, 208, 2, 13.0, 3.0, 0));
 
     // One is made anew: it has no past.
     console.look(130, seen(vec![queue(1, 130, 20), queue(3, 900, 0)]));
-    assert_eq!(console.history.samples(Some(1))[2].3, 1.0);
+    assert_eq!(console.history.over(Some(1), HOUR_MS)[2].3, 1.0);
     assert!(console.seconds(Some(2)).is_empty());
-    let new = console.history.samples(Some(3));
+    let new = console.history.over(Some(3), HOUR_MS);
     assert_eq!(new, [(130_000, 899, 1, 0.0, 0.0, 0)]);
 }
 

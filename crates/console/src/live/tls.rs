@@ -16,7 +16,7 @@ pub(super) const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 pub(super) struct Tls {
     policy: &'static str,
     between_nodes: bool,
-    /// The one that expires first comes first.
+    /// Sorted by expiry, the earliest first.
     pub(super) certificates: Vec<Certificate>,
     plain_clients: u32,
     plain_peers: Vec<u64>,
@@ -24,7 +24,7 @@ pub(super) struct Tls {
 
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(super) struct Certificate {
-    /// What it is to the node, in words.
+    /// The certificate's role, in words.
     pub(super) what: &'static str,
     /// In milliseconds since 1970.
     pub(super) expires_at: u64,

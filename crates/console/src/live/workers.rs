@@ -15,7 +15,7 @@ pub(super) struct Worker {
 }
 
 impl Worker {
-    /// The last one, while the queue has none.
+    /// The queue's last worker, if it has none now.
     pub(super) fn last_of(row: &QueueRow) -> Option<Self> {
         let last = row.workers.as_ref()?.last.as_ref()?;
         (row.consumers == 0).then(|| Self {
@@ -25,12 +25,12 @@ impl Worker {
     }
 }
 
-/// What its first workers are called. None if the cluster cannot tell.
+/// The names of the queue's first few workers. `None` if the cluster cannot tell.
 pub(super) fn names(row: &QueueRow) -> Option<Vec<String>> {
     Some(row.workers.as_ref()?.consumers.iter().map(name).collect())
 }
 
-/// The name that it gave itself, else its program, else its address.
+/// The name that the consumer gave itself, else its program, else its address.
 fn name(consumer: &QueueConsumer) -> String {
     let names = [consumer.name.as_str(), program(consumer), &consumer.client];
     let name = names.into_iter().find(|name| !name.is_empty());

@@ -15,10 +15,11 @@ use ticketrail_views::json::user::permission_json;
 use tokio::time::Instant;
 
 use super::sessions::Key;
-use super::{Logins, Visitor, lock, require_privacy};
+use super::{Logins, Visitor, require_privacy};
 use crate::http::acceptor::Arrival;
 use crate::http::answer::Refused;
 use crate::http::credentials::fresh_token;
+use crate::mutex::lock;
 
 pub(crate) const PATHS: [&str; 3] = ["/api/session", "/api/login", "/api/logout"];
 /// The longest name and password fit, also with each byte escaped.
@@ -61,7 +62,7 @@ async fn show(
     (AppendHeaders(removal), Json(told)).into_response()
 }
 
-/// It has secrets, so it has no `Debug`.
+/// The body of a login request. It holds secrets, so it has no `Debug`.
 #[derive(Deserialize, Default)]
 #[serde(default, deny_unknown_fields)]
 struct Credentials {
@@ -83,17 +84,21 @@ async fn log_in(
             format!("`user` has more than {NAME_BYTES_MAX} bytes, and no user's name has");
         return Err(Refused::field("user", &message));
     }
-    let seat = match (name.is_empty(), given.password.is_empty(), token.is_empty()) {
-        (false, false, true) => logins.seat_by_password(from, name, given.password).await?,
-        (true, true, false) => logins.seat(Login::Token(token.to_owned())).await?,
+    let access = match (name.is_empty(), given.password.is_empty(), token.is_empty()) {
+        (false, false, true) => {
+            logins
+                .authenticate_by_password(from, name, given.password)
+                .await?
+        }
+        (true, true, false) => logins.authenticate(Login::Token(token.to_owned())).await?,
         _ => {
             let message = "give a user and a password, or else a token alone";
             return Err(Refused::field("user", message));
         }
     };
     // Always a new id: one that the browser brings may be known to somebody else.
-    let (id, user) = (fresh_token(), seat.user.clone());
-    lock(&logins.sessions).begin(Key::Cookie(id.clone()), seat, Instant::now())?;
+    let (id, user) = (fresh_token(), access.user.clone());
+    lock(&logins.sessions).begin(Key::Cookie(id.clone()), access, Instant::now())?;
     end_session(&logins, &headers, arrival);
     // The audit log has the console's address. This line has the browser's.
     tracing::info!(?user, %from, "a user logged in to the console");

@@ -10,7 +10,7 @@ mod throttle;
 
 use std::convert::Infallible;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use axum::Extension;
@@ -31,7 +31,8 @@ use crate::http::answer::{Refused, not_logged_in, session_over};
 use crate::http::cache::Cache;
 use crate::http::credentials::{CookieSuffix, HasToken, bearer};
 use crate::http::redirect::RequiresTls;
-use crate::live::{Live, LoginStatus};
+use crate::live::{History, Live, LoginStatus};
+use crate::mutex::lock;
 use crate::shared::{ConsoleState, Shared};
 use cookie::Cookie;
 use sessions::{ClusterAccess, Key, Sessions, Visit};
@@ -41,7 +42,7 @@ pub(crate) use calls::{PATHS, routes};
 
 /// Begins each token of a user. Any other `Bearer` is the console's token, or a proxy's business.
 const TOKEN_PREFIX: &str = "trk1_";
-/// The maximum number of secrets tried at once, each on a connection of its own. Below: how long other logins wait.
+/// The maximum number of secrets tried at once, each on its own connection. Further logins wait up to `TURN_WAIT_MAX`.
 const TRIES_AT_ONCE_MAX: usize = 8;
 const TURN_WAIT_MAX: Duration = Duration::from_secs(10);
 const SWEEP_EVERY: Duration = Duration::from_secs(1);
@@ -53,7 +54,7 @@ pub(crate) struct Logins {
     own_ended: CancellationToken,
     cookie: Cookie,
     sessions: Mutex<Sessions>,
-    pauses: Mutex<Throttle>,
+    throttle: Mutex<Throttle>,
     turns: Semaphore,
 }
 
@@ -62,9 +63,9 @@ pub(crate) struct Logins {
 enum Visitor {
     User(Visit),
     Own,
-    /// It must log in first.
+    /// A visitor who must log in first.
     Stranger,
-    /// Its session is over. It does not become `anonymous` unawares.
+    /// A visitor whose session has ended, and who must not silently become `anonymous`.
     Former,
 }
 
@@ -77,8 +78,8 @@ impl Logins {
     ) -> Result<(Self, RequiresTls), Error> {
         let own_ended = CancellationToken::new();
         let login_status = LoginStatus::of_own(&client, own_ended.clone());
-        let live =
-            Live::start(&client, login_status.clone()).inspect_err(|_| own_ended.cancel())?;
+        let live = Live::start(History::default(), &client, login_status.clone())
+            .inspect_err(|_| own_ended.cancel())?;
         let requires_tls = live.requires_tls();
         let own = Shared {
             client,
@@ -92,7 +93,7 @@ impl Logins {
             own_ended,
             cookie: Cookie(suffix),
             sessions: Mutex::default(),
-            pauses: Mutex::default(),
+            throttle: Mutex::default(),
             turns: Semaphore::new(TRIES_AT_ONCE_MAX),
         };
         Ok((logins, requires_tls))
@@ -116,7 +117,7 @@ impl Logins {
     }
 
     /// Whether a request is in a session, or has a user's token that [`admit`] will try.
-    pub(crate) fn is_brought(&self, headers: &HeaderMap, arrival: Arrival) -> bool {
+    pub(crate) fn has_login(&self, headers: &HeaderMap, arrival: Arrival) -> bool {
         let key = self.key(headers, arrival);
         key.is_some_and(|key| matches!(key, Key::Token(_)) || self.visit(&key).is_some())
     }
@@ -151,19 +152,19 @@ impl Logins {
         if let Some(visit) = self.visit(&key) {
             return Ok(Visitor::User(visit));
         }
-        let seat = self.seat(Login::Token(token.clone())).await?;
-        let visit = lock(&self.sessions).begin(key, seat, Instant::now())?;
+        let access = self.authenticate(Login::Token(token.clone())).await?;
+        let visit = lock(&self.sessions).begin(key, access, Instant::now())?;
         Ok(Visitor::User(visit))
     }
 
-    /// Lets the cluster judge a password, unless that address has to wait.
-    async fn seat_by_password(
+    /// Has the cluster check a password, unless the address is throttled.
+    async fn authenticate_by_password(
         &self,
         from: IpAddr,
         user: &str,
         password: String,
     ) -> Result<ClusterAccess, Refused> {
-        let admitted = lock(&self.pauses).admit(from, user, Instant::now());
+        let admitted = lock(&self.throttle).admit(from, user, Instant::now());
         admitted.map_err(|pause| {
             let seconds = pause.as_millis().div_ceil(1_000);
             let message = format!("too many wrong passwords from {from}: try again in {seconds} s");
@@ -173,22 +174,22 @@ impl Logins {
             user: user.to_owned(),
             password,
         };
-        let seat = self.seat(login).await;
-        if seat.as_ref().is_err_and(Refused::is_about_the_login) {
-            // Without the name: people type their password there.
+        let access = self.authenticate(login).await;
+        if access.as_ref().is_err_and(Refused::is_about_the_login) {
+            // The user name is not logged: people type their password there by mistake.
             tracing::info!(%from, "a wrong password came to the console");
-            return seat;
+            return access;
         }
-        let mut pauses = lock(&self.pauses);
-        pauses.take_back(from, user, Instant::now());
-        if seat.is_ok() {
-            pauses.forgive(from, user);
+        let mut throttle = lock(&self.throttle);
+        throttle.take_back(from, user, Instant::now());
+        if access.is_ok() {
+            throttle.forgive(from, user);
         }
-        seat
+        access
     }
 
-    /// Lets the cluster judge a secret.
-    async fn seat(&self, login: Login) -> Result<ClusterAccess, Refused> {
+    /// Has the cluster check a secret.
+    async fn authenticate(&self, login: Login) -> Result<ClusterAccess, Refused> {
         let Ok(Ok(_turn)) = timeout(TURN_WAIT_MAX, self.turns.acquire()).await else {
             let message = "too many others log in to this console now: try again";
             let code = StatusCode::TOO_MANY_REQUESTS;
@@ -241,7 +242,7 @@ pub(crate) async fn admit(
     request.extensions_mut().insert(visitor.clone());
     let path = request.uri().path();
     // The pages themselves contain nothing of the cluster.
-    let is_for_all = !api::is_one(path) || PATHS.contains(&path);
+    let is_for_all = !api::is_api_path(path) || PATHS.contains(&path);
     let (shared, visit) = match visitor {
         _ if is_for_all => return next.run(request).await,
         Visitor::User(visit) => (Arc::clone(&visit.shared), Some(visit)),
@@ -292,11 +293,6 @@ fn require_privacy(arrival: Arrival) -> Result<(), Refused> {
             "the console takes a password or a token only by HTTPS or on loopback. Others may have read this one: change it now",
         )),
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // The guarded data is changed by single calls that do not panic halfway.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

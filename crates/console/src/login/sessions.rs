@@ -1,7 +1,7 @@
-//! Who is logged in, in memory alone. A session is one browser, or one script's token. Sessions with the same secret share a seat.
+//! Who is logged in, in memory only. A session is one browser, or one script's token. Sessions with the same secret share a client.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use axum::http::StatusCode;
@@ -9,23 +9,23 @@ use ticketrail_client::CancellationToken;
 use tokio::time::Instant;
 
 use crate::http::answer::Refused;
+use crate::mutex::lock;
 use crate::shared::Shared;
 
 const AGE_MAX: Duration = Duration::from_secs(12 * 60 * 60);
-/// The idle timeout of a session. A visible page is not idle: it reads a look.
+/// The idle timeout of a session. A visible page is not idle: it streams the live view.
 const IDLE_MAX: Duration = Duration::from_secs(60 * 60);
 const SESSIONS_MAX: usize = 256;
 /// A further session of a user ends the one that was idle the longest, so that one user cannot take all the room.
 const SESSIONS_PER_USER_MAX: usize = 16;
 
-/// What a request shows to be in a session. It is a secret, so it has no `Debug`.
+/// Identifies a request's session. It is a secret, so it has no `Debug`.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) enum Key {
     Cookie(String),
     Token(String),
 }
 
-/// All sessions of this console.
 #[derive(Default)]
 pub(super) struct Sessions {
     all: HashMap<Key, Session>,
@@ -40,7 +40,7 @@ pub(super) struct ClusterAccess {
 }
 
 struct Session {
-    seat: Arc<ClusterAccess>,
+    access: Arc<ClusterAccess>,
     began: Instant,
     visit: Visit,
 }
@@ -54,14 +54,14 @@ pub(super) struct Visit {
 }
 
 impl Sessions {
-    /// The session of a key, which is in use now.
+    /// Finds the session of a key, and marks it as used.
     pub(super) fn visit(&self, key: &Key, now: Instant) -> Option<Visit> {
         let session = self.all.get(key).filter(|one| !one.is_over(now))?;
         session.visit.touch(now);
         Some(session.visit.clone())
     }
 
-    /// `new` is dropped if its secret has a seat already.
+    /// Begins a session. If another session has the same secret, its access is shared and `new` is dropped.
     pub(super) fn begin(
         &mut self,
         key: Key,
@@ -73,17 +73,19 @@ impl Sessions {
         if let Some(visit) = self.visit(&key, now) {
             return Ok(visit);
         }
-        let mut seats = self.all.values().map(|session| &session.seat);
-        let known = seats.find(|seat| seat.secret_id == new.secret_id).cloned();
-        let seat = known.unwrap_or_else(|| Arc::new(new));
-        self.make_room(&seat.user)?;
+        let mut accesses = self.all.values().map(|session| &session.access);
+        let known = accesses
+            .find(|access| access.secret_id == new.secret_id)
+            .cloned();
+        let access = known.unwrap_or_else(|| Arc::new(new));
+        self.make_room(&access.user)?;
         let visit = Visit {
-            shared: Arc::clone(&seat.shared),
-            ended: seat.ended.child_token(),
+            shared: Arc::clone(&access.shared),
+            ended: access.ended.child_token(),
             used: Arc::new(Mutex::new(now)),
         };
         let session = Session {
-            seat,
+            access,
             began: now,
             visit: visit.clone(),
         };
@@ -101,16 +103,16 @@ impl Sessions {
     }
 
     fn make_room(&mut self, user: &str) -> Result<(), Refused> {
-        let own = self.all.values().filter(|one| one.seat.user == user);
+        let own = self.all.values().filter(|one| one.access.user == user);
         let has_too_many = own.count() >= SESSIONS_PER_USER_MAX;
         if !has_too_many && self.all.len() < SESSIONS_MAX {
             return Ok(());
         }
-        // A script begins a new session with its next request.
+        // Sessions of tokens are safe to evict: a script begins a new one with its next request.
         let may_go = self.all.iter().filter(|(key, one)| {
-            one.seat.user == user || (!has_too_many && matches!(key, Key::Token(_)))
+            one.access.user == user || (!has_too_many && matches!(key, Key::Token(_)))
         });
-        let idlest = may_go.min_by_key(|(_, one)| *one.visit.used());
+        let idlest = may_go.min_by_key(|(_, one)| *lock(&one.visit.used));
         let Some(idlest) = idlest.map(|(key, _)| key.clone()) else {
             let message = format!(
                 "{SESSIONS_MAX} browsers are logged in to this console: wait until one logs out, or use another console"
@@ -127,7 +129,7 @@ impl Session {
     fn is_over(&self, now: Instant) -> bool {
         self.visit.ended.is_cancelled()
             || now - self.began >= AGE_MAX
-            || now - *self.visit.used() >= IDLE_MAX
+            || now - *lock(&self.visit.used) >= IDLE_MAX
     }
 }
 
@@ -145,11 +147,7 @@ impl Drop for ClusterAccess {
 
 impl Visit {
     pub(super) fn touch(&self, now: Instant) {
-        *self.used() = now;
-    }
-
-    fn used(&self) -> MutexGuard<'_, Instant> {
-        self.used.lock().unwrap_or_else(PoisonError::into_inner)
+        *lock(&self.used) = now;
     }
 }
 
@@ -162,7 +160,7 @@ mod tests {
     use crate::shared::ConsoleState;
 
     /// It connects to nobody.
-    fn seat(user: &str, secret_id: &str) -> ClusterAccess {
+    fn access(user: &str, secret_id: &str) -> ClusterAccess {
         let console = ConsoleState {
             looks: Default::default(),
             record: Default::default(),
@@ -190,10 +188,10 @@ mod tests {
     #[tokio::test]
     async fn a_session_is_over_after_an_idle_hour_or_twelve_busy_ones() {
         let (mut sessions, began) = (Sessions::default(), Instant::now());
-        let first = seat("alice", "a");
+        let first = access("alice", "a");
         let seat_ended = first.ended.clone();
         let idle = sessions.begin(key(1), first, began).unwrap();
-        let busy = sessions.begin(key(2), seat("alice", "a"), began).unwrap();
+        let busy = sessions.begin(key(2), access("alice", "a"), began).unwrap();
         assert!(Arc::ptr_eq(&idle.shared, &busy.shared));
         for halves in 1..24 {
             let now = began + IDLE_MAX / 2 * halves;
@@ -210,7 +208,7 @@ mod tests {
     #[tokio::test]
     async fn nobody_ends_the_browser_session_of_another_user() {
         let (mut sessions, now) = (Sessions::default(), Instant::now());
-        let mut begin = |number, user: &str| sessions.begin(key(number), seat(user, user), now);
+        let mut begin = |number, user: &str| sessions.begin(key(number), access(user, user), now);
         let alice = begin(0, "alice").unwrap();
         for number in 1..=SESSIONS_MAX {
             begin(number, "mallory").unwrap();

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// How many wrong passwords an address may try for one user before pauses begin. Below: for all users together.
+/// How many wrong passwords an address may try before pauses begin: for one user, and for all users together.
 const FREE_PER_USER: u32 = 5;
 const FREE_PER_ADDRESS: u32 = 20;
 /// Each pause is twice the one before.
@@ -56,7 +56,7 @@ impl Throttle {
         }
     }
 
-    /// After a right password. What the address tried for other users still counts.
+    /// Clears the count of this address for this user, after a right password. Its tries for other users still count.
     pub(super) fn forgive(&mut self, from: IpAddr, user: &str) {
         let [of_user, _] = guessers(from, user);
         self.counts.remove(&of_user);
@@ -78,7 +78,7 @@ impl Throttle {
     }
 }
 
-/// One machine may have a whole /64 of IPv6 addresses.
+/// The keys under which an attempt is counted. IPv6 addresses count by their /64, all of which one machine may own.
 fn guessers(from: IpAddr, user: &str) -> [Guesser; 2] {
     let from = match from {
         IpAddr::V4(_) => from,

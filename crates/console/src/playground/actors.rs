@@ -26,22 +26,22 @@ const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// The priority of a message that goes before the others, which have 4.
 const URGENT: u32 = 9;
 
-/// Publishes at the wanted rate, and urgent messages when they are wished for.
-pub(super) async fn send(play: Play, wishes: Arc<Mutex<mpsc::Receiver<()>>>) -> Result<()> {
-    let ways = play.plan.messages.iter().map(async |sent| {
+/// Publishes at the chosen rate, and an urgent message whenever the page asks for one.
+pub(super) async fn send(play: Play, urgent_rx: Arc<Mutex<mpsc::Receiver<()>>>) -> Result<()> {
+    let routes = play.plan.messages.iter().map(async |sent| {
         let publication = play
             .plan
             .publication(sent.key, sent.headers, Message::default());
         reached(&play, &publication).await
     });
-    let ways: Arc<Vec<Vec<usize>>> = Arc::new(try_join_all(ways).await?);
+    let routes: Arc<Vec<Vec<usize>>> = Arc::new(try_join_all(routes).await?);
     let quick = ClientOptions::new()
         .timeout(CALL_TIMEOUT)
         .namespace(play.client.namespace())
         .tls_of(&play.client)
         .login_of(&play.client)
         .connect_lazy(play.client.endpoints())?;
-    let mut wishes = wishes.lock().await;
+    let mut urgent_rx = urgent_rx.lock().await;
     let mut ticks = interval(SEND_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut under_way = JoinSet::new();
@@ -50,7 +50,7 @@ pub(super) async fn send(play: Play, wishes: Arc<Mutex<mpsc::Receiver<()>>>) -> 
         let mut is_urgent = false;
         tokio::select! {
             _ = ticks.tick() => {}
-            Some(()) = wishes.recv() => is_urgent = true,
+            Some(()) = urgent_rx.recv() => is_urgent = true,
             Some(sent) = under_way.join_next() => {
                 sent.unwrap_or(Ok(()))?;
                 continue;
@@ -68,18 +68,23 @@ pub(super) async fn send(play: Play, wishes: Arc<Mutex<mpsc::Receiver<()>>>) -> 
                 due -= 1.0;
             }
             number += 1;
-            let one = One {
+            let one = Outgoing {
                 number,
                 is_drawn,
                 is_urgent,
             };
-            under_way.spawn(publish(play.clone(), quick.clone(), Arc::clone(&ways), one));
+            under_way.spawn(publish(
+                play.clone(),
+                quick.clone(),
+                Arc::clone(&routes),
+                one,
+            ));
             is_urgent = false;
         }
     }
 }
 
-/// The places of the queues and groups that would get a message.
+/// The indexes in `Plan::readers` of the queues and groups that would get a message.
 async fn reached(play: &Play, publication: &Publication) -> Result<Vec<usize>> {
     let way = play.client.explain_route(publication).await?;
     let readers = play.plan.readers().into_iter().enumerate();
@@ -116,17 +121,21 @@ pub(super) async fn send_own(
     Ok(queues)
 }
 
-/// A message to be sent.
 #[derive(Clone, Copy)]
-struct One {
+struct Outgoing {
     number: u64,
     is_drawn: bool,
     is_urgent: bool,
 }
 
-/// Publishes a message until it is stored or refused, whatever dies meanwhile.
-async fn publish(play: Play, client: Client, ways: Arc<Vec<Vec<usize>>>, one: One) -> Result<()> {
-    let mut kind = (one.number % ways.len() as u64) as usize;
+/// Retries a publish until the message is stored or refused, also while nodes fail.
+async fn publish(
+    play: Play,
+    client: Client,
+    routes: Arc<Vec<Vec<usize>>>,
+    one: Outgoing,
+) -> Result<()> {
+    let mut kind = (one.number % routes.len() as u64) as usize;
     let mut message = stamped(&play, format!("message {}", one.number), one.is_drawn);
     if one.is_urgent {
         (kind, message) = (0, message.priority(URGENT));
@@ -153,7 +162,7 @@ async fn publish(play: Play, client: Client, ways: Arc<Vec<Vec<usize>>>, one: On
                     .map_or(0, |published| published.message_id);
                 let is_drawn = one.is_drawn;
                 play.tally
-                    .confirmed(Drawn { id, is_drawn }, &ways[kind], &marks);
+                    .confirmed(Drawn { id, is_drawn }, &routes[kind], &marks);
                 return Ok(());
             }
             Err(error) if error.is(Reason::QueueFull) => {

@@ -1,14 +1,12 @@
 //! The playground's settings as a program: Python with the package `ticketrail`, and the command line.
 
-use std::fmt::Write;
-
 use ticketrail_client::Client;
 
 use super::names::{DEAD, REASONS};
 use super::plan::{BACKOFF_MS, KEPT_S, MAX_DELIVERIES, Plan, Rule, Sent, Stream};
 use super::settings::{Overflow, Settings};
 
-/// A comment for the top of both, if the cluster is reached by TLS. The console does not know where its reader has the CA.
+/// A comment on TLS for the top of both programs. The console does not know where the reader keeps the CA's certificate.
 pub(super) fn how_to_connect(client: &Client) -> String {
     if !client.is_encrypted() {
         return String::new();
@@ -21,7 +19,7 @@ pub(super) fn how_to_connect(client: &Client) -> String {
     )
 }
 
-/// A program that declares all of it, sends and works.
+/// A Python program that declares the topology, publishes and consumes.
 pub(super) fn python(settings: &Settings) -> String {
     let plan = Plan::of(settings);
     let stream = plan.stream.as_ref();
@@ -32,27 +30,19 @@ pub(super) fn python(settings: &Settings) -> String {
     };
     if let Some(exchange) = plan.exchange {
         let kind = plan.kind.word();
-        let _ = writeln!(
-            topology,
-            "cluster.create_exchange(\"{exchange}\", \"{kind}\")"
-        );
+        topology += &format!("cluster.create_exchange(\"{exchange}\", \"{kind}\")\n");
         for rule in plan.bindings {
-            let _ = writeln!(topology, "{}", python_binding(exchange, rule));
+            topology += &python_binding(exchange, rule);
         }
     }
     let pause = 1.0 / settings.rate.max(0.001);
     let mut publishes = String::new();
     for sent in plan.messages {
         let publish = python_publish(plan, sent);
-        let _ = write!(
-            publishes,
-            "        {publish}\n        time.sleep({pause:.3})\n"
-        );
+        publishes += &format!("        {publish}\n        time.sleep({pause:.3})\n");
     }
-    let worker = settings.workers.first();
-    let (seconds, fails) = worker.map_or((0.0, 0), |worker| {
-        (worker.ms as f64 / 1_000.0, worker.fails)
-    });
+    let worker = settings.workers.first().copied().unwrap_or_default();
+    let (seconds, fails) = (worker.ms as f64 / 1_000.0, worker.fails);
     format!(
         r#""""What the playground shows: python play.py send, and in other terminals python play.py work QUEUE{or_group}"""
 
@@ -133,7 +123,7 @@ fn python_binding(exchange: &str, rule: &Rule) -> String {
         Some(header) => python_headers(&[header]),
         None => python_key(rule.key),
     };
-    format!("cluster.bind(\"{exchange}\", \"{}\"{taken})", rule.queue)
+    format!("cluster.bind(\"{exchange}\", \"{}\"{taken})\n", rule.queue)
 }
 
 fn python_publish(plan: &Plan, sent: &Sent) -> String {
@@ -177,11 +167,11 @@ pub(super) fn shell(settings: &Settings) -> String {
     );
     let mut options = deliveries.clone();
     if let Some(ttl) = settings.ttl_ms {
-        let _ = write!(options, " --message-ttl {ttl}ms");
+        options += &format!(" --message-ttl {ttl}ms");
     }
     if let Some(limit) = settings.limit {
         let policy = overflow_word(settings.overflow);
-        let _ = write!(options, " --max-messages {limit} --overflow {policy}");
+        options += &format!(" --max-messages {limit} --overflow {policy}");
     }
     for queue in plan.queues {
         lines.push(format!("ticketrail queue create {queue} {options}"));
@@ -234,10 +224,8 @@ pub(super) fn shell(settings: &Settings) -> String {
         });
     }
     lines.push(String::new());
-    let seconds = settings
-        .workers
-        .first()
-        .map_or(0.0, |worker| worker.ms as f64 / 1_000.0);
+    let worker = settings.workers.first().copied().unwrap_or_default();
+    let seconds = worker.ms as f64 / 1_000.0;
     for reader in plan.readers() {
         let queue = match reader.group {
             "" => reader.queue.to_owned(),

@@ -1,7 +1,7 @@
 //! The playground: real producers and workers on real queues, in a namespace of their own that goes away with the page.
 //!
-//! A page opens a stream, and has a session for as long as it reads that. What it turns is a [`Settings`]; `plan` makes queues, exchanges and
-//! messages of them, `session` and its `actors` run them, `tally` tells the page what happened, and `code` writes the same as a program.
+//! A page has a session for as long as it reads its event stream. The page's controls are [`Settings`], from which `plan` makes a topology.
+//! `session` and its `actors` run the plan, `tally` reports to the page, and `code` writes the plan as a program.
 
 mod actors;
 mod cleaning;
@@ -14,7 +14,7 @@ mod tally;
 
 use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
@@ -28,11 +28,11 @@ use serde_json::json;
 use ticketrail_client::StreamPosition;
 
 use crate::http::answer::{Answer, Refused};
+use crate::mutex::lock;
 use crate::shared::{Caller, Shared};
 use session::Session;
 use settings::Settings;
 
-/// The maximum number of concurrent sessions.
 const SESSIONS_MAX: usize = 8;
 /// The maximum bytes of key and headers in a message that is sent by hand: they are drawn on it.
 const LABEL_BYTES_MAX: usize = 100;
@@ -46,13 +46,8 @@ pub(crate) struct Playgrounds {
 type Owned = (Weak<Shared>, Arc<Session>);
 
 impl Playgrounds {
-    fn lock(&self) -> MutexGuard<'_, HashMap<u64, Owned>> {
-        // The guarded data is changed by single calls that do not panic halfway.
-        self.sessions.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn begin(&self, owner: &Arc<Shared>, settings: Settings) -> Option<Playing> {
-        let mut sessions = self.lock();
+    fn begin(&self, owner: &Arc<Shared>, settings: Settings) -> Option<SessionGuard> {
+        let mut sessions = lock(&self.sessions);
         if sessions.len() >= SESSIONS_MAX {
             return None;
         }
@@ -60,7 +55,7 @@ impl Playgrounds {
         let id = rand::random_range(1..=u64::from(u32::MAX));
         let session = Arc::new(Session::start(&owner.client, id, settings));
         sessions.insert(id, (Arc::downgrade(owner), Arc::clone(&session)));
-        Some(Playing {
+        Some(SessionGuard {
             all: self.clone(),
             id,
             session,
@@ -68,47 +63,43 @@ impl Playgrounds {
     }
 
     fn session_of(&self, shared: &Arc<Shared>, id: u64) -> Result<Arc<Session>, Refused> {
-        let found = self.lock().get(&id).cloned();
+        let found = lock(&self.sessions).get(&id).cloned();
         let own = found.filter(|(owner, _)| owner.ptr_eq(&Arc::downgrade(shared)));
         let gone = "this playground has ended: load the page again";
         let gone = || Refused::new(StatusCode::NOT_FOUND, "PLAYGROUND_ENDED", gone);
         own.map(|(_, session)| session).ok_or_else(gone)
     }
 
-    /// Ends all of them, and waits until what they made is gone.
+    /// Ends all sessions, and waits until their queues and namespaces are gone.
     pub(crate) async fn end(&self) {
-        let sessions: Vec<_> = self
-            .lock()
-            .drain()
-            .map(|(_, (_, session))| session)
-            .collect();
-        for session in &sessions {
+        let sessions = std::mem::take(&mut *lock(&self.sessions));
+        for (_, session) in sessions.values() {
             session.end();
         }
-        for session in sessions {
+        for (_, session) in sessions.into_values() {
             session.ended().await;
         }
     }
 }
 
-/// A session while its page reads.
-struct Playing {
+/// Ends a session when its page stops reading the event stream.
+struct SessionGuard {
     all: Playgrounds,
     id: u64,
     session: Arc<Session>,
 }
 
-impl Drop for Playing {
+impl Drop for SessionGuard {
     fn drop(&mut self) {
         self.session.end();
-        self.all.lock().remove(&self.id);
+        lock(&self.all.sessions).remove(&self.id);
     }
 }
 
 pub(crate) fn routes(all: Playgrounds) -> Router {
     Router::new()
         .route("/api/playground", get(play))
-        .route("/api/playground/settings", post(turn))
+        .route("/api/playground/settings", post(change_settings))
         .route("/api/playground/priority", post(send_urgent))
         .route("/api/playground/send", post(send_own))
         .route("/api/playground/replay", post(replay))
@@ -132,7 +123,7 @@ impl SettingsQuery {
 }
 
 async fn play(
-    State(all): State<Playgrounds>,
+    all: State<Playgrounds>,
     shared: Caller,
     Query(wanted): Query<SettingsQuery>,
 ) -> Result<Response, Refused> {
@@ -158,13 +149,14 @@ struct SettingsChange {
     settings: Settings,
 }
 
-async fn turn(
-    State(all): State<Playgrounds>,
+async fn change_settings(
+    all: State<Playgrounds>,
     shared: Caller,
-    Json(turned): Json<SettingsChange>,
+    Json(change): Json<SettingsChange>,
 ) -> Answer {
-    turned.settings.check()?;
-    all.session_of(&shared, turned.id)?.turn(turned.settings);
+    change.settings.check()?;
+    all.session_of(&shared, change.id)?
+        .change_settings(change.settings);
     Ok(Json(json!({})))
 }
 
@@ -173,21 +165,13 @@ struct SessionId {
     id: u64,
 }
 
-async fn send_urgent(
-    State(all): State<Playgrounds>,
-    shared: Caller,
-    Json(of): Json<SessionId>,
-) -> Answer {
+async fn send_urgent(all: State<Playgrounds>, shared: Caller, Json(of): Json<SessionId>) -> Answer {
     all.session_of(&shared, of.id)?.send_urgent();
     Ok(Json(json!({})))
 }
 
 /// Moves the first group of the playground's stream back to the start.
-async fn replay(
-    State(all): State<Playgrounds>,
-    shared: Caller,
-    Json(of): Json<SessionId>,
-) -> Answer {
+async fn replay(all: State<Playgrounds>, shared: Caller, Json(of): Json<SessionId>) -> Answer {
     let play = all.session_of(&shared, of.id)?.play();
     let group = play.and_then(|play| {
         let stream = play.plan.stream.as_ref()?;
@@ -202,7 +186,7 @@ async fn replay(
 }
 
 #[derive(Deserialize)]
-struct Own {
+struct ManualMessage {
     id: u64,
     #[serde(default)]
     key: String,
@@ -211,7 +195,11 @@ struct Own {
 }
 
 /// Sends one message through the playground's exchange, and returns the indexes of the queues that it reached.
-async fn send_own(State(all): State<Playgrounds>, shared: Caller, Json(own): Json<Own>) -> Answer {
+async fn send_own(
+    all: State<Playgrounds>,
+    shared: Caller,
+    Json(own): Json<ManualMessage>,
+) -> Answer {
     let headers = own.headers.iter();
     let headers = Vec::from_iter(headers.map(|(key, value)| (key.as_str(), value.as_str())));
     if plan::label(&own.key, &headers).len() > LABEL_BYTES_MAX {

@@ -1,10 +1,8 @@
 //! What things are called in a playground.
 
-/// The prefix of playground namespaces. Users' own namespaces may have it too.
-const NAMESPACE: &str = "playground-";
 /// Where messages go that nobody could work on.
 pub(super) const DEAD: &str = "dead";
-/// The headers by which a page follows a message: its number, when it was sent, and whether it is drawn.
+/// The headers that say when a message was sent, and whether the page draws it.
 pub(super) const SENT_MS: &str = "sent_ms";
 pub(super) const DRAWN: &str = "drawn";
 /// What workers say when they fail.
@@ -19,7 +17,7 @@ pub(super) fn worker_name(worker: usize) -> String {
     format!("worker {}", worker + 1)
 }
 
-/// The namespace of a session.
+/// The namespace of a session. Users' own namespaces may have the same prefix.
 pub(super) fn namespace_of(id: u64) -> String {
-    format!("{NAMESPACE}{id:08x}")
+    format!("playground-{id:08x}")
 }

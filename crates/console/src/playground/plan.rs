@@ -16,9 +16,9 @@ pub(super) const MAX_DELIVERIES: u32 = 3;
 /// The first wait before a message that failed comes again.
 pub(super) const BACKOFF_MS: u64 = 500;
 /// The idle time after which queues expire, in case a killed console left them behind.
-const IDLE_EXPIRY_S: i64 = 60;
+const IDLE_EXPIRY_MS: u64 = 60_000;
 /// The stream's retention time.
-pub(super) const KEPT_S: i64 = 60;
+pub(super) const KEPT_S: u64 = 60;
 /// The maximum number of dead letters that are kept.
 const DEAD_MAX: u64 = 5_000;
 
@@ -59,7 +59,7 @@ pub(super) struct Rule {
 pub(super) struct Sent {
     pub(super) key: &'static str,
     pub(super) headers: &'static [(&'static str, &'static str)],
-    /// No binding takes it: it shows what becomes of such a message.
+    /// Whether the message matches no binding, to show what becomes of unroutable messages.
     pub(super) is_lost: bool,
 }
 
@@ -188,7 +188,7 @@ impl Plan {
         }
     }
 
-    /// Its queues, and then its groups. The page and the tally name each by its place here.
+    /// The plan's queues, and then its groups. The page and the tally name each by its index here.
     pub(super) fn readers(&self) -> Vec<Reader> {
         let queues = self.queues.iter().map(|queue| Reader { queue, group: "" });
         let groups = self.stream.iter().flat_map(|stream| {
@@ -201,7 +201,6 @@ impl Plan {
         queues.chain(groups).collect()
     }
 
-    /// The topology to declare.
     pub(super) fn topology(&self, namespace: &str, settings: &Settings) -> Topology {
         let queue = |name: &str, settings| DeclaredQueue {
             name: name.to_owned(),
@@ -238,7 +237,6 @@ impl Plan {
         }
     }
 
-    /// A message with this key and these headers, on its way.
     pub(super) fn publication(
         &self,
         key: &str,
@@ -254,7 +252,7 @@ impl Plan {
         }
     }
 
-    /// What the page needs to draw it: for each queue the rule that leads there, and the labels of the messages.
+    /// What the page needs to draw the plan: the binding of each queue, and the labels of the messages.
     pub(super) fn picture(&self) -> Value {
         let rule = |queue: &&str| match self.bindings.iter().find(|rule| rule.queue == *queue) {
             Some(rule) => label(rule.key, rule.header.as_slice()),
@@ -290,10 +288,6 @@ pub(super) fn label(key: &str, headers: &[(&str, &str)]) -> String {
     Vec::from_iter(key.into_iter().chain(headers)).join(", ")
 }
 
-fn seconds(seconds: i64) -> Option<prost_types::Duration> {
-    Some(prost_types::Duration { seconds, nanos: 0 })
-}
-
 fn millis(millis: u64) -> Option<prost_types::Duration> {
     std::time::Duration::from_millis(millis).try_into().ok()
 }
@@ -322,7 +316,7 @@ fn deliveries() -> QueueSettings {
             base: millis(BACKOFF_MS),
             ..RetryBackoff::default()
         }),
-        idle_expiry: seconds(IDLE_EXPIRY_S),
+        idle_expiry: millis(IDLE_EXPIRY_MS),
         ..QueueSettings::default()
     }
 }
@@ -330,7 +324,7 @@ fn deliveries() -> QueueSettings {
 fn kept(settings: &Settings) -> QueueSettings {
     QueueSettings {
         kind: QueueKind::Stream.into(),
-        max_age: seconds(KEPT_S),
+        max_age: millis(KEPT_S * 1_000),
         max_messages: settings.limit,
         ..QueueSettings::default()
     }
@@ -348,7 +342,7 @@ fn dead() -> QueueSettings {
     QueueSettings {
         max_messages: Some(DEAD_MAX),
         overflow: OverflowPolicy::DropHead.into(),
-        idle_expiry: seconds(IDLE_EXPIRY_S),
+        idle_expiry: millis(IDLE_EXPIRY_MS),
         ..QueueSettings::default()
     }
 }

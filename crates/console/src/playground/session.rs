@@ -16,7 +16,7 @@ use super::plan::Plan;
 use super::settings::Settings;
 use super::tally::Tally;
 
-/// The interval between updates to the page. Below: every nth update includes the current state.
+/// The interval between updates to the page. One update in `STATE_EVERY` includes the current state.
 const TELL_EVERY: Duration = Duration::from_millis(50);
 const STATE_EVERY: u32 = 5;
 /// The delay before a session restarts after an error.
@@ -28,7 +28,7 @@ const USE_EVERY: Duration = Duration::from_secs(20);
 pub(super) struct Session {
     settings: watch::Sender<Settings>,
     urgent: mpsc::Sender<()>,
-    /// None until its queues are there.
+    /// `None` until the session's queues exist.
     play: watch::Receiver<Option<Play>>,
     tally: Arc<Tally>,
     ticks: Mutex<(Interval, u32)>,
@@ -36,7 +36,7 @@ pub(super) struct Session {
     gone: CancellationToken,
 }
 
-/// What its tasks share.
+/// What the tasks of a session share.
 #[derive(Clone)]
 pub(super) struct Play {
     pub(super) client: Client,
@@ -49,8 +49,8 @@ pub(super) struct Play {
 
 impl Session {
     pub(super) fn start(client: &Client, id: u64, settings: Settings) -> Self {
-        let (settings, turned) = watch::channel(settings);
-        let (urgent, wishes) = mpsc::channel(16);
+        let (settings, wanted) = watch::channel(settings);
+        let (urgent, urgent_rx) = mpsc::channel(16);
         let (begun, current) = watch::channel(None);
         let mut ticks = interval(TELL_EVERY);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -67,10 +67,10 @@ impl Session {
         let (client, gone) = (client.clone(), session.gone.clone());
         tokio::spawn(async move {
             let namespace = namespace_of(id);
-            let wishes = Arc::new(Mutex::new(wishes));
+            let urgent_rx = Arc::new(Mutex::new(urgent_rx));
             let playing = async {
                 loop {
-                    let played = play(&client, &namespace, id, &turned, &wishes, &tally, &begun);
+                    let played = play(&client, &namespace, id, &wanted, &urgent_rx, &tally, &begun);
                     if let Err(error) = played.await {
                         tally.trouble(error.message());
                     }
@@ -87,7 +87,7 @@ impl Session {
         session
     }
 
-    pub(super) fn turn(&self, settings: Settings) {
+    pub(super) fn change_settings(&self, settings: Settings) {
         self.settings.send_replace(settings);
     }
 
@@ -96,7 +96,6 @@ impl Session {
         let _ = self.urgent.try_send(());
     }
 
-    /// Its queues and its exchange, once they are there.
     pub(super) fn play(&self) -> Option<Play> {
         self.play.borrow().clone()
     }
@@ -124,13 +123,13 @@ impl Session {
     }
 }
 
-/// Plays until something breaks.
+/// Runs the producer and the workers, and follows changes of the settings, until a task fails.
 async fn play(
     client: &Client,
     namespace: &str,
     id: u64,
-    turned: &watch::Receiver<Settings>,
-    wishes: &Arc<Mutex<mpsc::Receiver<()>>>,
+    wanted: &watch::Receiver<Settings>,
+    urgent_rx: &Arc<Mutex<mpsc::Receiver<()>>>,
     tally: &Arc<Tally>,
     begun: &watch::Sender<Option<Play>>,
 ) -> Result<()> {
@@ -147,21 +146,17 @@ async fn play(
         return Ok(());
     };
     sweep(&client, &own).await;
-    let mut turned = turned.clone();
+    let mut wanted = wanted.clone();
     let (mut senders, mut workers) = (JoinSet::new(), JoinSet::new());
     let mut before: Option<Settings> = None;
     // Workers that start later measure waiting times from the same moment as the producer.
     let mut began = Instant::now();
     loop {
-        let settings = turned.borrow_and_update().clone();
+        let settings = wanted.borrow_and_update().clone();
         let plan = Plan::of(&settings);
-        let is_new = |same: fn(&Settings, &Settings) -> bool| {
-            !before
-                .as_ref()
-                .is_some_and(|before| same(before, &settings))
-        };
-        let other_queues =
-            is_new(|one, other| (one.exchange, one.stream) == (other.exchange, other.stream));
+        let other_queues = before
+            .as_ref()
+            .is_none_or(|old| (old.exchange, old.stream) != (settings.exchange, settings.stream));
         let emptied = if other_queues {
             senders.shutdown().await;
             workers.shutdown().await;
@@ -178,7 +173,7 @@ async fn play(
             client: client.clone(),
             id,
             plan,
-            settings: turned.clone(),
+            settings: wanted.clone(),
             tally: Arc::clone(tally),
             began,
         };
@@ -188,13 +183,11 @@ async fn play(
             begun.send_replace(Some(play.clone()));
             tally.begin(told);
             senders.shutdown().await;
-            senders.spawn(send(play.clone(), Arc::clone(wishes)));
+            senders.spawn(send(play.clone(), Arc::clone(urgent_rx)));
             senders.spawn(look(play.clone()));
         }
-        let is_same_work = |one: &Settings, other: &Settings| {
-            (one.prefetch, one.workers.len()) == (other.prefetch, other.workers.len())
-        };
-        if emptied || is_new(is_same_work) {
+        let worker_setup = |settings: &Settings| (settings.prefetch, settings.workers.len());
+        if emptied || before.as_ref().map(worker_setup) != Some(worker_setup(&settings)) {
             workers.shutdown().await;
             for worker in 0..settings.workers.len() {
                 workers.spawn(work(play.clone(), worker, settings.prefetch));
@@ -202,7 +195,7 @@ async fn play(
         }
         before = Some(settings);
         tokio::select! {
-            changed = turned.changed() => if changed.is_err() {
+            changed = wanted.changed() => if changed.is_err() {
                 return Ok(());
             },
             () = sleep(USE_EVERY) => {}
@@ -220,8 +213,7 @@ async fn declare(client: &Client, plan: &Plan, settings: &Settings) -> Result<()
     client.apply_topology(request).await.map(drop)
 }
 
-/// Declares what is there with other settings. A limit that is lower than what a queue holds is refused: then the queues are made anew.
-/// Returns whether they were.
+/// Applies new settings. If the cluster refuses them (a limit below what a queue holds), recreates the queues and returns true.
 async fn declare_again(client: &Client, plan: &Plan, settings: &Settings) -> Result<bool> {
     match declare(client, plan, settings).await {
         Ok(()) => Ok(false),

@@ -1,6 +1,6 @@
 //! The controls on the playground's page.
 
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use ticketrail_client::ExchangeType;
 
 use crate::http::answer::Refused;
@@ -13,12 +13,12 @@ const TTL_MS: std::ops::RangeInclusive<u64> = 100..=3_600_000;
 const PREFETCH_MAX: u32 = 1_000;
 
 /// The values of the playground's controls.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Settings {
     /// The type of the exchange, with a small topology for each.
     pub(super) exchange: Exchange,
-    /// In the place of that topology: a stream with two groups, beside a work queue.
+    /// Whether to use a stream with two groups and a work queue, instead of the exchange's topology.
     #[serde(default)]
     pub(super) stream: bool,
     /// Messages a second.
@@ -33,8 +33,8 @@ pub(super) struct Settings {
     pub(super) prefetch: u32,
 }
 
-/// A worker, who takes his time and fails now and then.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+/// A simulated worker: its time per message, and its failure rate.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Worker {
     pub(super) ms: u64,
@@ -43,8 +43,8 @@ pub(super) struct Worker {
 }
 
 /// A type of exchange. `Unspecified` stands for the default exchange.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "&str")]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "String")]
 pub(super) struct Exchange(pub(super) ExchangeType);
 
 const DEFAULT_EXCHANGE: &str = "default";
@@ -61,16 +61,7 @@ impl TryFrom<String> for Exchange {
     }
 }
 
-impl From<Exchange> for &str {
-    fn from(Exchange(kind): Exchange) -> Self {
-        match kind {
-            ExchangeType::Unspecified => DEFAULT_EXCHANGE,
-            kind => kind.word(),
-        }
-    }
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Overflow {
     Reject,
@@ -90,8 +81,8 @@ impl Settings {
         if self.workers.len() > WORKERS_MAX {
             return wrong("workers", format!("{WORKERS_MAX} at most"));
         }
-        let is_one = |worker: &Worker| worker.ms <= WORK_MS_MAX && worker.fails <= 100;
-        if !self.workers.iter().all(is_one) {
+        let is_valid = |worker: &Worker| worker.ms <= WORK_MS_MAX && worker.fails <= 100;
+        if !self.workers.iter().all(is_valid) {
             return wrong(
                 "workers",
                 format!("up to {WORK_MS_MAX} ms, and 100 % of failures"),

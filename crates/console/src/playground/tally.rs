@@ -1,12 +1,14 @@
 //! What happened in a session: for the page to draw, and measured.
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::time::Instant;
+
+use crate::mutex::lock;
 
 /// The maximum number of events buffered for a page that does not read. Older ones are not drawn.
 const EVENTS_MAX: usize = 5_000;
@@ -58,7 +60,7 @@ struct Counts {
     gave_up: u64,
     expired: u64,
     over_limit: u64,
-    /// Gone without a trace but this count: over the limit, where its owner wanted it so.
+    /// Messages that the overflow policy or retention deleted.
     dropped: u64,
 }
 
@@ -70,7 +72,7 @@ pub(super) struct Held {
     pub(super) delayed: u64,
 }
 
-/// A message that is drawn, or is not.
+/// A message's id, and whether the page draws it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Drawn {
     pub(super) id: u64,
@@ -80,22 +82,17 @@ pub(super) struct Drawn {
 /// What a message is drawn with.
 #[derive(Clone, Debug, Default, Serialize)]
 pub(super) struct Marks {
-    /// Its key or its headers.
+    /// The message's key or headers.
     pub(super) label: String,
     pub(super) is_urgent: bool,
-    /// Somebody sent it by hand.
+    /// Whether the user sent the message by hand.
     pub(super) is_own: bool,
 }
 
 impl Tally {
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        // The guarded data is changed by single calls that do not panic halfway.
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// A message is stored in these queues, or in none.
     pub(super) fn confirmed(&self, message: Drawn, queues: &[usize], marks: &Marks) {
-        let mut inner = self.lock();
+        let mut inner = lock(&self.inner);
         inner.trouble.clear();
         inner.counts.confirmed += 1;
         inner.counts.copies += queues.len() as u64;
@@ -108,7 +105,7 @@ impl Tally {
 
     /// A message was refused, since a queue was full.
     pub(super) fn refused(&self, is_drawn: bool) {
-        let mut inner = self.lock();
+        let mut inner = lock(&self.inner);
         inner.counts.refused += 1;
         inner.draw(Drawn { id: 0, is_drawn }, json!(["refused"]));
     }
@@ -121,7 +118,7 @@ impl Tally {
         attempt: u32,
         waited_ms: u64,
     ) {
-        let mut inner = self.lock();
+        let mut inner = lock(&self.inner);
         inner.trouble.clear();
         if attempt == 1 {
             inner.counts.received += 1;
@@ -137,23 +134,21 @@ impl Tally {
         );
     }
 
-    /// A worker is done with it.
     pub(super) fn done(&self, message: Drawn, worker: usize) {
-        let mut inner = self.lock();
+        let mut inner = lock(&self.inner);
         inner.counts.done += 1;
         inner.draw(message, json!(["done", message.id, worker]));
     }
 
-    /// A worker failed, and said why.
     pub(super) fn failed(&self, message: Drawn, worker: usize, reason: &str) {
-        let mut inner = self.lock();
+        let mut inner = lock(&self.inner);
         inner.counts.failed += 1;
         inner.draw(message, json!(["failed", message.id, worker, reason]));
     }
 
-    /// It is a dead letter now, for this reason. `failure` is what the cluster remembers of its last worker's words.
+    /// Records that a message became a dead letter. `failure` is the reason that its last worker gave.
     pub(super) fn died(&self, message: Drawn, queue: usize, reason: &str, failure: &str) {
-        let mut inner = self.lock();
+        let mut inner = lock(&self.inner);
         let counts = &mut inner.counts;
         match reason {
             "expired" => counts.expired += 1,
@@ -166,7 +161,7 @@ impl Tally {
 
     /// What the queues hold, and how many messages they dropped.
     pub(super) fn holds(&self, queues: Vec<Held>, dead: u64, dropped: u64) {
-        let mut inner = self.lock();
+        let mut inner = lock(&self.inner);
         (inner.queues, inner.dead) = (queues, dead);
         let more = dropped.saturating_sub(inner.counts.dropped);
         inner.counts.dropped = dropped;
@@ -177,26 +172,26 @@ impl Tally {
 
     /// How many messages the stream keeps.
     pub(super) fn keeps(&self, kept: u64) {
-        self.lock().kept = kept;
+        lock(&self.inner).kept = kept;
     }
 
     /// Records that the queues were replaced or emptied. `told` describes them for the page.
     pub(super) fn begin(&self, told: Value) {
-        let mut inner = self.lock();
+        let mut inner = lock(&self.inner);
         inner.followed.clear();
         inner.counts = Counts::default();
         inner.waits.clear();
         inner.push(json!(["began", told]));
     }
 
-    /// Something goes wrong, such as the death of a leader.
+    /// Shows a problem on the page, such as the loss of a leader.
     pub(super) fn trouble(&self, text: &str) {
-        text.clone_into(&mut self.lock().trouble);
+        text.clone_into(&mut lock(&self.inner).trouble);
     }
 
     /// Takes the new events, and adds the current state if `with_state` is set.
     pub(super) fn take(&self, with_state: bool) -> Value {
-        let mut inner = self.lock();
+        let mut inner = lock(&self.inner);
         let events: Vec<Value> = inner.events.drain(..).collect();
         if !with_state {
             return json!({ "events": events });

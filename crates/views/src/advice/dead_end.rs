@@ -10,7 +10,7 @@ use ticketrail_client::{BindingFilter, Client, ExchangeType, Message};
 use crate::json::binding;
 use crate::json::message::header_text;
 
-/// A binding names at most this many headers.
+/// The maximum number of headers in a binding.
 const WANTED_MAX: usize = 16;
 
 /// A message that was sent to a named exchange.
@@ -20,7 +20,7 @@ pub struct Sent<'a> {
     pub exchange: &'a str,
     /// The routing key.
     pub key: &'a str,
-    /// Only its headers matter.
+    /// The message. Only its headers matter.
     pub message: &'a Message,
 }
 
@@ -29,14 +29,13 @@ pub struct Sent<'a> {
 pub struct DeadEnd {
     /// The exchange at which the route ends.
     pub exchange: String,
-    /// That exchange looks at headers, and the message has none.
+    /// Whether the last exchange routes by headers, and the message has none.
     pub lacks_headers: bool,
     /// A key that the nearest binding takes, and that is close to the message's.
     pub meant_key: Option<String>,
-    /// A header that reads as the nearest binding wants it, but has another type.
+    /// A header whose text equals the nearest binding's value, but whose type differs.
     pub mistyped_header: Option<String>,
-    /// The binding that would take the message as it is, and the type of its exchange. It leads to where the nearest binding leads, and
-    /// has no destination if there is none.
+    /// A new binding that would match the message, and the type of its exchange. It has the nearest binding's destination, if any.
     pub missing: Option<(ExchangeType, Binding)>,
     /// A key of a direct exchange that would take the message if it were a pattern.
     pub literal_pattern: Option<String>,
@@ -45,7 +44,7 @@ pub struct DeadEnd {
 }
 
 impl DeadEnd {
-    /// Looks at the exchanges on the route. It leaves out what the cluster does not answer.
+    /// Asks the cluster about the exchanges on the route. A failed call leaves its part of the result empty.
     pub async fn find(client: &Client, sent: Sent<'_>, route: &ExplainRouteResponse) -> Self {
         let end = end_of_route(sent.exchange, route);
         let kind = type_of(client, end).await;
@@ -181,7 +180,7 @@ fn binding_for(sent: Sent<'_>, kind: ExchangeType, exchange: &str) -> Binding {
     binding
 }
 
-/// A pattern that takes this key. Words that cannot stand in one have a `*`.
+/// A topic pattern that matches this key. Words that are illegal in a pattern become `*`.
 fn pattern_of(key: &str) -> String {
     if key.is_empty() {
         return "#".to_owned();

@@ -50,19 +50,17 @@ impl Count {
 impl Limits {
     /// None if no limit of the stream becomes lower.
     pub fn lowered(old: &QueueSettings, new: &QueueSettings) -> Option<Self> {
+        let age = |settings: &QueueSettings| duration(settings.max_age.as_ref());
         let limits = Self {
             messages: lower(old.max_messages, new.max_messages),
             bytes: lower(old.max_bytes, new.max_bytes),
-            age: lower(
-                duration(old.max_age.as_ref()),
-                duration(new.max_age.as_ref()),
-            ),
+            age: lower(age(old), age(new)),
         };
         (limits != Self::default()).then_some(limits)
     }
 }
 
-/// The new limit, if it is lower. The cluster refuses one of zero.
+/// The new limit, if it is lower than the old one. Zero is ignored, because the cluster refuses it.
 pub fn lower<T: Ord + Default>(old: Option<T>, new: Option<T>) -> Option<T> {
     new.filter(|new| *new > T::default() && old.is_none_or(|old| *new < old))
 }
@@ -85,7 +83,7 @@ pub async fn forecast(
 ) -> Result<(Count, Vec<Count>)> {
     let (name, stream) = (&queue.name, &queue.stream.unwrap_or_default());
     let deadline = may_peek.then(|| Instant::now() + READING_MAX);
-    let reading = Reading {
+    let scan = StreamScan {
         client,
         name,
         stream,
@@ -93,19 +91,19 @@ pub async fn forecast(
     };
     let mut cuts = Vec::new();
     if let Some(age) = limits.age {
-        cuts.push(reading.older_than(age, client.clock().await?).await);
+        cuts.push(scan.older_than(age, client.clock().await?).await);
     }
     if let Some(max) = limits.bytes {
-        cuts.push(reading.over_bytes(max).await);
+        cuts.push(scan.over_bytes(max).await);
     }
     if let Some(max) = limits.messages {
-        cuts.push(Count::exact(reading.kept().saturating_sub(max)));
+        cuts.push(Count::exact(scan.kept().saturating_sub(max)));
     }
     let cut = cuts.into_iter().max_by_key(|count| count.0);
     let cut = cut.unwrap_or(Count::exact(0));
     let mut counts = Vec::new();
     for group in groups {
-        let count = reading
+        let count = scan
             .unfinished_below(group, stream.first_offset + cut.0)
             .await;
         counts.push(Count(count.0, count.1.max(cut.1)));
@@ -113,7 +111,7 @@ pub async fn forecast(
     Ok((cut, counts))
 }
 
-struct Reading<'a> {
+struct StreamScan<'a> {
     client: &'a Client,
     name: &'a str,
     stream: &'a StreamState,
@@ -121,7 +119,7 @@ struct Reading<'a> {
     deadline: Option<Instant>,
 }
 
-impl Reading<'_> {
+impl StreamScan<'_> {
     fn kept(&self) -> u64 {
         self.stream.end_offset - self.stream.first_offset
     }
@@ -154,7 +152,7 @@ impl Reading<'_> {
         }
     }
 
-    /// Adds up the oldest messages. Those that are not read count with their average size.
+    /// How many of the oldest messages must go to get down to `max` bytes. Unread messages count with their average size.
     async fn over_bytes(&self, max: u64) -> Count {
         let reader = self.client.read_stream(self.name, StreamPosition::Earliest);
         let mut reader = reader.without_bodies().page_size(PAGE);
@@ -169,11 +167,8 @@ impl Reading<'_> {
                 bytes = bytes.saturating_sub(size);
             }
         }
-        cut += needed(
-            bytes.saturating_sub(max),
-            self.kept().saturating_sub(cut),
-            bytes,
-        );
+        let unread = self.kept().saturating_sub(cut);
+        cut += needed(bytes.saturating_sub(max), unread, bytes);
         // The newest message stays, however large it is.
         Count(cut.min(self.kept().saturating_sub(1)), Precision::About)
     }
@@ -186,10 +181,8 @@ impl Reading<'_> {
         } else {
             group.oldest_pending_offset
         };
-        let (from, to) = (
-            oldest.max(self.stream.first_offset),
-            end.min(group.next_offset),
-        );
+        let from = oldest.max(self.stream.first_offset);
+        let to = end.min(group.next_offset);
         if from >= to {
             return Count::exact(undelivered);
         }

@@ -7,16 +7,12 @@ use ticketrail_client::proto::{Binding, HeaderMatch, HeadersMatch};
 
 use super::message::{header_json, header_text};
 
-/// Stands for the type of a header of which a binding takes any value.
+/// The `type` of a header condition that matches any value.
 pub const ANY_VALUE: &str = "any";
 
 /// A binding: what it takes, and where that goes.
 pub fn json(binding: &Binding) -> Value {
-    let (queue, to_exchange) = match &binding.destination {
-        Some(Destination::Queue(queue)) => (Some(queue), None),
-        Some(Destination::ToExchange(exchange)) => (None, Some(exchange)),
-        None => (None, None),
-    };
+    let (queue, to_exchange) = destination(binding);
     let wanted = binding.headers.iter().map(|header| {
         let value = value(header);
         json!({
@@ -73,10 +69,19 @@ pub fn value(header: &HeaderMatch) -> Option<HeaderValue> {
     Some(value.into())
 }
 
-/// How many of its headers a message must have, as it is written.
+/// `all` or `any`: how many of the binding's headers a message must have.
 pub fn match_word(binding: &Binding) -> &'static str {
     match binding.r#match() {
         HeadersMatch::Unspecified | HeadersMatch::All => "all",
         HeadersMatch::Any => "any",
+    }
+}
+
+/// The queue and the exchange that a binding leads to. At most one is set.
+pub(crate) fn destination(binding: &Binding) -> (Option<&str>, Option<&str>) {
+    match &binding.destination {
+        Some(Destination::Queue(queue)) => (Some(queue), None),
+        Some(Destination::ToExchange(exchange)) => (None, Some(exchange)),
+        None => (None, None),
     }
 }

@@ -6,7 +6,7 @@ use ticketrail_client::proto::{ChangeKind, SettingChange, TopologyChange};
 
 use super::{binding, text};
 
-/// A change: of what, and what differs.
+/// One change of a topology, with its subject and the settings that differ.
 pub fn json(change: &TopologyChange) -> Value {
     let kind = match change.kind() {
         ChangeKind::Unspecified => "unknown",

@@ -35,7 +35,7 @@ pub fn of_queue_json(queue: &QueueConsumers) -> Value {
     })
 }
 
-/// How it gets its messages, in a word.
+/// How a consumer gets its messages: `receive` or `stream`.
 pub fn kind(consumer: &QueueConsumer) -> &'static str {
     match consumer.session_id.is_empty() {
         true => "receive",
@@ -43,7 +43,7 @@ pub fn kind(consumer: &QueueConsumer) -> &'static str {
     }
 }
 
-/// The first word of its user agent. The words after it name libraries.
+/// The first word of the consumer's user agent. The other words name libraries.
 pub fn program(consumer: &QueueConsumer) -> &str {
     let mut words = consumer.program.split_whitespace();
     words.next().unwrap_or_default()

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use ticketrail_client::proto::{Exchange, ExchangeSettings};
 
-use super::time;
+use super::{text, time};
 
 /// An exchange with its settings.
 pub fn json(exchange: &Exchange) -> Value {
@@ -20,12 +20,12 @@ pub fn json(exchange: &Exchange) -> Value {
     })
 }
 
-/// The type, as it is written.
+/// The name of the exchange's type, such as `topic`.
 pub fn type_word(settings: &ExchangeSettings) -> &'static str {
     settings.r#type().word()
 }
 
 /// The exchange that gets what no binding takes.
 pub fn alternate(settings: &ExchangeSettings) -> Option<&str> {
-    Some(settings.alternate_exchange.as_str()).filter(|name| !name.is_empty())
+    text(&settings.alternate_exchange)
 }

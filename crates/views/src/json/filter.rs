@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use ticketrail_client::proto::Header;
-use ticketrail_client::{DeathReason, FailureKind, HeaderValue, MessageFilter};
+use ticketrail_client::{HeaderValue, MessageFilter};
 
 use super::message::{failure_kind, header_json, reason};
 use super::{text, time};
@@ -29,18 +29,14 @@ pub fn json(filter: &MessageFilter) -> Value {
     })
 }
 
-/// The words for its reasons.
+/// The names of the death reasons that the filter selects.
 pub fn reasons(filter: &MessageFilter) -> Vec<&'static str> {
-    let reasons = filter.reasons.iter();
-    let known = reasons.filter_map(|reason| DeathReason::try_from(*reason).ok());
-    known.map(reason).collect()
+    filter.reasons().map(reason).collect()
 }
 
-/// The words for its kinds of failure.
+/// The names of the failure kinds that the filter selects.
 pub fn failure_kinds(filter: &MessageFilter) -> Vec<&'static str> {
-    let kinds = filter.failure_kinds.iter();
-    let known = kinds.filter_map(|kind| FailureKind::try_from(*kind).ok());
-    known.map(failure_kind).collect()
+    filter.failure_kinds().map(failure_kind).collect()
 }
 
 /// The value that a header must have; none where any will do.

@@ -27,7 +27,7 @@ pub fn json(group: &Group) -> Value {
     })
 }
 
-/// What a seek did. If it was only asked what it would do, `moved` is false.
+/// The result of a seek. `moved` is false for a dry run.
 pub fn seek_json(seek: &SeekGroupResponse) -> Value {
     json!({
         "moved": seek.position.is_some(),

@@ -1,4 +1,4 @@
-//! Work on dead letters, and how far it is.
+//! Jobs that redrive or delete dead letters.
 
 use serde_json::{Value, json};
 use ticketrail_client::JobState;
@@ -28,13 +28,13 @@ pub fn json(job: &Job) -> Value {
         "moved": job.moved,
         "left": job.left,
         "progress": job.progress,
-        "waits_for_queue": (!job.waits_for_queue.is_empty()).then_some(&job.waits_for_queue),
+        "waits_for_queue": text(&job.waits_for_queue),
         "created_at": time(job.created_at.as_ref()),
         "ended_at": time(job.ended_at.as_ref()),
     })
 }
 
-/// Whether it runs, in a word.
+/// The name of the job's state.
 pub fn state_word(job: &Job) -> &'static str {
     match job.state() {
         JobState::Unspecified => "unknown",

@@ -18,7 +18,7 @@ pub fn json(key: &WaitingKey) -> Value {
     })
 }
 
-/// Whether it waits for a parked message, and so for a person.
+/// Whether the key waits for a parked message, which only an operator can release.
 pub fn is_held(key: &WaitingKey) -> bool {
     let head = key.head.as_ref();
     head.is_some_and(|head| head.state() == MessageState::Parked)

@@ -18,7 +18,7 @@ pub fn json(queue: &str, holder: &LeaseHolder) -> Value {
     })
 }
 
-/// A holder's id; `None` for forgotten holders. The id of an attempt to receive is text, that of a consumer is not.
+/// The session id in hex, or else the id of the receive attempt. `None` if the cluster has forgotten the holder.
 pub fn id(holder: &LeaseHolder) -> Option<String> {
     let attempt = &holder.receive_attempt_id;
     if !holder.session_id.is_empty() {

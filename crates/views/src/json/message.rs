@@ -92,9 +92,10 @@ pub fn corrected_from_json(letter: &CorrectedFrom) -> Value {
     json!({ "queue": letter.queue, "offset": letter.offset, "message_id": letter.message_id })
 }
 
-/// What a producer gave: text where the body is UTF-8, else base64; `body_encoding` tells which.
+/// The body, headers and properties of a message. The body is text if it is UTF-8, else base64, as `body_encoding` says.
 pub fn message_json(message: &Message) -> Map<String, Value> {
-    let mut object = Map::new();
+    let properties = message.properties().map(properties_json);
+    let mut object = properties.unwrap_or_default();
     let (body, encoding) = match std::str::from_utf8(message.body()) {
         Ok(text) => (text.to_owned(), "utf8"),
         Err(_) => (STANDARD.encode(message.body()), "base64"),
@@ -105,44 +106,27 @@ pub fn message_json(message: &Message) -> Map<String, Value> {
     object.insert("headers".to_owned(), Value::Object(headers.collect()));
     object.insert("body".to_owned(), body.into());
     object.insert("body_encoding".to_owned(), encoding.into());
-    object.extend(
-        message
-            .properties()
-            .map(properties_json)
-            .unwrap_or_default(),
-    );
     object
 }
 
 /// The properties that are set.
 pub fn properties_json(properties: &Properties) -> Map<String, Value> {
-    let texts = [
-        ("content_type", &properties.content_type),
-        ("correlation_id", &properties.correlation_id),
-        ("reply_to", &properties.reply_to),
-        ("group_key", &properties.group_key),
-        ("deduplication_id", &properties.deduplication_id),
+    let all = [
+        ("content_type", text(&properties.content_type).into()),
+        ("correlation_id", text(&properties.correlation_id).into()),
+        ("reply_to", text(&properties.reply_to).into()),
+        ("group_key", text(&properties.group_key).into()),
+        (
+            "deduplication_id",
+            text(&properties.deduplication_id).into(),
+        ),
+        ("priority", properties.priority.into()),
+        ("ttl_seconds", seconds(properties.ttl.as_ref())),
+        ("delay_seconds", seconds(properties.delay.as_ref())),
+        ("deliver_at", time(properties.deliver_at.as_ref()).into()),
     ];
-    let set = texts.into_iter().filter(|(_, text)| !text.is_empty());
-    let texts = set.map(|(name, text)| (name.to_owned(), Value::from(text.as_str())));
-    let others = [
-        ("priority", properties.priority.map(Value::from)),
-        (
-            "ttl_seconds",
-            properties.ttl.as_ref().map(|ttl| seconds(Some(ttl))),
-        ),
-        (
-            "delay_seconds",
-            properties.delay.as_ref().map(|delay| seconds(Some(delay))),
-        ),
-        (
-            "deliver_at",
-            time(properties.deliver_at.as_ref()).map(Value::from),
-        ),
-    ];
-    let others = others.into_iter();
-    let others = others.filter_map(|(name, value)| Some((name.to_owned(), value?)));
-    texts.chain(others).collect()
+    let set = all.into_iter().filter(|(_, value)| !value.is_null());
+    set.map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
 /// The value of a header: a number or a truth value as such, all else as text.
@@ -151,7 +135,7 @@ pub fn header_json(value: &HeaderValue) -> Value {
         HeaderValue::Integer(number) => (*number).into(),
         HeaderValue::Real(number) => (*number).into(),
         HeaderValue::Boolean(boolean) => (*boolean).into(),
-        // A finer time keeps its digits: they are the producer's.
+        // A time with a fraction of a second takes the next arm, which keeps all of the producer's digits.
         HeaderValue::Time(at) if at.nanos == 0 => time(Some(at)).into(),
         other => header_text(other).into(),
     }

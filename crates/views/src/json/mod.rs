@@ -38,7 +38,7 @@ pub fn time(time: Option<&prost_types::Timestamp>) -> Option<String> {
     ))
 }
 
-/// A text of the protos, in which empty means none.
+/// A string field of the API, or `None` if it is empty.
 pub fn text(text: &str) -> Option<&str> {
     (!text.is_empty()).then_some(text)
 }
@@ -48,7 +48,7 @@ pub fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// A duration of the protos; a negative one is none at all.
+/// Converts a duration of the API. A negative duration becomes zero.
 pub fn duration(duration: Option<&prost_types::Duration>) -> Option<std::time::Duration> {
     duration.map(|duration| std::time::Duration::try_from(*duration).unwrap_or_default())
 }

@@ -53,7 +53,7 @@ pub(super) fn failing_json(first: &FailingMessage) -> Value {
     })
 }
 
-/// Whether it is full, and refuses messages for that.
+/// Whether the queue refuses new messages because it is full.
 pub fn refuses_messages(queue: &Queue, stats: &QueueStats) -> bool {
     let settings = queue.settings.as_ref();
     settings.is_some_and(|settings| is_full(settings, stats))

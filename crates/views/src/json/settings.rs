@@ -14,7 +14,7 @@ pub fn json(values: &QueueSettings) -> Value {
     SETTINGS.iter().map(entry).collect()
 }
 
-/// The key of a setting. That of a duration names the unit.
+/// The JSON key of a setting. The key of a duration ends in `_seconds`.
 pub fn key(setting: &Setting) -> String {
     let name = written_name(setting.name);
     match setting.field {
@@ -41,7 +41,12 @@ pub fn set(values: &mut QueueSettings, name: &str, value: Value) -> Result<&'sta
             let number = read(value)?.map(|word: String| Word::number_of(words, &word));
             (field.set)(values, number.transpose()?.unwrap_or_default());
         }
-        Field::Target => values.dead_letter = read(value)?.map(Target::into_proto),
+        Field::Target => {
+            values.dead_letter = read::<Target>(value)?.map(|target| DeadLetterTarget {
+                exchange: target.exchange,
+                routing_key: target.routing_key,
+            });
+        }
         Field::Backoff => {
             values.retry_backoff = read(value)?.map(Backoff::into_proto).transpose()?
         }
@@ -83,15 +88,6 @@ struct Target {
     #[serde(default)]
     exchange: String,
     routing_key: Option<String>,
-}
-
-impl Target {
-    fn into_proto(self) -> DeadLetterTarget {
-        DeadLetterTarget {
-            exchange: self.exchange,
-            routing_key: self.routing_key,
-        }
-    }
 }
 
 #[derive(Deserialize)]

@@ -15,16 +15,16 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 const JITTER_PERCENT: u32 = 25;
 const IS_FIRST_AT_ONCE: bool = true;
 
-/// The setting that has parts.
+/// The only setting whose parts an update mask can name separately.
 const BACKOFF: &str = "retry_backoff";
 
 /// The options turn the retry backoff off, and also set a part of it.
 #[derive(Debug, PartialEq, Eq)]
 pub struct BackoffConflict;
 
-/// What a queue is created with; what is not named is left to the cluster.
+/// The settings for a new queue. Those that the options do not name stay unset, so the cluster uses its defaults.
 pub fn declared(options: &QueueOptions) -> Result<QueueSettings, BackoffConflict> {
-    let retry_backoff = match said(options)? {
+    let retry_backoff = match backoff_choice(options)? {
         BackoffChoice::Nothing | BackoffChoice::Default => None,
         BackoffChoice::Parts => Some(completed(&options.retry)),
         BackoffChoice::All(backoff) => Some(backoff),
@@ -45,7 +45,7 @@ impl Update {
     /// The update that these options ask for.
     pub fn new(changes: &QueueChanges) -> Result<Self, BackoffConflict> {
         let options = &changes.settings;
-        let (retry_backoff, backoff_fields) = match said(options)? {
+        let (retry_backoff, backoff_fields) = match backoff_choice(options)? {
             BackoffChoice::Nothing if changes.no_backoff => (Some(no_wait()), vec![BACKOFF]),
             BackoffChoice::Nothing => (None, Vec::new()),
             BackoffChoice::Default => (None, vec![BACKOFF]),
@@ -112,14 +112,14 @@ pub(crate) fn retry_options(backoff: &RetryBackoff) -> RetryOptions {
         retry_backoff_first_at_once: (is_first_at_once != IS_FIRST_AT_ONCE)
             .then_some(is_first_at_once),
     };
-    if !has_more(&options) {
+    if !has_other_parts(&options) {
         options.retry_backoff = Some(Wait::For(base));
     }
     options
 }
 
 /// Whether any part other than the first delay is given.
-fn has_more(retry: &RetryOptions) -> bool {
+fn has_other_parts(retry: &RetryOptions) -> bool {
     retry.retry_backoff_factor.is_some()
         || retry.retry_backoff_max.is_some()
         || retry.retry_backoff_jitter.is_some()
@@ -131,22 +131,21 @@ enum BackoffChoice {
     Nothing,
     /// The cluster's default backoff.
     Default,
-    /// Some parts of the backoff.
     Parts,
     All(RetryBackoff),
 }
 
-fn said(options: &QueueOptions) -> Result<BackoffChoice, BackoffConflict> {
+fn backoff_choice(options: &QueueOptions) -> Result<BackoffChoice, BackoffConflict> {
     let retry = &options.retry;
-    let has_more = has_more(retry);
+    let has_other_parts = has_other_parts(retry);
     Ok(match (options.backoff.backoff, retry.retry_backoff) {
         (Some(base), _) => BackoffChoice::All(of_release_0_1(base, &options.backoff)),
-        (None, Some(Wait::Never)) if has_more => return Err(BackoffConflict),
+        (None, Some(Wait::Never)) if has_other_parts => return Err(BackoffConflict),
         (None, Some(Wait::Never)) => BackoffChoice::All(no_wait()),
-        (None, Some(Wait::Default)) if has_more => BackoffChoice::All(completed(retry)),
+        (None, Some(Wait::Default)) if has_other_parts => BackoffChoice::All(completed(retry)),
         (None, Some(Wait::Default)) => BackoffChoice::Default,
         (None, Some(Wait::For(_))) => BackoffChoice::Parts,
-        (None, None) if has_more => BackoffChoice::Parts,
+        (None, None) if has_other_parts => BackoffChoice::Parts,
         (None, None) => BackoffChoice::Nothing,
     })
 }
@@ -195,8 +194,8 @@ fn parts(retry: &RetryOptions) -> (Option<RetryBackoff>, Vec<&'static str>) {
             retry.retry_backoff_first_at_once.is_some(),
         ),
     ];
-    let said = parts.into_iter().filter(|(_, is_said)| *is_said);
-    (Some(backoff), said.map(|(part, _)| part).collect())
+    let given = parts.into_iter().filter(|(_, is_given)| *is_given);
+    (Some(backoff), given.map(|(part, _)| part).collect())
 }
 
 fn first_wait(retry: &RetryOptions) -> Option<Duration> {
@@ -312,10 +311,14 @@ mod tests {
             "--retry-backoff-max 1h --retry-backoff-jitter 0",
             "--retry-backoff-first-at-once=false",
         ] {
-            let said = options(line).settings;
-            let backoff = declared(&said).unwrap().retry_backoff.unwrap();
+            let backoff_choice = options(line).settings;
+            let backoff = declared(&backoff_choice).unwrap().retry_backoff.unwrap();
             let again = retry_options(&backoff);
-            assert_eq!(format!("{again:?}"), format!("{:?}", said.retry), "{line}");
+            assert_eq!(
+                format!("{again:?}"),
+                format!("{:?}", backoff_choice.retry),
+                "{line}"
+            );
         }
     }
 

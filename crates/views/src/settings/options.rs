@@ -194,14 +194,8 @@ impl FromArgMatches for QueueChanges {
 
 /// Adds the flags of one setting. The id of its main flag is its name.
 fn with_flags(command: Command, setting: &Setting) -> Command {
-    let Setting {
-        name,
-        field,
-        flag,
-        help,
-        ..
-    } = *setting;
-    let arg = Arg::new(name).long(&flag[2..]).help(help);
+    let (name, field) = (setting.name, setting.field);
+    let arg = Arg::new(name).long(&setting.flag[2..]).help(setting.help);
     let check = move |text: &str| {
         let parsed = field.parse(text, &mut QueueSettings::default());
         parsed.map(|()| text.to_owned())

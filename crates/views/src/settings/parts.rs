@@ -63,8 +63,7 @@ pub(crate) struct RetryOptions {
     pub(crate) retry_backoff_first_at_once: Option<bool>,
 }
 
-/// The same for scripts that were written for release 0.1.0, where all of it was one setting: a part that is not named
-/// gets the default of that release.
+/// The hidden backoff flags of release 0.1.0. They replace the whole backoff: a part that is not named gets that release's default.
 #[derive(Debug, Clone, Default, Args)]
 pub(super) struct BackoffOptions {
     #[arg(long, hide = true, value_parser = parse_duration, value_name = "DURATION",
@@ -91,11 +90,11 @@ pub(crate) const RETRY_OPTIONS: [&str; 5] = [
 /// How long a message waits after its first failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Wait {
-    /// Not at all, and after no other failure either.
+    /// No wait after any failure.
     Never,
-    /// As in a queue of which nothing is said.
+    /// The cluster's default wait.
     Default,
-    /// So long, and longer after each further one.
+    /// This wait, which grows with each further failure.
     For(Duration),
 }
 
@@ -135,7 +134,7 @@ pub(super) enum Keep {
     Forever,
 }
 
-/// In other brokers 0 means no limit.
+/// Refuses 0, which users of other brokers may write for "no limit".
 fn not_zero(limit: Limit) -> Result<Limit, String> {
     match limit {
         Some(0) => Err("write at least 1, or none for no limit".to_owned()),

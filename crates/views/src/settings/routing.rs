@@ -53,14 +53,15 @@ impl<'de> Deserialize<'de> for ExchangeType {
 }
 
 /// How many headers a message must have.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum HeadersMatch {
     /// Every header must match
+    #[default]
     All,
     /// At least one header must match
     Any,
 }
 
-/// By this header RabbitMQ says how many of the others a message must have.
+/// RabbitMQ's header for [`HeadersMatch`]. It is refused with a hint.
 pub const X_MATCH: &str = "x-match";

@@ -11,7 +11,7 @@ pub struct Setting {
     pub name: &'static str,
     /// The type of the value, and its field in `QueueSettings`.
     pub field: Field,
-    /// What may have the setting.
+    /// Which of work queues, streams and groups have the setting.
     pub owners: &'static [Owner],
     /// The flag of `create` and `update`, with its dashes.
     pub flag: &'static str,
@@ -21,7 +21,7 @@ pub struct Setting {
     pub(super) group_help: Option<&'static str>,
     /// The flag of `update` that removes the setting, and its help. A [`Field::Switch`] needs one.
     pub(super) off: Option<(&'static str, &'static str)>,
-    /// Whether an export has the default word of a [`Field::Choice`], if the cluster names it.
+    /// Whether an export writes a [`Field::Choice`] that was explicitly set to its default.
     pub(crate) exports_default: bool,
     /// The label and the text in `queue show` and `group show`; `{}` stands for the value. `None` if they have code for the setting.
     pub(super) shown: Option<(&'static str, &'static str)>,

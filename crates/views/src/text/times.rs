@@ -84,11 +84,8 @@ pub fn show_local(time: &Timestamp) -> Option<String> {
     let (shown, offset) = local(time.seconds, &system_zone())?;
     let sign = if offset.is_negative() { '-' } else { '+' };
     let minutes = offset.seconds().abs() / 60;
-    Some(format!(
-        "{shown}{sign}{:02}:{:02}",
-        minutes / 60,
-        minutes % 60
-    ))
+    let (hours, minutes) = (minutes / 60, minutes % 60);
+    Some(format!("{shown}{sign}{hours:02}:{minutes:02}"))
 }
 
 /// Formats a local time with the name of its zone: `2026-01-31 18:30:00 CET`.
@@ -96,12 +93,8 @@ pub fn show_with_zone(time: &Timestamp) -> Option<String> {
     let zone = system_zone();
     let (shown, _) = local(time.seconds, &zone)?;
     let info = zone.to_offset_info(instant(time.seconds));
-    Some(format!(
-        "{} {} {}",
-        shown.date(),
-        shown.time(),
-        info.abbreviation()
-    ))
+    let (date, time) = (shown.date(), shown.time());
+    Some(format!("{date} {time} {}", info.abbreviation()))
 }
 
 /// Parses a time of day: `18:30`.
@@ -133,7 +126,7 @@ fn next_showing(time: Time, now: i64, zone: &TimeZone) -> Option<i64> {
     })
 }
 
-/// The first and the last time at which the clocks of a zone show this. Mostly they are the same.
+/// The first and last Unix time at which the zone's clocks show `shown`. They differ only when clocks are set back.
 fn times_showing(shown: DateTime, zone: &TimeZone) -> [i64; 2] {
     let offsets = match zone.to_ambiguous_timestamp(shown).offset() {
         AmbiguousOffset::Unambiguous { offset } => [offset; 2],

@@ -1,4 +1,4 @@
-//! Durations as people write and read them.
+//! Durations, sizes and counts as people write and read them.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ const UNITS: [(&str, u64); 5] = [
     ("d", 86_400_000),
 ];
 
-/// Reads `250ms`, `30s`, `5m`, `12h`, `7d`, and sums such as `1h30m`. A bare number could be any of them.
+/// Reads `250ms`, `30s`, `5m`, `12h`, `7d`, and sums such as `1h30m`. Every number but 0 needs a unit.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {
     let wrong = || format!("`{text}` is not a duration: write 250ms, 30s, 5m, 12h, 7d or 1h30m");
     if let Ok(number) = text.parse::<u64>() {
@@ -107,7 +107,7 @@ pub fn show_size(bytes: u64) -> String {
     format!("{}{name}", bytes / size)
 }
 
-/// `1.2 KiB`.
+/// Formats a rounded size: `1.2 KiB`.
 pub fn show_bytes(bytes: u64) -> String {
     const NAMES: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
     let mut size = bytes as f64;
@@ -123,7 +123,7 @@ pub fn show_bytes(bytes: u64) -> String {
     }
 }
 
-/// `12,345,678`.
+/// Formats a count with commas: `12,345,678`.
 pub fn show_count(count: u64) -> String {
     let digits = count.to_string();
     let mut text = String::new();
@@ -141,7 +141,7 @@ pub fn count_of(count: u64, noun: &str) -> String {
     format!("{} {noun}{}", show_count(count), plural(count))
 }
 
-/// `s` where there are more than one, or none.
+/// The plural ending for a count: `s`, or nothing for 1.
 pub fn plural(count: u64) -> &'static str {
     if count == 1 { "" } else { "s" }
 }

@@ -56,7 +56,7 @@ where
         };
         add(&error);
         let place = error.span().unwrap_or_default();
-        // A queue can do without any of its settings. An exchange or a binding would then lack something.
+        // Drop only the wrong setting of a queue. An exchange or binding is dropped whole, since it has required fields.
         let queues = root.get_ref().get("queues");
         let is_setting = queues.is_some_and(|queues| has(queues, &place));
         let depth = 1 + usize::from(is_setting);

@@ -23,13 +23,10 @@ impl<'de> Deserialize<'de> for HeaderCondition {
             Value::Boolean(boolean) => Some(HeaderValue::Boolean(boolean)),
             Value::Datetime(time) => time.to_string().parse().ok().map(HeaderValue::Time),
             Value::Table(table) if is_any(&table) => return Ok(Self(None)),
-            Value::Table(table) => special(&table),
+            Value::Table(table) => time_or_bytes(&table),
             Value::Array(_) => None,
         };
-        match value {
-            Some(value) => Ok(Self(Some(value))),
-            None => Err(D::Error::custom(MUST)),
-        }
+        Ok(Self(Some(value.ok_or_else(|| D::Error::custom(MUST))?)))
     }
 }
 
@@ -37,7 +34,7 @@ fn is_any(table: &Table) -> bool {
     table.len() == 1 && table.get("exists") == Some(&Value::Boolean(true))
 }
 
-fn special(table: &Table) -> Option<HeaderValue> {
+fn time_or_bytes(table: &Table) -> Option<HeaderValue> {
     let (name, value) = table.iter().next().filter(|_| table.len() == 1)?;
     let text = value.as_str()?;
     match name.as_str() {
@@ -52,11 +49,7 @@ fn special(table: &Table) -> Option<HeaderValue> {
 
 /// A header value as it is written in a file.
 pub(super) fn written(value: Option<HeaderValue>) -> Value {
-    let table_of = |name: &str, value: Value| {
-        let mut table = Table::new();
-        table.insert(name.to_owned(), value);
-        Value::Table(table)
-    };
+    let table_of = |name: &str, value| Value::Table(Table::from_iter([(name.to_owned(), value)]));
     match value {
         None => table_of("exists", Value::Boolean(true)),
         Some(HeaderValue::Text(text)) => Value::String(text),
@@ -64,8 +57,6 @@ pub(super) fn written(value: Option<HeaderValue>) -> Value {
         Some(HeaderValue::Real(number)) => Value::Float(number),
         Some(HeaderValue::Boolean(boolean)) => Value::Boolean(boolean),
         Some(HeaderValue::Time(time)) => table_of("time", Value::String(time.to_string())),
-        Some(HeaderValue::Bytes(bytes)) => {
-            table_of("base64", Value::String(STANDARD.encode(bytes)))
-        }
+        Some(HeaderValue::Bytes(bytes)) => table_of("base64", STANDARD.encode(bytes).into()),
     }
 }

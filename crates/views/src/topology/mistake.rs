@@ -19,7 +19,6 @@ const WANTED: [(&str, &str); 6] = [
     ),
 ];
 
-/// The lines of a text.
 #[derive(Debug)]
 pub(super) struct Lines<'a> {
     text: &'a str,
@@ -36,7 +35,7 @@ impl<'a> Lines<'a> {
         }
     }
 
-    /// The number of the line in which this place is, from 1.
+    /// The line number of a byte offset, from 1.
     pub(super) fn number(&self, place: usize) -> usize {
         1 + self.ends.partition_point(|end| *end < place)
     }

@@ -16,7 +16,7 @@ use crate::settings::{ExchangeType, HeadersMatch, X_MATCH, written_name};
 const LABELS_MUST: &str = "labels must be texts in quotes, and so must keys with dots: { team = \"billing\", \"app.tier\" = \"1\" }";
 
 /// What a file declares, and where.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Declared {
     /// The queues, exchanges and bindings.
     pub topology: proto::Topology,
@@ -54,7 +54,6 @@ impl<'de> Deserialize<'de> for RawLabels {
 struct RawExchange {
     #[serde(rename = "type")]
     kind: ExchangeType,
-    #[serde(default)]
     alternate: Option<String>,
     #[serde(default)]
     labels: RawLabels,
@@ -64,16 +63,14 @@ struct RawExchange {
 #[serde(deny_unknown_fields, expecting = "a binding")]
 struct RawBinding {
     exchange: String,
-    #[serde(default)]
     queue: Option<String>,
-    #[serde(default)]
     to_exchange: Option<String>,
     #[serde(default, alias = "routing_key")]
     key: String,
     #[serde(default)]
     headers: BTreeMap<String, HeaderCondition>,
     #[serde(default, rename = "match")]
-    headers_match: Option<HeadersMatch>,
+    headers_match: HeadersMatch,
     #[serde(default)]
     labels: RawLabels,
 }
@@ -84,12 +81,7 @@ impl Declared {
         let lines = Lines::new(text);
         let mut mistakes = Mistakes::default();
         let written: RawFile = error_recovery::read(text, &lines, &mut mistakes);
-        let mut declared = Self {
-            topology: proto::Topology::default(),
-            lines: Default::default(),
-            group_lines: Vec::new(),
-            labels_line: None,
-        };
+        let mut declared = Self::default();
         if let Some(labels) = written.labels {
             declared.labels_line = Some(lines.number(labels.span().start));
             declared.topology.labels = labels.into_inner().0;
@@ -109,14 +101,12 @@ impl Declared {
             }
             match written.settings() {
                 Ok(settings) => {
-                    let settings = Some(settings);
-                    let queue = proto::DeclaredQueue {
+                    declared.topology.queues.push(proto::DeclaredQueue {
                         name,
-                        settings,
+                        settings: Some(settings),
                         labels,
                         groups,
-                    };
-                    declared.topology.queues.push(queue);
+                    });
                     declared.lines[0].push(line);
                     declared.group_lines.push(group_lines);
                 }
@@ -125,18 +115,12 @@ impl Declared {
         }
         for (name, written) in written.exchanges {
             declared.lines[1].push(lines.number(written.span().start));
-            let RawExchange {
-                kind,
-                alternate,
-                labels,
-            } = written.into_inner();
-            let settings = Some(kind.settings(alternate));
-            let exchange = proto::DeclaredExchange {
+            let written = written.into_inner();
+            declared.topology.exchanges.push(proto::DeclaredExchange {
                 name,
-                settings,
-                labels: labels.0,
-            };
-            declared.topology.exchanges.push(exchange);
+                settings: Some(written.kind.settings(written.alternate)),
+                labels: written.labels.0,
+            });
         }
         for written in written.bindings {
             let line = lines.number(written.span().start);
@@ -148,10 +132,7 @@ impl Declared {
                 Err(mistake) => mistakes.add(line, mistake),
             }
         }
-        match mistakes.in_words() {
-            Some(text) => Err(text),
-            None => Ok(declared),
-        }
+        mistakes.in_words().map_or(Ok(declared), Err)
     }
 
     /// Whether the file declares no queue, exchange or binding.
@@ -181,7 +162,7 @@ impl Declared {
         mistakes.in_words()
     }
 
-    /// A sentence of the cluster with the line of what it names, such as `topology.bindings[3]`, and with our own option.
+    /// Rewrites the cluster's error text: a path such as `topology.bindings[3]` becomes its line, and `delete_others` its flag.
     fn with_line(&self, text: &str) -> String {
         let text = text.replace("`delete_others`", "--delete-others");
         let mut names = text.split('`').filter(|name| name.starts_with("topology."));
@@ -258,8 +239,8 @@ impl RawBinding {
             };
         }
         Ok(match self.headers_match {
-            Some(HeadersMatch::Any) => binding.any_header().into(),
-            Some(HeadersMatch::All) | None => binding.into(),
+            HeadersMatch::Any => binding.any_header().into(),
+            HeadersMatch::All => binding.into(),
         })
     }
 }

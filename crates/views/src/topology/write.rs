@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use ticketrail_client::proto::binding::Destination;
 use ticketrail_client::proto::{Binding, DeclaredGroup, ExchangeSettings, HeadersMatch, Topology};
 use ticketrail_client::{DeadLetterTarget, Labels, QueueSettings, RetryBackoff};
 use toml::{Table, Value};
 
 use super::header;
 use crate::json;
-use crate::json::exchange::type_word;
+use crate::json::exchange::{alternate, type_word};
 use crate::settings::{
     Field, Owner, RETRY_OPTIONS, SETTINGS, Setting, Wait, Word, retry_options, written_name,
 };
@@ -19,58 +18,40 @@ use crate::text::units::show_duration;
 type Settings = Vec<(&'static str, Value)>;
 
 /// What a file holds: each part sorted.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Document {
-    queues: Vec<(String, Settings)>,
+    queues: BTreeMap<String, Settings>,
     /// The groups, by the name of their stream.
     groups: BTreeMap<String, BTreeMap<String, Settings>>,
-    exchanges: Vec<(String, Settings)>,
+    exchanges: BTreeMap<String, Settings>,
     bindings: Vec<Settings>,
     /// The labels of the namespace, if it has any.
-    own: Settings,
+    namespace: Settings,
 }
 
 impl Document {
     /// The file that declares this topology.
     pub fn new(topology: Topology) -> Self {
-        let streams = topology
-            .queues
-            .iter()
-            .filter(|queue| !queue.groups.is_empty());
-        let groups = streams.map(|stream| {
-            (
-                stream.name.clone(),
-                stream.groups.iter().map(group).collect(),
-            )
-        });
-        let groups = groups.collect();
-        let queues = topology.queues.into_iter();
-        let queues = queues.map(|queue| {
-            let settings = queue.settings.unwrap_or_default();
-            (
-                queue.name,
-                labelled(queue_settings(&settings), queue.labels),
-            )
-        });
-        let exchanges = topology.exchanges.into_iter();
-        let exchanges = exchanges.map(|exchange| {
-            let settings = exchange.settings.unwrap_or_default();
-            (
-                exchange.name,
-                labelled(exchange_settings(settings), exchange.labels),
-            )
-        });
-        let bindings = topology.bindings.into_iter();
-        let bindings = bindings.map(|binding| labelled(binding_settings(&binding), binding.labels));
         let mut document = Self {
-            queues: queues.collect(),
-            groups,
-            exchanges: exchanges.collect(),
-            bindings: bindings.collect(),
-            own: labelled(Settings::new(), topology.labels),
+            namespace: labelled(Settings::new(), topology.labels),
+            ..Self::default()
         };
-        document.queues.sort_by(|(a, _), (b, _)| a.cmp(b));
-        document.exchanges.sort_by(|(a, _), (b, _)| a.cmp(b));
+        for queue in topology.queues {
+            let groups = queue.groups.iter().map(group).collect();
+            document.groups.insert(queue.name.clone(), groups);
+            let settings = queue_settings(&queue.settings.unwrap_or_default());
+            let settings = labelled(settings, queue.labels);
+            document.queues.insert(queue.name, settings);
+        }
+        for exchange in topology.exchanges {
+            let settings = exchange_settings(&exchange.settings.unwrap_or_default());
+            let settings = labelled(settings, exchange.labels);
+            document.exchanges.insert(exchange.name, settings);
+        }
+        for binding in topology.bindings {
+            let settings = labelled(binding_settings(&binding), binding.labels);
+            document.bindings.push(settings);
+        }
         document.bindings.sort_by_cached_key(lines);
         document
     }
@@ -80,7 +61,7 @@ impl Document {
         self.queues.is_empty()
             && self.exchanges.is_empty()
             && self.bindings.is_empty()
-            && self.own.is_empty()
+            && self.namespace.is_empty()
     }
 
     /// The document as TOML.
@@ -88,7 +69,8 @@ impl Document {
         let table = |parent: &str, name: &str, settings: &Settings| {
             format!("[{parent}.{}]\n{}", key(name), lines(settings))
         };
-        let mut parts = Vec::from_iter((!self.own.is_empty()).then(|| lines(&self.own)));
+        let mut parts =
+            Vec::from_iter((!self.namespace.is_empty()).then(|| lines(&self.namespace)));
         for (name, settings) in &self.queues {
             parts.push(table("queues", name, settings));
             let parent = format!("queues.{}.groups", key(name));
@@ -104,38 +86,31 @@ impl Document {
 
     /// The document as JSON.
     pub fn json(&self) -> serde_json::Value {
-        let named = |all: &[(String, Settings)]| -> serde_json::Map<String, serde_json::Value> {
-            let all = all.iter();
-            all.map(|(name, settings)| (name.clone(), object(settings)))
-                .collect()
-        };
-        let mut all = object(&self.own);
-        all["queues"] = named(&self.queues).into();
+        let named = |(name, settings): (&String, &Settings)| (name.clone(), object(settings));
+        let mut all = object(&self.namespace);
+        all["queues"] = self.queues.iter().map(named).collect();
         for (stream, groups) in &self.groups {
             for (name, settings) in groups {
                 all["queues"][stream]["groups"][name] = object(settings);
             }
         }
-        all["exchanges"] = named(&self.exchanges).into();
+        all["exchanges"] = self.exchanges.iter().map(named).collect();
         all["bindings"] = self.bindings.iter().map(object).collect();
         all
     }
 }
 
-/// A group that is created from an export gets all that its stream keeps.
+/// Exports a group with `from = "earliest"`, so that a group created from the file gets all that its stream keeps.
 fn group(group: &DeclaredGroup) -> (String, Settings) {
     let mut settings = vec![("from", Value::String("earliest".to_owned()))];
     settings.extend(group.settings.iter().flat_map(queue_settings));
     (group.name.clone(), settings)
 }
 
-/// Labels come last, where there are any.
+/// Appends the labels, if there are any.
 fn labelled(mut settings: Settings, labels: Labels) -> Settings {
     if !labels.is_empty() {
-        let labels = labels
-            .into_iter()
-            .map(|(key, text)| (key, Value::String(text)));
-        settings.push(("labels", Value::Table(labels.collect())));
+        settings.push(("labels", labels.into()));
     }
     settings
 }
@@ -148,15 +123,11 @@ fn lines(settings: &Settings) -> String {
 }
 
 fn object(settings: &Settings) -> serde_json::Value {
-    let values = settings.iter().map(|(name, value)| {
-        // All of these values can be represented in JSON.
-        let value = serde_json::to_value(value).unwrap_or_default();
-        ((*name).to_owned(), value)
-    });
-    serde_json::Value::Object(values.collect())
+    let entry = |(name, value): &(&'static str, Value)| (*name, serde_json::json!(value));
+    settings.iter().map(entry).collect()
 }
 
-/// A name as TOML has it in brackets.
+/// A name as a TOML key, quoted if necessary.
 fn key(name: &str) -> String {
     let is_bare = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
     if !name.is_empty() && name.bytes().all(is_bare) {
@@ -220,20 +191,15 @@ fn backoff(backoff: &RetryBackoff) -> Settings {
     set(RETRY_OPTIONS.into_iter().zip(values))
 }
 
-/// A queue by its name, or an exchange with the key that it sees.
+/// A dead-letter target: the name of a queue, or a table with an exchange and a routing key.
 fn target(target: &DeadLetterTarget) -> Option<Value> {
-    let text = |text: &String| Value::String(text.clone());
-    let key = target.routing_key.as_ref().map(text);
+    let key = target.routing_key.as_deref().map(Value::from);
     if target.exchange.is_empty() {
         return key;
     }
-    let settings = set([
-        ("exchange", Some(text(&target.exchange))),
-        ("routing_key", key),
-    ]);
-    let settings = settings.into_iter();
-    let settings = settings.map(|(name, value)| (name.to_owned(), value));
-    Some(Value::Table(Table::from_iter(settings)))
+    let exchange = Some(target.exchange.as_str().into());
+    let settings = set([("exchange", exchange), ("routing_key", key)]);
+    Some(BTreeMap::from_iter(settings).into())
 }
 
 /// A rate, written as an integer if it is whole.
@@ -244,23 +210,15 @@ fn rate(rate: f64) -> Value {
     }
 }
 
-fn exchange_settings(settings: ExchangeSettings) -> Settings {
-    let kind = type_word(&settings).to_owned();
-    let alternate = Some(settings.alternate_exchange).filter(|name| !name.is_empty());
+fn exchange_settings(settings: &ExchangeSettings) -> Settings {
     set([
-        ("type", Some(Value::String(kind))),
-        ("alternate", alternate.map(Value::String)),
+        ("type", Some(type_word(settings).into())),
+        ("alternate", alternate(settings).map(Value::from)),
     ])
 }
 
 fn binding_settings(binding: &Binding) -> Settings {
-    let text = |text: &String| Value::String(text.clone());
-    let (queue, to_exchange) = match &binding.destination {
-        Some(Destination::Queue(queue)) => (Some(queue), None),
-        Some(Destination::ToExchange(exchange)) => (None, Some(exchange)),
-        None => (None, None),
-    };
-    let key = Some(&binding.routing_key).filter(|key| !key.is_empty());
+    let (queue, to_exchange) = json::binding::destination(binding);
     let headers = binding.headers.iter().map(|wanted| {
         let value = header::written(json::binding::value(wanted));
         (wanted.key.clone(), value)
@@ -268,10 +226,10 @@ fn binding_settings(binding: &Binding) -> Settings {
     let headers = Some(Table::from_iter(headers)).filter(|headers| !headers.is_empty());
     let any = binding.r#match() == HeadersMatch::Any;
     set([
-        ("exchange", Some(text(&binding.exchange))),
-        ("queue", queue.map(text)),
-        ("to_exchange", to_exchange.map(text)),
-        ("key", key.map(text)),
+        ("exchange", Some(binding.exchange.as_str().into())),
+        ("queue", queue.map(Value::from)),
+        ("to_exchange", to_exchange.map(Value::from)),
+        ("key", json::text(&binding.routing_key).map(Value::from)),
         ("headers", headers.map(Value::Table)),
         ("match", any.then(|| Value::String("any".to_owned()))),
     ])

@@ -18,15 +18,15 @@ pub(super) struct LetterFilter {
     offsets: Vec<Exact>,
     /// Only letters given up before this cluster time. This excludes those that arrived after the page counted.
     before: Option<String>,
-    /// Why the queue gave them up.
+    /// Why the queue gave the letters up.
     reason: Option<String>,
     source: Option<String>,
     source_group: Option<String>,
-    /// How their last delivery failed; `unknown` if no failure is recorded.
+    /// How a letter's last delivery failed; `unknown` if no failure is recorded.
     kind: Option<String>,
-    /// The pattern of their consumers' reason. An empty one means those without a reason.
+    /// The pattern of the failure reason that the consumer gave. Empty selects letters without a reason.
     pattern: Option<String>,
-    /// Their consumers' reason, exactly.
+    /// The exact failure reason that the consumer gave.
     failure: Option<String>,
     headers: Map<String, Value>,
     text: String,
@@ -59,15 +59,8 @@ impl LetterFilter {
 }
 
 fn reason_of(word: &str) -> Result<DeathReason, Refused> {
-    let reasons = [
-        DeathReason::Rejected,
-        DeathReason::Expired,
-        DeathReason::MaxDeliveries,
-        DeathReason::MaxLength,
-    ];
-    let found = reasons
-        .into_iter()
-        .find(|reason| message::reason(*reason) == word);
+    let mut reasons = (1..).map_while(|number| DeathReason::try_from(number).ok());
+    let found = reasons.find(|reason| message::reason(*reason) == word);
     found.ok_or_else(|| Refused::field("reason", &format!("nothing dies of `{word}`")))
 }
 
@@ -76,12 +69,11 @@ fn kind_of(word: &str) -> Result<FailureKind, Refused> {
     message::failure_kind_of(word).ok_or_else(|| Refused::field("kind", text))
 }
 
-/// Each value becomes a text, which fits any header that is written so.
+/// Converts each value to text, which matches a header of any type with the same spelling.
 fn filter_headers(headers: Map<String, Value>) -> Vec<Header> {
-    let wanted = headers
-        .into_iter()
-        .fold(Message::default(), |all, (key, value)| {
-            all.header(key, message::header_text(&header(value)))
-        });
+    let mut wanted = Message::default();
+    for (key, value) in headers {
+        wanted = wanted.header(key, message::header_text(&header(value)));
+    }
     proto::Message::from(wanted).headers
 }

@@ -20,8 +20,8 @@ const GROUPS_MAX: usize = 50;
 const SOURCES_MAX: usize = 100;
 
 /// The groups, and the sums over all of them.
-pub(super) async fn whole(shared: Caller, Query(look): Query<LettersQuery>) -> Answer {
-    let summary = summarize(&shared, &look).await?;
+pub(super) async fn whole(shared: Caller, Query(query): Query<LettersQuery>) -> Answer {
+    let summary = summarize(&shared, &query).await?;
     let all = &summary.groups;
     let groups = all.iter().take(GROUPS_MAX).map(|one| group_json(one, all));
     let sources = BTreeSet::from_iter(all.iter().map(|group| &group.source_queue));
@@ -37,20 +37,20 @@ pub(super) async fn whole(shared: Caller, Query(look): Query<LettersQuery>) -> A
 }
 
 /// The number of letters and their largest group, for pages that ask again and again.
-pub(super) async fn brief(shared: Caller, Query(look): Query<LettersQuery>) -> Answer {
-    let asked = (&look.of, &look.which);
+pub(super) async fn brief(shared: Caller, Query(query): Query<LettersQuery>) -> Answer {
+    let asked = (&query.of, &query.which);
     let key = format!("letters/brief {asked:?}");
     let fetch = async {
-        let summary = summarize(&shared, &look).await?;
+        let summary = summarize(&shared, &query).await?;
         let all = &summary.groups;
         let main = all.first().map(|group| group_json(group, all));
         Ok(Json(json!({ "count": summary.count(), "main": main })))
     };
-    shared.cached(key, fetch).await
+    shared.cache.answer(key, fetch).await
 }
 
-async fn summarize(shared: &Shared, look: &LettersQuery) -> Result<DeadLetterSummary, Refused> {
-    let (group, filter) = (shared.group(&look.of), look.filter()?);
+async fn summarize(shared: &Shared, query: &LettersQuery) -> Result<DeadLetterSummary, Refused> {
+    let (group, filter) = (shared.group(&query.of), query.filter()?);
     Ok(group.summarize_failures(filter).await?)
 }
 
@@ -74,8 +74,7 @@ fn group_json(group: &DeadLetterGroup, all: &[DeadLetterGroup]) -> Value {
     })
 }
 
-/// The choice that means this group and no other. A cluster that is not upgraded records no failures and refuses a filter on them, so
-/// the choice names them only where it must.
+/// The filter that selects exactly this group. It names failures only if needed: a cluster that is not upgraded refuses that.
 fn which_json(group: &DeadLetterGroup, all: &[DeadLetterGroup]) -> Value {
     let reason = message::reason(group.reason());
     let mut which = json!({ "source": group.source_queue, "reason": reason });

@@ -23,7 +23,7 @@ pub(super) fn routes() -> Router {
         .route("/api/message/delete", post(delete))
 }
 
-/// Exactly one message. Its copies have the same id, and a queue that is created again has the same offsets.
+/// Names a message by id and offset. Both are needed: copies share an id, and a recreated queue reuses offsets.
 #[derive(Deserialize)]
 pub(super) struct MessageRef {
     #[serde(flatten)]
@@ -40,7 +40,7 @@ impl MessageRef {
         }
     }
 
-    /// Why it was not deleted or moved, if it was not.
+    /// Turns the outcome of a delete or move into the HTTP answer.
     fn answer(&self, outcome: Option<RemovalOutcome>) -> Answer {
         let (id, queue) = (self.id.0, &self.of);
         let (code, reason, text) = match outcome.unwrap_or_default() {

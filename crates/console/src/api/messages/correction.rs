@@ -23,7 +23,7 @@ pub(in crate::api) struct Correction {
     offset: Option<Exact>,
     /// The new body; absent keeps the old one.
     body: Option<Body>,
-    /// The texts come from a form, which has rewritten their line ends: they get those of the message again.
+    /// Whether to restore the message's original line ends, which a browser's form rewrites.
     #[serde(default)]
     keep_line_ends: bool,
     /// The headers that are new or changed.

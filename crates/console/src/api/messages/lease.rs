@@ -20,10 +20,10 @@ pub(super) fn routes() -> Router {
 /// The possible holders of a message, narrowed down as far as the cluster's data allows.
 #[derive(Debug, PartialEq)]
 pub(super) struct Holders {
-    /// The address that they all have; none if they are all holders of the queue.
+    /// The client address that the candidates share. `None` if every holder of the queue is a candidate.
     client: Option<String>,
     leases: Vec<LeasesOf>,
-    /// The number of messages that they hold.
+    /// The number of messages that the candidates hold.
     messages: u64,
 }
 

@@ -3,7 +3,7 @@
 use ticketrail_client::QueueStats;
 
 const PERIOD_MS: u64 = 10_000;
-/// The minimum drops in a period for the trouble to begin. Below: it also takes one drop per that many acknowledged messages.
+/// A queue is reported if a period has at least this many drops, and at least one per `DONE_PER_DROPPED_MAX` acknowledgements.
 const DROPPED_MIN: u64 = 10;
 const DONE_PER_DROPPED_MAX: u64 = 10;
 

@@ -13,7 +13,7 @@ use crate::live::epoch_ms;
 
 /// An exchange that has lost nothing for this long has probably been fixed.
 const RECENT_MS: u64 = 300_000;
-/// That time for an exchange with an alternate exchange. Exchanges are listed at least once a minute.
+/// Replaces `RECENT_MS` for an exchange with an alternate exchange. Exchanges are listed at least once a minute.
 const RECENT_WITH_ALTERNATE_MS: u64 = 65_000;
 
 /// Tracks the unroutable messages of exchanges, and when their counts last rose.
@@ -28,7 +28,7 @@ pub(in crate::live) struct Losses {
 #[derive(Debug)]
 struct Loss {
     exchange: Exchange,
-    /// How many it had lost before the console watched it.
+    /// How many messages the exchange had lost before the console watched it.
     earlier: u64,
     /// When the count was last seen to rise.
     last_at: Option<u64>,
@@ -96,8 +96,7 @@ impl Loss {
                 .clock(last),
         };
         let settings = self.exchange.settings.as_ref();
-        let alternate = settings.map(|settings| &settings.alternate_exchange);
-        let alternate = alternate.filter(|name| !name.is_empty());
+        let alternate = settings.and_then(ticketrail_views::json::exchange::alternate);
         let sentence = match alternate {
             Some(name) => sentence.says("; what no binding takes goes to ").name(name),
             None => sentence,
@@ -114,7 +113,7 @@ impl Loss {
         };
         Need {
             messages: *lost,
-            aside: Snooze::of(labels, Kind::Unroutable, *lost, at),
+            aside: Snooze::of(labels, None, Kind::Unroutable, *lost, at),
             ..Need::new(Kind::Unroutable, weight, subject, sentence)
         }
     }

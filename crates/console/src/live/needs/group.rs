@@ -14,18 +14,18 @@ const NEAR_CUT_MS: u64 = 5_000;
 /// How long after its last loss a group still counts as losing messages.
 const LOSING_MS: u64 = 60_000;
 
-/// What must be remembered of a group from look to look.
+/// What must be remembered of a group between polls.
 #[derive(Debug, Default)]
 pub(in crate::live) struct GroupMemory {
     queue: QueueMemory,
-    /// Its count of cut messages at the last look, and when that last rose.
+    /// The group's count of cut messages at the last poll, and when that count last rose.
     cut: Option<u64>,
     cut_at: Option<u64>,
     near_ms: Option<u64>,
 }
 
 impl GroupMemory {
-    /// The troubles of the group as it is at `at`, which is `passed_ms` after the look before. The worst is first.
+    /// The troubles of the group as it is at `at`, which is `passed_ms` after the previous poll. The worst is first.
     pub(in crate::live) fn note(
         &mut self,
         group: &GroupRow,
@@ -59,8 +59,8 @@ impl GroupMemory {
         }
         for need in &mut needs {
             name_the_group(need, group);
-            need.aside =
-                Snooze::of_group(&stream.labels, &group.name, need.kind, need.messages, at);
+            let name = Some(group.name.as_str());
+            need.aside = Snooze::of(&stream.labels, name, need.kind, need.messages, at);
         }
         needs.sort_by(|one, other| one.rank().cmp(&other.rank()));
         needs
@@ -84,7 +84,7 @@ fn retention_used(group: &GroupRow, stream: &QueueRow) -> f64 {
     shares.into_iter().flatten().fold(0.0, f64::max)
 }
 
-/// A trouble in the form that those of a work queue have: under the name of the stream.
+/// A trouble under the name of the stream, as `QueueMemory` reports them. `name_the_group` adds the group.
 fn need(stream: &QueueRow, kind: Kind, weight: Weight, messages: u64, words: String) -> Need {
     let sentence = Sentence::about(&stream.name).says(words);
     Need {

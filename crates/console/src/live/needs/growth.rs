@@ -10,7 +10,7 @@ const SHORT_MS: u64 = 3_000;
 const LONG_MS: u64 = 60_000;
 /// The number of periods that are kept. The speed is measured over them.
 const PERIODS_MAX: usize = 10;
-/// How many times in a row the floor must rise. Below: by how many messages in all.
+/// A queue grows if its floor (the fewest waiting messages of a period) rises this often in a row, by `RISE_MIN` messages in all.
 const RISES_MIN: usize = 3;
 const RISE_MIN: u64 = 10;
 /// The floor must also rise by one message per this many finished messages.
@@ -18,7 +18,7 @@ const DONE_PER_RISE_MAX: u64 = 50;
 /// A reported speed is kept until it is off by this fraction, so that the sentence does not keep changing.
 const TOLERANCE: f64 = 0.12;
 
-/// A queue at one look.
+/// A queue at one poll.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Reading {
     /// Milliseconds by a clock that never goes back.
@@ -109,7 +109,7 @@ impl Floors {
 }
 
 impl Speed {
-    /// Growth and done in whole numbers, and the shortest time in which neither is rounded to nothing.
+    /// Both rates as whole numbers, per the shortest unit of time in which neither rounds to zero.
     pub(super) fn in_whole_numbers(self) -> (u64, u64, &'static str) {
         let is_whole = |rate: f64| rate == 0.0 || rate >= 0.9;
         let (seconds, unit) = [(1.0, "a second"), (60.0, "a minute")]

@@ -33,15 +33,15 @@ pub(crate) use snooze::Snooze;
 pub(super) use stream::StreamMemory;
 pub(super) use tls::of_tls;
 
-/// The maximum number of lines in a look, and separately of lines put aside. Each queue carries all of its own.
+/// The maximum number of open lines in a snapshot, and separately of snoozed ones. A queue's own row lists all its troubles.
 const LINES_MAX: usize = 100;
 
-/// The lines of a look.
+/// The lines of "What needs you".
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Needs {
     /// The worst first, also those that were put aside.
     lines: Vec<Need>,
-    /// How many were left out, of those that nobody put aside and of the others.
+    /// How many open lines, and how many snoozed ones, exceeded `LINES_MAX`.
     more: usize,
     more_aside: usize,
 }
@@ -54,7 +54,7 @@ pub(super) struct Need {
     #[serde(flatten)]
     subject: Subject,
     sentence: Sentence,
-    /// How many messages it concerns.
+    /// How many messages the trouble concerns.
     messages: u64,
     /// The message to look at.
     message: Option<MessageAt>,
@@ -101,11 +101,11 @@ pub(crate) enum Kind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 enum Weight {
-    /// It gets worse until somebody acts.
+    /// The trouble gets worse until somebody acts.
     Grave,
-    /// It has already happened, or may be intended.
+    /// The harm is already done, or may be intended.
     Notable,
-    /// It is probably intended.
+    /// The state is probably intended.
     Minor,
 }
 
@@ -182,7 +182,7 @@ impl Need {
         }
     }
 
-    /// The lowest is the worst. Sizes count only by powers of two, so that two lines seldom change places.
+    /// The sort key, worst first. Sizes count only by powers of two, so that two lines seldom change places.
     fn rank(&self) -> (Weight, Kind, Reverse<Option<u32>>, &Subject) {
         let size = Reverse(self.messages.checked_ilog2());
         (self.weight, self.kind, size, &self.subject)

@@ -1,4 +1,4 @@
-//! The troubles of one queue, and what must be remembered from look to look to find them.
+//! The troubles of one queue, and what must be remembered between polls to find them.
 
 use ticketrail_client::OverflowPolicy;
 use ticketrail_client::proto::{FailingMessage, FailureKind};
@@ -13,42 +13,42 @@ use crate::live::workers::Worker;
 
 /// How long a worker may be away while messages wait: it may be restarting.
 const AWAY_MS: u64 = 5_000;
-/// That time if the cluster cannot list the callers of `Receive`, and only deliveries show that there are any.
+/// Replaces `AWAY_MS` if the cluster cannot list the callers of `Receive`, so that only deliveries reveal them.
 const AWAY_UNTOLD_MS: u64 = 30_000;
 /// Workers that finish nothing for this long are stuck. Slow ones get a multiple of what their last message took, up to a limit.
 const STUCK_MS: u64 = 20_000;
 const STUCK_PACES: u64 = 3;
 const STUCK_MS_MAX: u64 = 600_000;
-/// Messages that fail for a shorter time were only unlucky.
+/// How long messages must keep failing before that is reported.
 const FAILING_MS: u64 = 5_000;
-/// How long a queue still counts as full, unless it has shrunk. With workers it is full at one look and has room at the next.
+/// How long a queue still counts as full, unless it has shrunk. With workers it is full at one poll and has room at the next.
 const FULL_MS: u64 = 10_000;
 /// Workers that do this share of a queue's delivery rate are held back by it. More workers would not help.
 const NEAR_LIMIT: f64 = 0.85;
 
-/// What is remembered of a queue between looks. Its durations count only the time in which the cluster answered.
+/// What is remembered of a queue between polls. Its durations count only the time in which the cluster answered.
 #[derive(Debug, Default)]
 pub(in crate::live) struct QueueMemory {
     watched_ms: u64,
-    /// The queue's counts at the last look: granted and acknowledged.
+    /// The queue's counts at the last poll: granted and acknowledged.
     counts: Option<(u64, u64)>,
-    /// The value of `watched_ms` when somebody last worked on it.
+    /// The value of `watched_ms` when the queue last had a worker.
     worked_ms: Option<u64>,
     /// Since when its workers have had work and finished none, and for how long.
-    fruitless: Option<(u64, u64)>,
+    stalled: Option<(u64, u64)>,
     /// How long the workers had finished nothing before the last acknowledgement.
     pace_ms: u64,
     failing_ms: Option<u64>,
-    /// The value of `watched_ms` when it was last full, and its bytes then.
+    /// The value of `watched_ms` when the queue was last full, and its bytes then.
     full: Option<(u64, u64)>,
     growth: Growth,
     drops: Drops,
 }
 
 impl QueueMemory {
-    /// The troubles of the queue as it is at `at`, which is `passed_ms` after the look before. The worst is first.
+    /// The troubles of the queue as it is at `at`, which is `passed_ms` after the previous poll. The worst is first.
     pub(in crate::live) fn note(&mut self, row: &QueueRow, at: u64, passed_ms: u64) -> Vec<Need> {
-        let queue = Seen::new(row);
+        let queue = QueueState::new(row);
         self.remember(&queue, at, passed_ms);
         let speed = self.growth.note(Reading {
             at: self.watched_ms,
@@ -67,13 +67,13 @@ impl QueueMemory {
         ];
         let mut needs: Vec<Need> = found.into_iter().flatten().collect();
         for need in &mut needs {
-            need.aside = Snooze::of(&row.labels, need.kind, need.messages, at);
+            need.aside = Snooze::of(&row.labels, None, need.kind, need.messages, at);
         }
         needs.sort_by(|one, other| one.rank().cmp(&other.rank()));
         needs
     }
 
-    fn remember(&mut self, queue: &Seen, at: u64, passed_ms: u64) {
+    fn remember(&mut self, queue: &QueueState, at: u64, passed_ms: u64) {
         let (row, stats) = (queue.row, &queue.row.stats);
         self.watched_ms += passed_ms;
         let counts = (stats.granted, stats.acknowledged);
@@ -83,12 +83,12 @@ impl QueueMemory {
         }
         let has_finished = before.1 != counts.1;
         if has_finished {
-            self.pace_ms = self.fruitless.take().map_or(0, |(_, ms)| ms);
+            self.pace_ms = self.stalled.take().map_or(0, |(_, ms)| ms);
         }
         // A caller of `Receive` that holds nothing is not stuck: it is between two calls, or gone.
         let is_tried = stats.consumers > 0 || (row.consumers > 0 && row.in_flight > 0);
-        self.fruitless = (is_tried && queue.waiting > 0 && !row.paused)
-            .then(|| (self.fruitless).map_or((at, 0), |(since, ms)| (since, ms + passed_ms)));
+        self.stalled = (is_tried && queue.waiting > 0 && !row.paused)
+            .then(|| (self.stalled).map_or((at, 0), |(since, ms)| (since, ms + passed_ms)));
         self.failing_ms =
             (stats.failing > 0).then(|| self.failing_ms.map_or(0, |ms| ms + passed_ms));
         self.full = match row.full {
@@ -100,7 +100,7 @@ impl QueueMemory {
     }
 
     /// One cause at most: a queue that is paused also grows, and that is no news.
-    fn why_messages_wait(&self, queue: &Seen, speed: Option<Speed>) -> Option<Need> {
+    fn why_messages_wait(&self, queue: &QueueState, speed: Option<Speed>) -> Option<Need> {
         if queue.row.paused {
             return Some(queue.paused());
         }
@@ -111,7 +111,7 @@ impl QueueMemory {
             return Some(queue.no_worker());
         }
         let patience_ms = (STUCK_PACES * self.pace_ms).clamp(STUCK_MS, STUCK_MS_MAX);
-        match self.fruitless {
+        match self.stalled {
             Some((since, ms)) if ms >= patience_ms => Some(queue.stuck(since)),
             _ => speed.map(|speed| queue.grows(speed)),
         }
@@ -132,15 +132,15 @@ impl QueueMemory {
     }
 }
 
-/// A queue at one look, and the sentences about it.
-struct Seen<'a> {
+/// A queue at one poll, and the sentences about it.
+struct QueueState<'a> {
     row: &'a QueueRow,
-    /// Its dead letters, and the other messages that are ready. Both are without what the line on held keys tells.
+    /// The counts of dead letters and of other ready messages. Both exclude the messages of held keys, which get their own line.
     letters: u64,
     waiting: u64,
 }
 
-impl<'a> Seen<'a> {
+impl<'a> QueueState<'a> {
     fn new(row: &'a QueueRow) -> Self {
         let stats = &row.stats;
         // To a queue that is worked on, the dead letters of other queues are work like any other.
@@ -164,22 +164,22 @@ impl<'a> Seen<'a> {
         let row = self.row;
         let messages = row.ready + row.in_flight + row.delayed + row.parked;
         let held = count_of(messages, "message");
-        let sentence = self.it(format!(" is full with {held}: producers have to wait"));
+        let sentence = self.sentence(format!(" is full with {held}: producers have to wait"));
         self.need(Kind::Full, Weight::Grave, messages, sentence)
     }
 
     fn paused(&self) -> Need {
-        let sentence = self.it(format!(" is paused: {}", waits(self.waiting)));
+        let sentence = self.sentence(format!(" is paused: {}", waits(self.waiting)));
         self.need(Kind::Paused, Weight::Notable, self.waiting, sentence)
     }
 
     fn no_worker(&self) -> Need {
         let (last, waits) = (Worker::last_of(self.row), waits(self.waiting));
         if last.is_none() && self.row.stats.granted == 0 {
-            let sentence = self.it(format!(" has had no worker yet: {waits}"));
+            let sentence = self.sentence(format!(" has had no worker yet: {waits}"));
             return self.need(Kind::NoWorker, Weight::Minor, self.waiting, sentence);
         }
-        let mut sentence = self.it(format!(" has lost its workers: {waits}"));
+        let mut sentence = self.sentence(format!(" has lost its workers: {waits}"));
         if let Some(last) = last {
             sentence = sentence.says(", and the last worker was ").name(&last.name);
             if let Some(until) = last.until {
@@ -192,7 +192,7 @@ impl<'a> Seen<'a> {
     fn stuck(&self, since: u64) -> Need {
         let (waits, workers) = (waits(self.waiting), self.its_workers("has", "have"));
         let words = format!(" is stuck: {waits}, and {workers} finished none for ");
-        let sentence = self.it(words).age(since);
+        let sentence = self.sentence(words).age(since);
         self.need(Kind::Stuck, Weight::Grave, self.waiting, sentence)
     }
 
@@ -202,7 +202,7 @@ impl<'a> Seen<'a> {
             1 => " holds a key: its message was given up, and the later ones wait until somebody acts".to_owned(),
             _ => format!(" holds {} keys: a message of each was given up, and the later ones wait until somebody acts", show_count(held)),
         };
-        self.need(Kind::HeldKeys, Weight::Grave, held, self.it(words))
+        self.need(Kind::HeldKeys, Weight::Grave, held, self.sentence(words))
     }
 
     fn grows(&self, speed: Speed) -> Need {
@@ -216,7 +216,12 @@ impl<'a> Seen<'a> {
             _ => "",
         };
         let words = format!(" grows by {growth} {unit}: {workers} {done} of {came}{why}");
-        self.need(Kind::Grows, Weight::Grave, self.waiting, self.it(words))
+        self.need(
+            Kind::Grows,
+            Weight::Grave,
+            self.waiting,
+            self.sentence(words),
+        )
     }
 
     fn failing(&self, first: &FailingMessage) -> Need {
@@ -228,7 +233,7 @@ impl<'a> Seen<'a> {
         };
         let times = count_of(failures.count.into(), "time");
         let words = format!(" has {which} again and again: message {id} failed {times}");
-        let sentence = self.it(words);
+        let sentence = self.sentence(words);
         let sentence = match failures.kind() {
             _ if !failures.reason.is_empty() => {
                 sentence.says(", last with ").quote(&failures.reason)
@@ -251,13 +256,13 @@ impl<'a> Seen<'a> {
             _ => ": its workers reject them",
         };
         let words = format!(" has dropped {} since ", count_of(dropped.all(), "message"));
-        let sentence = self.it(words).clock(dropped.since).says(why);
+        let sentence = self.sentence(words).clock(dropped.since).says(why);
         self.need(Kind::Drops, Weight::Notable, dropped.all(), sentence)
     }
 
     fn dead_letters(&self) -> Need {
         let letters = count_of(self.letters, "dead letter");
-        let sentence = self.it(format!(" has {letters}: messages that were given up"));
+        let sentence = self.sentence(format!(" has {letters}: messages that were given up"));
         self.need(Kind::DeadLetters, Weight::Notable, self.letters, sentence)
     }
 
@@ -270,7 +275,7 @@ impl<'a> Seen<'a> {
         }
     }
 
-    fn it(&self, words: String) -> Sentence {
+    fn sentence(&self, words: String) -> Sentence {
         Sentence::about(&self.row.name).says(words)
     }
 

@@ -19,10 +19,8 @@ pub(in crate::live) fn of_quotas(namespaces: &[Namespace], queues: &[QueueRow]) 
     let mut needs = Vec::new();
     for namespace in namespaces {
         let name = namespace.name.as_str();
-        let (quota, used) = (
-            namespace.quota.unwrap_or_default(),
-            namespace.quota_use.unwrap_or_default(),
-        );
+        let quota = namespace.quota.unwrap_or_default();
+        let used = namespace.quota_use.unwrap_or_default();
         let mean_bytes = loads
             .get(name)
             .and_then(|(bytes, messages)| bytes.checked_div(*messages));

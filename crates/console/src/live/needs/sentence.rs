@@ -43,7 +43,7 @@ impl Sentence {
         self.with(Part::Clock { at })
     }
 
-    /// The time that has passed since then. The page counts it, so the sentence stays the same from look to look.
+    /// The time that has passed since then. The page counts it, so the sentence stays the same between polls.
     pub(super) fn age(self, since: u64) -> Self {
         self.with(Part::Age { since })
     }

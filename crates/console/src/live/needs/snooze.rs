@@ -15,19 +15,19 @@ const KEY_PREFIX: &str = "tr.aside.";
 const NOTE_CHARS_MAX: usize = 200;
 const ZONE_BYTES_MAX: usize = 64;
 
-/// With none of `until`, `daily` and `lost`, it lasts until somebody takes it back.
+/// A note that puts a trouble aside. Without `until`, `daily` or `lost`, it lasts until somebody removes it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Snooze {
     /// Why the trouble may wait.
     note: String,
-    /// It ends at this time, written as in RFC 3339.
+    /// When the snooze ends, in RFC 3339 format.
     #[serde(skip_serializing_if = "Option::is_none")]
     until: Option<String>,
-    /// It holds in these hours of each day. The pages judge them, because browsers have the rules of time zones and this program has not.
+    /// The hours of each day in which the snooze applies. The pages check them, with the browser's time zone rules.
     #[serde(skip_serializing_if = "Option::is_none")]
     daily: Option<Hours>,
-    /// It applies while the exchange or the group has lost exactly this many messages.
+    /// The snooze applies while the exchange or the group has lost exactly this many messages.
     #[serde(skip_serializing_if = "Option::is_none")]
     lost: Option<u64>,
 }
@@ -43,52 +43,39 @@ struct Hours {
 }
 
 /// A field that is wrong, and what it must be.
-pub(crate) type Wrong = (&'static str, String);
+pub(crate) type InvalidField = (&'static str, String);
 
 impl Snooze {
-    /// The key of its label. None for a trouble that cannot be put aside.
-    pub(crate) fn key(kind: Kind) -> Option<String> {
+    /// The key of the label. `None` for a kind of trouble that cannot be put aside.
+    pub(crate) fn key(kind: Kind, group: Option<&str>) -> Option<String> {
         let word = serde_json::to_value(kind).ok()?;
-        let word = word
-            .as_str()
-            .filter(|_| !matches!(kind, Kind::Cluster | Kind::Quota))?;
-        Some(format!("{KEY_PREFIX}{word}"))
+        match (kind, word.as_str()?, group) {
+            (Kind::Cluster | Kind::Quota, ..) => None,
+            (_, word, None) => Some(format!("{KEY_PREFIX}{word}")),
+            (_, word, Some(group)) => Some(format!("{KEY_PREFIX}{word}.{group}")),
+        }
     }
 
-    /// The key of a group's label, among the labels of its stream.
-    pub(crate) fn key_of_group(kind: Kind, group: &str) -> Option<String> {
-        Some(format!("{}.{group}", Self::key(kind)?))
-    }
-
-    /// Whether a label is one of these.
+    /// Whether a label's key is that of a snooze.
     pub(in crate::live) fn is_key(key: &str) -> bool {
         key.starts_with(KEY_PREFIX)
     }
 
-    /// The text of its label, if it makes sense for this trouble at this time.
-    pub(crate) fn text(&self, kind: Kind, at: u64) -> Result<String, Wrong> {
+    /// The text of the label, if the snooze is valid for this trouble at this time.
+    pub(crate) fn text(&self, kind: Kind, at: u64) -> Result<String, InvalidField> {
         self.check(kind, at)?;
         Ok(serde_json::to_string(self).expect("texts and numbers are JSON"))
     }
 
     /// Reads from the labels whether a trouble with this many messages is put aside; `None` if not, or no longer.
-    pub(super) fn of(labels: &Labels, kind: Kind, messages: u64, at: u64) -> Option<Self> {
-        Self::read(labels.get(&Self::key(kind)?)?, kind, messages, at)
-    }
-
-    /// Like `of`, for a group, given the labels of its stream.
-    pub(super) fn of_group(
+    pub(super) fn of(
         labels: &Labels,
-        group: &str,
+        group: Option<&str>,
         kind: Kind,
         messages: u64,
         at: u64,
     ) -> Option<Self> {
-        let text = labels.get(&Self::key_of_group(kind, group)?)?;
-        Self::read(text, kind, messages, at)
-    }
-
-    fn read(text: &str, kind: Kind, messages: u64, at: u64) -> Option<Self> {
+        let text = labels.get(&Self::key(kind, group)?)?;
         let aside: Self = serde_json::from_str(text).ok()?;
         aside.check(kind, at).ok()?;
         aside
@@ -97,7 +84,7 @@ impl Snooze {
             .then_some(aside)
     }
 
-    fn check(&self, kind: Kind, at: u64) -> Result<(), Wrong> {
+    fn check(&self, kind: Kind, at: u64) -> Result<(), InvalidField> {
         if self.note.chars().count() > NOTE_CHARS_MAX {
             let message = format!("`note` may have up to {NOTE_CHARS_MAX} characters: shorten it");
             return Err(("note", message));
@@ -114,7 +101,7 @@ impl Snooze {
 }
 
 impl Hours {
-    fn check(&self) -> Result<(), Wrong> {
+    fn check(&self) -> Result<(), InvalidField> {
         if !is_time_of_day(&self.from) || !is_time_of_day(&self.until) {
             return wrong("daily", "needs two times of day, such as 22:00 and 06:00");
         }
@@ -130,7 +117,7 @@ impl Hours {
     }
 }
 
-fn check_end(until: &str, at: u64) -> Result<(), Wrong> {
+fn check_end(until: &str, at: u64) -> Result<(), InvalidField> {
     match until.parse::<Timestamp>() {
         Ok(until) if epoch_ms(&until) > at => Ok(()),
         Ok(_) => wrong(
@@ -149,7 +136,7 @@ fn is_time_of_day(text: &str) -> bool {
     )
 }
 
-fn wrong(field: &'static str, what: &str) -> Result<(), Wrong> {
+fn wrong(field: &'static str, what: &str) -> Result<(), InvalidField> {
     Err((field, format!("`{field}` {what}")))
 }
 
@@ -161,7 +148,7 @@ mod tests {
 
     const SIX: u64 = 6 * 3_600_000;
 
-    fn text(kind: Kind, aside: Value) -> Result<String, Wrong> {
+    fn text(kind: Kind, aside: Value) -> Result<String, InvalidField> {
         let aside: Snooze = serde_json::from_value(aside).unwrap();
         aside.text(kind, SIX)
     }
@@ -175,7 +162,7 @@ mod tests {
         let nightly = daily("22:00", "06:00", "America/Port-au-Prince");
         let written = text(Kind::NoWorker, nightly.clone()).unwrap();
         let labels = Labels::from([("tr.aside.no_worker".to_owned(), written)]);
-        let read = Snooze::of(&labels, Kind::NoWorker, 7, SIX);
+        let read = Snooze::of(&labels, None, Kind::NoWorker, 7, SIX);
         assert_eq!(json!(read)["daily"], nightly["daily"]);
     }
 
@@ -201,14 +188,18 @@ mod tests {
             assert_eq!(wrong.0, field, "{aside}");
         }
         assert!(text(Kind::Grows, json!({ "note": "ä".repeat(200) })).is_ok());
-        assert_eq!(Snooze::key(Kind::Cluster), None);
+        assert_eq!(Snooze::key(Kind::Cluster, None), None);
     }
 
     #[test]
     fn a_label_that_cannot_be_read_hides_nothing() {
         for text in ["", "yes", r#"{"untill":"6:00"}"#, r#"{"until":"6:00"}"#] {
             let labels = Labels::from([("tr.aside.grows".to_owned(), text.to_owned())]);
-            assert_eq!(Snooze::of(&labels, Kind::Grows, 7, SIX), None, "{text}");
+            assert_eq!(
+                Snooze::of(&labels, None, Kind::Grows, 7, SIX),
+                None,
+                "{text}"
+            );
         }
     }
 }

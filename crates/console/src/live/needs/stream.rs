@@ -16,7 +16,7 @@ const NOTES_MIN: usize = 3;
 /// A disk that will be full within this time needs attention now: a weekend may lie between.
 const HORIZON_S: f64 = 3.0 * 86_400.0;
 
-/// What must be remembered of a stream from look to look: times and bytes, since it last did not grow.
+/// What must be remembered of a stream between polls: times and bytes, since it last did not grow.
 #[derive(Debug, Default)]
 pub(in crate::live) struct StreamMemory(VecDeque<(u64, u64)>);
 
@@ -49,12 +49,12 @@ impl StreamMemory {
         let kind = Kind::FillsDisk;
         Some(Need {
             messages: row.stats.kept,
-            aside: Snooze::of(&row.labels, kind, row.stats.kept, at),
+            aside: Snooze::of(&row.labels, None, kind, row.stats.kept, at),
             ..Need::new(kind, Weight::Grave, Subject::queue(row), sentence)
         })
     }
 
-    /// Bytes a second, if it grows steadily.
+    /// The stream's growth in bytes per second, if it is steady.
     fn growth(&mut self, bytes: u64, at: u64) -> Option<f64> {
         let notes = &mut self.0;
         let last = notes.back().copied();

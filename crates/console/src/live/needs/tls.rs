@@ -17,17 +17,11 @@ pub(in crate::live) fn of_tls(seen: &Overview, at: u64) -> Vec<Need> {
         let nearest = certificates.iter().min_by_key(|one| one.end);
         let end = nearest.and_then(|nearest| of_end(nearest, tls.between_nodes));
         let others = [of_reload(tls), of_peers(tls)].into_iter().flatten();
-        for (weight, rest) in end
-            .into_iter()
-            .chain(others.map(|rest| (Weight::Notable, rest)))
-        {
+        let others = others.map(|rest| (Weight::Notable, rest));
+        for (weight, rest) in end.into_iter().chain(others) {
             let sentence = Sentence::about(&format!("node {}", node.node_id)).then(rest);
-            needs.push(Need::new(
-                Kind::Cluster,
-                weight,
-                Subject::Cluster {},
-                sentence,
-            ));
+            let subject = Subject::Cluster {};
+            needs.push(Need::new(Kind::Cluster, weight, subject, sentence));
         }
     }
     needs
