@@ -85,8 +85,8 @@ async fn begin(context: &Context) -> Result<BackupStream> {
     Err(failed.with_effect(Effect::Nothing))
 }
 
-/// Writes the copy as it comes. What this machine does with it is done on a thread of its own, and is waited for even after a signal: a
-/// writer that does not finish removes its files.
+/// Writes the backup as it arrives. Each disk operation is awaited even after a signal, so that the unfinished writer can remove its
+/// files.
 async fn receive(
     mut copy: BackupStream,
     to: &Path,
@@ -94,7 +94,7 @@ async fn receive(
 ) -> Result {
     let begun = copy.begun();
     let total_bytes = begun.state_bytes + begun.body_bytes_about;
-    let (owner, last) = what_of(begun);
+    let (owner, last) = origin_of(begun);
     let create = move |to: &Path| BackupWriter::create_in(to, owner, last);
     let mut writer = on_disk(to, total_bytes, create).await?;
     let bar = show::progress(Some(total_bytes), PROGRESS);
@@ -155,7 +155,7 @@ async fn on_disk<T: Send + 'static>(
     })
 }
 
-/// Says what is left of a copy that is not whole.
+/// Adds to a failure whether the incomplete backup has left files behind.
 fn incomplete(failure: Failure, to: &Path) -> Failure {
     let what = match BackupWriter::check_folder(to) {
         Err(BackupError::Leftover | BackupError::NotEmpty { .. }) => format!(
@@ -178,7 +178,7 @@ fn written(to: &Path, error: BackupError) -> Failure {
     Failure::local(format!("`{}`", to.display()), error)
 }
 
-fn what_of(begun: &BackupBegun) -> (Identity, LogPosition) {
+fn origin_of(begun: &BackupBegun) -> (Identity, LogPosition) {
     // An invalid id is detected when the backup is read back.
     let cluster_id = <[u8; 16]>::try_from(&begun.cluster_id[..]).map_or(0, u128::from_be_bytes);
     let owner = Identity {
@@ -278,7 +278,8 @@ fn warn_of_offsets(contents: &BackupContents) {
     );
 }
 
-/// Who can log in. `has_first_admin`: the settings are those of a closed cluster, which somebody may take this one for.
+/// Says who can log in after a restore. `has_first_admin`: the settings name a first administrator, so the operator may expect a closed
+/// cluster.
 fn users(count: u64, is_open: bool, has_first_admin: bool) -> Option<String> {
     let back = (count > 0).then(|| {
         format!(

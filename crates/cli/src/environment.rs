@@ -88,8 +88,7 @@ fn look(names: impl Iterator<Item = String>, known: &[Known]) -> Result<Vec<Stri
     Ok(unread)
 }
 
-/// Kubernetes gives each container such variables for a service that is called `ticketrail`, or `ticketrail-nodes`; old links of Docker's
-/// look alike.
+/// Whether Kubernetes or a Docker link made this variable, for a service with a name like `ticketrail` or `ticketrail-nodes`.
 fn is_of_a_service(rest: &str) -> bool {
     let words: Vec<&str> = rest.split('_').collect();
     let has = |word: &str| words.contains(&word);

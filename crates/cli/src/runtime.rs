@@ -34,9 +34,8 @@ fn runtime() -> io::Result<Runtime> {
     }
 }
 
-/// Half of the cores, at least one. The others are for the log's writer, checkpoints and the kernel's share; and workers that
-/// have no core of their own wake each other more often than they help (with three nodes on two cores: a quarter of the
-/// latency and a tenth of the CPU of a message).
+/// Half of the cores, at least one. The rest are for the log's writer, checkpoints and the kernel. Workers without a core of their own
+/// mostly wake each other: with three nodes on two cores, that cost a quarter of the latency and a tenth of the CPU.
 fn workers() -> usize {
     let cores = thread::available_parallelism().map_or(1, usize::from);
     (cores / 2).max(1)

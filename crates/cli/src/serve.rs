@@ -10,7 +10,7 @@ use ticketrail_console::{Console, Options};
 use ticketrail_gateway::listen::files::has_files_to_spare;
 use ticketrail_grpc::Grpc;
 use ticketrail_server::{
-    RawConfig, RawConsole, RawLog, RawMetrics, RawTls, ServerConfig, standard_error,
+    ConfigError, RawConfig, RawConsole, RawLog, RawMetrics, RawTls, ServerConfig, standard_error,
 };
 use ticketrail_verbs::args::Serve;
 use ticketrail_verbs::failure::{Failure, Result};
@@ -63,7 +63,7 @@ async fn serve(args: Serve) -> Result {
     }
 }
 
-/// The shipped service may write to one folder only, which no error of the system says.
+/// Our systemd unit may write to one folder only. The system's error does not say so, hence this hint.
 fn hint_for_a_service(data_dir: &Path) -> &'static str {
     // Set by systemd for each run of a service.
     let is_service = std::env::var_os("INVOCATION_ID").is_some();
@@ -78,21 +78,19 @@ fn hint_for_a_service(data_dir: &Path) -> &'static str {
     }
 }
 
-/// The console beside this node, where it is configured. It asks this node, and learns of the others.
+/// Binds the web console, if it is configured. The console connects to this node, and discovers the others through it.
 async fn console(config: &ServerConfig) -> Result<Option<Console>> {
     let Some(listen) = &config.console_listen else {
         return Ok(None);
     };
     let wrong = |error: std::io::Error| Failure::local(format!("console.listen {listen}"), error);
-    let certificates = config.tls.as_ref().map(|tls| &tls.certificates);
+    let certificates = config.tls.as_ref().map(|tls| &tls.settings.certificates);
     let client = match certificates {
         Some(certificates) => ClientOptions::new().tls_connector(certificates.connector()),
         None => ClientOptions::new(),
     };
     // The library sends the passwords of visitors in plain only to loopback.
-    let here = certificates
-        .is_none()
-        .then(|| on_loopback(&config.listen.to_string()));
+    let here = certificates.is_none().then(|| on_loopback(&config.listen));
     let client =
         client.connect_lazy([here.flatten().as_ref().unwrap_or(&config.address.client)])?;
     let address = lookup_host(listen).await.map_err(wrong)?.next();
@@ -127,19 +125,15 @@ fn on_loopback(listen: &str) -> Option<String> {
 
 /// The configuration of a node, from flags, environment and file.
 pub(crate) fn config(args: Serve) -> Result<ServerConfig> {
-    let usage = |error: &dyn std::fmt::Display| Failure::Usage(error.to_string());
+    let usage = |error: ConfigError| Failure::Usage(error.to_string());
     let file = match &args.config {
-        Some(path) => RawConfig::read(path).map_err(|error| usage(&error))?,
+        Some(path) => RawConfig::read(path).map_err(usage)?,
         None => RawConfig::default(),
     };
     let (path, test_segment_bytes) = (args.config.clone(), args.test_segment_bytes);
     let flags = written(args);
     let tls_flags = flags.tls.clone();
-    let mut config = flags
-        .clone()
-        .over_file(file)
-        .validate()
-        .map_err(|error| usage(&error))?;
+    let mut config = flags.clone().over_file(file).validate().map_err(usage)?;
     config.file = path.clone().map(|path| (path, flags));
     config.test_segment_bytes = test_segment_bytes;
     if let (Some(tls), Some(path)) = (&mut config.tls, path) {

@@ -28,9 +28,9 @@ pub const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
 pub(crate) const MACHINE_SILENCE_MAX: Duration = Duration::from_secs(30);
 /// How often a node that does not belong to this cluster is logged.
 pub const STRANGER_TELL: Duration = Duration::from_secs(60);
-/// Maximum number of such foreign nodes that are logged.
+/// Maximum nodes of other clusters, or causes of untrusted certificates, that are logged.
 pub(crate) const STRANGERS_TOLD_MAX: usize = 16;
-/// Backups that one node makes at a time: each keeps what it refers to on the disk.
+/// Maximum backups that one node sends at a time. A running backup keeps its data from being deleted.
 pub(crate) const BACKUPS_MAX: usize = 1;
 /// Bytes of a backup that are sent in one frame; a body that is larger has one of its own.
 pub const BACKUP_PIECE_BYTES: usize = 1 << 20;
@@ -59,14 +59,14 @@ pub(crate) const DESTINATIONS_KEPT_MAX: usize = 10;
 /// Maximum destinations reported in one answer, over all connections.
 pub(crate) const DESTINATIONS_TOLD_MAX: usize = 4_000;
 
-/// The flow-control window of a client's stream: what it may send before anything of it is read. Only publish and
-/// consume streams are ever left unread, so their number bounds what is.
+/// The flow-control window of a stream: the bytes that a client may send before the node reads any. Only publish and consume streams
+/// are left unread, so their limits bound the unread bytes.
 pub const STREAM_WINDOW_BYTES: u32 = 256 << 10;
 /// Default interval between two log lines with the same message.
 pub(crate) const LOG_AGAIN_AFTER: Duration = Duration::from_secs(10);
 /// Maximum excess connections that are sent a refusal at a time; others are just closed.
 pub(crate) const TURNED_AWAY_MAX: usize = 64;
-/// How long such a connection may take to read why.
+/// How long a refused connection may take to read the reason.
 pub(crate) const TURN_AWAY_WAIT_MAX: Duration = Duration::from_millis(500);
 /// Timeout for an export of spans.
 #[cfg(feature = "otlp")]
@@ -101,8 +101,8 @@ pub(crate) const HANDSHAKE_FAILURE_TELL: Duration = Duration::from_secs(10);
 /// Maximum programs calling without TLS that are reported in one answer.
 pub(crate) const PLAIN_CLIENTS_TOLD_MAX: usize = 1_000;
 
-/// The largest request that is decoded for batches of up to `batch_bytes`: above our own limits, so
-/// that a request that breaks one of those is told which.
+/// The largest request that is decoded. It exceeds the limits of batches and bodies, so that a request that breaks one of them gets an
+/// error that names the limit.
 #[must_use]
 pub const fn request_bytes_max(batch_bytes: usize, body_bytes: usize) -> usize {
     batch_bytes + body_bytes + REQUEST_OVERHEAD_BYTES

@@ -82,8 +82,8 @@ impl Serving {
         self.gateway.stopping.refuse();
     }
 
-    /// Closes the ports, and waits for streams and calls. Streams have half of the time to settle what their clients hold,
-    /// and a moment only when there is no majority to settle it.
+    /// Closes the ports, and waits for streams and calls. Streams get half of the time to settle their messages. Without a quorum nothing
+    /// can be settled, so they are cut off sooner.
     pub async fn drain(&mut self, deadline: Instant) {
         self.gateway.stopping.drain();
         let half = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;

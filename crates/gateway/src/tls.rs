@@ -18,7 +18,7 @@ use crate::limits;
 use crate::runtime::LogThrottle;
 
 /// The settings of a node that has certificates.
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsSettings {
     /// The certificates, which may be replaced while the node runs.
     pub certificates: Certificates,
@@ -174,7 +174,7 @@ impl Encryption {
         party.is_refused_plain_by(self.policy())
     }
 
-    /// What protects a plain connection from there.
+    /// Classifies a plain connection from the address `from`.
     pub(crate) fn without_tls(&self, party: Party, from: IpAddr) -> Protection {
         let on_loopback = party == Party::Client
             && from.is_loopback()
@@ -185,7 +185,7 @@ impl Encryption {
         }
     }
 
-    /// The token that ends an exposed connection. Take it before the look at the policy, so that no change falls between the two.
+    /// The token that ends an exposed connection. Take it before reading the policy, so that no change of the policy is missed.
     pub fn end_of_exposed(&self, party: Party) -> CancellationToken {
         let token = self
             .state()
@@ -193,8 +193,8 @@ impl Encryption {
         token.unwrap_or_default()
     }
 
-    /// Takes the policy of a member, if it is stricter. A new node would be open until it has caught up with the log, and for ever in
-    /// a cluster that requires TLS only by its settings. Returns whether this node's certificates allow that policy.
+    /// Adopts a member's policy if it is stricter. Otherwise a joining node would allow plain connections until it has caught up, or for
+    /// ever if only the members' settings require TLS. Returns whether this node's certificates allow that policy.
     pub fn inherit(&self, member: Option<&v1::NodeTls>) -> bool {
         let policy = match member.map(v1::NodeTls::policy) {
             Some(v1::TlsPolicy::Require) => TlsPolicy::Require,
@@ -256,15 +256,14 @@ impl Encryption {
         }
     }
 
-    /// Logs why the certificate of a client is not trusted. One client that keeps trying hides no other.
+    /// Logs why a client's certificate is not trusted. Each cause is throttled separately, so that a frequent one hides no other.
     pub(crate) fn certificate_not_trusted(&self, from: IpAddr, why: &str) {
         let is_new = self.state().is_some_and(|mut state| {
-            let State {
-                causes_told,
-                causes_forgotten,
-                ..
-            } = &mut *state;
-            causes_forgotten.again_after(limits::HANDSHAKE_FAILURE_TELL, || causes_told.clear());
+            let state = &mut *state;
+            let causes_told = &mut state.causes_told;
+            state
+                .causes_forgotten
+                .again_after(limits::HANDSHAKE_FAILURE_TELL, || causes_told.clear());
             causes_told.len() < limits::STRANGERS_TOLD_MAX && causes_told.insert(why.to_owned())
         });
         if is_new {

@@ -82,9 +82,9 @@ pub(crate) const ABORT_WAIT_MAX: Duration = Duration::from_millis(500);
 
 /// Default number of queues with their own series.
 pub(crate) const METRICS_QUEUES_DEFAULT: usize = 1_000;
-/// The highest configurable number of such queues: each takes about 300 bytes while an answer is written.
+/// The highest configurable number of queues with their own series: each takes about 300 bytes during a scrape.
 pub(crate) const METRICS_QUEUES_HARD: usize = 20_000;
-/// Limits of quotas that have series.
+/// Maximum quota limits that are shown in the metrics.
 pub(crate) const QUOTAS_SHOWN_MAX: usize = 1_000;
 /// Namespaces whose deduplication ids have a series.
 pub(crate) const DEDUPLICATING_NAMESPACES_SHOWN_MAX: usize = 100;
@@ -136,7 +136,7 @@ pub(crate) const LINES_WAITING_BYTES_MAX: usize = 1 << 20;
 pub(crate) const LINES_AGAIN_AFTER: Duration = Duration::from_secs(1);
 /// How long an exiting process waits for its log lines to be written. It then waits as long again for only the last lines.
 pub(crate) const LINES_END_WAIT_MAX: Duration = Duration::from_secs(1);
-/// How many last lines get that second wait.
+/// How many log lines an exiting process keeps when its standard error is slow.
 pub(crate) const LAST_LINES: usize = 2;
 
 /// Largest message between nodes: one entry with a batch of the hard size, and what is around it.
@@ -149,9 +149,9 @@ pub(crate) const PEER_BYTES_MAX: usize = 64 << 20;
 pub(crate) const PEER_UNSENT_BYTES: usize = 1 << 20;
 /// Messages of one peer's pipeline that are worked on at a time.
 pub(crate) const PEER_WORK_MAX: usize = 64;
-/// First pause before a broken stream to a peer is opened again; doubles up to the next.
+/// The first pause before reconnecting to a peer. It doubles up to [`RECONNECT_MAX`].
 pub(crate) const RECONNECT_MIN: Duration = Duration::from_millis(50);
-/// Longest such pause.
+/// The longest pause before reconnecting to a peer.
 pub(crate) const RECONNECT_MAX: Duration = Duration::from_secs(1);
 /// How long a peer may be away before that no longer looks like a restart.
 pub(crate) const AWAY_WARN: Duration = Duration::from_secs(10);
@@ -163,9 +163,9 @@ pub(crate) const PEER_KEEPALIVE: Duration = Duration::from_secs(5);
 pub(crate) const PEER_CONNECT_WAIT_MAX: Duration = Duration::from_secs(1);
 /// How many times a leader whose connection ended is dialled before it is assumed to be alive.
 pub(crate) const GONE_TRIES: u32 = 3;
-/// Pause between two such tries.
+/// The pause between two of the [`GONE_TRIES`].
 pub(crate) const GONE_PAUSE: Duration = Duration::from_millis(10);
-/// Timeout for one such try: the longest round trip that nodes can have.
+/// Timeout for each of the [`GONE_TRIES`]: the longest round trip that nodes can have.
 pub(crate) const GONE_WAIT_MAX: Duration = ticketrail_raft::HEARTBEAT_MAX;
 /// A leader must have taken forwarded commands within this.
 pub(crate) const FORWARD_WAIT_MAX: Duration = Duration::from_secs(2);

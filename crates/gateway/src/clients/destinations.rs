@@ -12,7 +12,7 @@ pub(crate) struct Destination {
     pub(crate) namespace: String,
     /// Empty where messages name their queue.
     pub(crate) exchange: String,
-    /// Empty where they go to an exchange.
+    /// Empty if the messages go to an exchange.
     pub(crate) queue: String,
     /// How many messages were sent there, accepted or not.
     pub(crate) messages: u64,
@@ -25,7 +25,7 @@ pub(crate) struct Destination {
 pub(super) struct Destinations(pub(super) Vec<Destination>);
 
 impl Destinations {
-    /// Notes a batch. A message that goes where its neighbour goes costs only that comparison.
+    /// Records a batch. Consecutive messages with the same destination share one lookup.
     pub(super) fn note(&mut self, namespace: &str, items: &[PublishItem], now: Instant) {
         for run in items.chunk_by(|one, next| names(one) == names(next)) {
             let (exchange, queue) = names(&run[0]);

@@ -14,8 +14,8 @@ use tokio::time::Instant;
 
 pub(crate) use destinations::Destination;
 use destinations::Destinations;
+pub(crate) use plain::PlainCall;
 use plain::PlainClients;
-pub(crate) use plain::{PlainCall, PlainClient};
 
 use crate::limits::PROGRAM_CHARS_MAX;
 use crate::tls::Protection;
@@ -63,7 +63,7 @@ pub(crate) struct OpenClient {
 }
 
 impl Clients {
-    /// A client connected.
+    /// Lists a new connection until the returned guard is dropped.
     pub(crate) fn connected(
         self: &Arc<Self>,
         protocol: &'static str,
@@ -87,7 +87,7 @@ impl Clients {
         (client, OpenClient { clients, place })
     }
 
-    /// An exposed client makes a call that is no health check.
+    /// Records a call on a plain connection that a TLS policy could refuse. Health checks are not recorded.
     pub(crate) fn calls_plain(&self, client: &Client, call: PlainCall<'_>) {
         let mut as_plain = client.as_plain();
         match &*as_plain {
@@ -137,7 +137,7 @@ impl Client {
         let _ = self.protection.set(protection);
     }
 
-    /// Its calls are this user's from now on.
+    /// Records the user of the connection's latest login.
     pub(crate) fn logged_in(&self, user: &str) {
         user.clone_into(&mut self.user.lock().unwrap_or_else(PoisonError::into_inner));
     }
@@ -148,7 +148,6 @@ impl Client {
         user.clone()
     }
 
-    /// Whether it has TLS.
     pub(crate) fn is_encrypted(&self) -> bool {
         self.protection.get() == Some(&Protection::Tls)
     }
@@ -182,7 +181,7 @@ impl Client {
         self.lock().note(namespace, items, Instant::now());
     }
 
-    /// Where it published to last, the latest first.
+    /// The queues and exchanges that the client published to, most recent first.
     pub(crate) fn destinations(&self) -> Vec<Destination> {
         self.lock().0.clone()
     }
@@ -192,12 +191,12 @@ impl Client {
         locked.unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// How many calls and streams it began.
+    /// How many calls and streams the client has begun.
     pub(crate) fn call_count(&self) -> u64 {
         self.calls.load(Ordering::Relaxed)
     }
 
-    /// Whether it has published, or wanted to.
+    /// Whether the client has tried to publish.
     pub(crate) fn publishes(&self) -> bool {
         self.publishes.load(Ordering::Relaxed)
     }

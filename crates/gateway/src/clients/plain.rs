@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use ticketrail_proto::v1::PlainClient;
 use tokio::time::Instant;
 
 use crate::limits;
@@ -31,19 +32,6 @@ pub(crate) struct PlainCall<'a> {
     /// The name of its method, of which the part after the last slash is shown.
     pub(crate) method: &'a str,
     pub(crate) is_refused: bool,
-}
-
-/// A program that has called without TLS.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct PlainClient {
-    pub(crate) host: IpAddr,
-    pub(crate) program: String,
-    pub(crate) connections: u32,
-    pub(crate) calls: u64,
-    pub(crate) refused_calls: u64,
-    pub(crate) last_call: String,
-    /// Zero while it has a connection.
-    pub(crate) gone_for: Duration,
 }
 
 impl PlainClients {
@@ -88,29 +76,31 @@ impl PlainClients {
         }
     }
 
-    /// How many of their connections are open.
+    /// How many connections of these programs are open.
     pub(crate) fn connection_count(&self) -> u32 {
         self.lock().values().map(|seen| seen.connections).sum()
     }
 
     /// Lists the programs, most recent first.
     pub(crate) fn list(&self) -> Vec<PlainClient> {
+        let (programs, now) = (self.lock(), Instant::now());
+        let gone_for = |seen: &Seen| match seen.connections {
+            0 => now - seen.last,
+            _ => Duration::ZERO,
+        };
+        let mut all = Vec::from_iter(programs.iter());
+        all.sort_by_key(|(program, seen)| (gone_for(seen), *program));
+        all.truncate(limits::PLAIN_CLIENTS_TOLD_MAX);
         let one = |((host, program), seen): (&Program, &Seen)| PlainClient {
-            host: *host,
+            host: host.to_string(),
             program: program.clone(),
             connections: seen.connections,
             calls: seen.calls,
             refused_calls: seen.refused_calls,
             last_call: seen.last_call.clone(),
-            gone_for: match seen.connections {
-                0 => seen.last.elapsed(),
-                _ => Duration::ZERO,
-            },
+            gone_for: gone_for(seen).try_into().ok(),
         };
-        let mut all: Vec<PlainClient> = self.lock().iter().map(one).collect();
-        all.sort_by(|a, b| (a.gone_for, a.host, &a.program).cmp(&(b.gone_for, b.host, &b.program)));
-        all.truncate(limits::PLAIN_CLIENTS_TOLD_MAX);
-        all
+        all.into_iter().map(one).collect()
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<Program, Seen>> {
@@ -146,7 +136,11 @@ mod tests {
         let list = clients.list();
         let told = |place: usize| {
             let one: &PlainClient = &list[place];
-            (one.program.clone(), one.calls, one.gone_for.as_secs())
+            (
+                one.program.clone(),
+                one.calls,
+                one.gone_for.unwrap().seconds,
+            )
         };
         assert_eq!(told(0), ("stays".to_owned(), 2, 0));
         assert_eq!(

@@ -9,7 +9,7 @@ use ticketrail_proto::error::Problem;
 use ticketrail_proto::{public, v1};
 
 use super::Gateway;
-use crate::clients::{Destination, PlainClient};
+use crate::clients::Destination;
 use crate::limits;
 
 impl Gateway {
@@ -49,25 +49,7 @@ fn list(gateway: &Gateway) -> v1::ListClientsResponse {
         node_id: gateway.node_id.0,
         clients: clients.collect(),
         client_count,
-        plain_clients: gateway
-            .clients
-            .plain
-            .list()
-            .into_iter()
-            .map(plain)
-            .collect(),
-    }
-}
-
-fn plain(client: PlainClient) -> v1::PlainClient {
-    v1::PlainClient {
-        host: client.host.to_string(),
-        program: client.program,
-        connections: client.connections,
-        calls: client.calls,
-        refused_calls: client.refused_calls,
-        last_call: client.last_call,
-        gone_for: client.gone_for.try_into().ok(),
+        plain_clients: gateway.clients.plain.list(),
     }
 }
 

@@ -17,7 +17,7 @@ use crate::listen::Connection;
 pub struct WorkerReports {
     /// The nodes that did not answer.
     pub unanswered: Vec<NodeId>,
-    /// Since when all other nodes know their workers.
+    /// The time since which every node that answered has records of its workers.
     pub known_since: Option<WallTime>,
     query: Valid<WorkerQuery>,
     reports: Vec<WorkerReport>,
@@ -78,7 +78,7 @@ impl Gateway {
         query: Valid<WorkerQuery>,
         deadline: Instant,
     ) -> WorkerReports {
-        // A silent node leaves half of a short deadline for the answer.
+        // Wait for at most half of the remaining time, so that a silent node cannot make the whole call time out.
         let now = Instant::now();
         let wait = limits::WORKER_REPORT_WAIT_MAX.min(deadline.saturating_duration_since(now) / 2);
         let (own, others) = tokio::join!(

@@ -91,10 +91,25 @@ impl Gateway {
             Some(caller) => caller,
             None => self.log_in_boxed(connection, call).await?,
         };
+        self.admit_caller(&caller, call)
+    }
+
+    /// Like [`Self::admit`], without waiting. `None`, with nothing recorded, means that the call needs a login: pass it to `admit`.
+    pub fn try_admit(
+        &self,
+        connection: &Connection,
+        call: &Call<'_>,
+    ) -> Option<Result<Admitted, Problem>> {
+        let caller = self.known_caller(connection, call)?;
+        let checked = self.record_and_check_tls(connection, call);
+        Some(checked.and_then(|()| self.admit_caller(&caller, call)))
+    }
+
+    fn admit_caller(&self, caller: &Caller, call: &Call<'_>) -> Result<Admitted, Problem> {
         self.broker.admission().check_call(call.kind)?;
         Ok(Admitted {
             slot: self.admit_work(call.route, call.slot)?,
-            broker: self.broker.authorized_for(&caller),
+            broker: self.broker.authorized_for(caller),
         })
     }
 
@@ -141,7 +156,7 @@ impl Gateway {
         let passes = match call.need {
             Need::NoRight => true,
             Need::Status | Need::Rights => caller.is_let_in(),
-            // These are rare, and their use by `anonymous` is noted.
+            // These calls are rare, and the slow path records when `anonymous` makes them.
             Need::AdminOrNode | Need::Here(_) | Need::Cluster(_) => false,
         };
         (passes && self.broker.knows_users()).then_some(caller)
@@ -197,7 +212,7 @@ impl Gateway {
         Ok(caller)
     }
 
-    /// Waits until this node has caught up since its start, unless that is in vain.
+    /// Waits until this node has caught up since its start. Fails if the node has no quorum or stops.
     async fn learn_users(&self, deadline: Instant) -> Result<(), Problem> {
         if self.broker.knows_users() {
             return Ok(());
@@ -207,7 +222,7 @@ impl Gateway {
             biased;
             learned = self.broker.learn_users(deadline) => learned,
             () = self.quorum_loss.begins_anew() => {
-                Err(self.towards(Problem::no_leader(limits::RETRY_AFTER)))
+                Err(self.with_other_nodes(Problem::no_leader(limits::RETRY_AFTER)))
             }
             () = self.stopping.refuses() => Err(self.shutting_down()),
         }

@@ -52,7 +52,7 @@ pub struct GatewayParts {
 
 /// A node, as its protocols see it.
 pub struct Gateway {
-    /// It checks no permission, so protocols get only what [`Self::admit`] returns.
+    /// The broker without permission checks. Protocols get only the authorized one that [`Self::admit`] returns.
     pub(crate) broker: Broker,
     /// The cluster.
     pub cluster_id: u128,

@@ -1,5 +1,4 @@
-//! A node that hears of no majority, cannot reach its leader or gets nothing from it: it can do nothing for its clients,
-//! which others may serve.
+//! Sends clients to other nodes while this node is cut off from the majority or from its leader.
 
 use std::sync::Arc;
 
@@ -12,18 +11,10 @@ use super::Gateway;
 use crate::limits;
 
 /// Whether this node has been without a quorum for longer than an election takes.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct QuorumLoss(Arc<watch::Sender<bool>>);
 
-impl Default for QuorumLoss {
-    /// The quorum is not lost at first.
-    fn default() -> Self {
-        Self(Arc::new(watch::Sender::new(false)))
-    }
-}
-
 impl QuorumLoss {
-    /// Sets whether the quorum is lost.
     pub(crate) fn set(&self, is_lost: bool) {
         let changed = |known: &mut bool| std::mem::replace(known, is_lost) != is_lost;
         match (self.0.send_if_modified(changed), is_lost) {
@@ -50,7 +41,7 @@ impl QuorumLoss {
     /// Resolves when the quorum is lost.
     pub async fn begins(&self) {
         let mut lost = self.0.subscribe();
-        // The sender lives as long as this.
+        // Cannot fail: `self` holds the sender.
         let _ = lost.wait_for(|lost| *lost).await;
     }
 
@@ -72,7 +63,7 @@ impl Gateway {
         let message = match self.broker.health().unhealthy {
             None | Some(Unhealthy::NoLeader | Unhealthy::NoMajority) => {
                 let Some((node, why)) = self.broker.replica().status().peer_disk_doubt else {
-                    return Err(self.towards(Problem::no_leader(limits::RETRY_AFTER)));
+                    return Err(self.with_other_nodes(Problem::no_leader(limits::RETRY_AFTER)));
                 };
                 does_not_vote(node, &why)
             }
@@ -80,7 +71,7 @@ impl Gateway {
             Some(why) => format!("nothing was done, try another node; this one is not well: {why}"),
         };
         let problem = Problem::new(Reason::NoLeader, message);
-        Err(self.towards(problem.retry_after(limits::RETRY_AFTER)))
+        Err(self.with_other_nodes(problem.retry_after(limits::RETRY_AFTER)))
     }
 
     /// The error for a stream whose node lost its quorum.
@@ -88,7 +79,7 @@ impl Gateway {
         let message = "this node is cut off from the majority; whether what is not answered was done is not known: \
              repeat it at another node with the same sequences or receipts";
         let problem = Problem::new(Reason::OutcomeUnknown, message);
-        self.towards(problem.retry_after(limits::RETRY_AFTER))
+        self.with_other_nodes(problem.retry_after(limits::RETRY_AFTER))
     }
 }
 

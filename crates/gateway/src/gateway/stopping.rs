@@ -64,15 +64,8 @@ impl Stopping {
 }
 
 /// The tasks behind the streams of clients, counted.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Streams(Arc<watch::Sender<usize>>);
-
-impl Default for Streams {
-    /// No stream is open at first.
-    fn default() -> Self {
-        Self(Arc::new(watch::Sender::new(0)))
-    }
-}
 
 impl Streams {
     /// Runs the task of a stream.
@@ -88,7 +81,7 @@ impl Streams {
     /// Resolves when no stream is open.
     pub(crate) async fn ended(&self) {
         let mut count = self.0.subscribe();
-        // The sender lives as long as this.
+        // Cannot fail: `self` holds the sender.
         let _ = count.wait_for(|count| *count == 0).await;
     }
 }
@@ -103,7 +96,7 @@ impl Drop for Open {
 }
 
 impl Gateway {
-    /// Refuses what should not begin on a node that stops.
+    /// Fails once this node has begun to stop.
     pub(crate) fn check_serving(&self) -> Result<(), Problem> {
         match self.stopping.is_refusing() {
             true => Err(self.shutting_down()),
@@ -125,11 +118,11 @@ impl Gateway {
     }
 
     fn stops(&self, reason: Reason, message: &str) -> Problem {
-        self.towards(Problem::new(reason, message).retry_after(limits::RETRY_AFTER))
+        self.with_other_nodes(Problem::new(reason, message).retry_after(limits::RETRY_AFTER))
     }
 
     /// Adds the addresses of the other nodes to a problem.
-    pub(crate) fn towards(&self, problem: Problem) -> Problem {
+    pub(crate) fn with_other_nodes(&self, problem: Problem) -> Problem {
         match self.elsewhere() {
             nodes if nodes.is_empty() => problem,
             nodes => problem.with("nodes", nodes.join(",")),

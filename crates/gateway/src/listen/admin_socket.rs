@@ -83,7 +83,7 @@ impl AdminSocket {
         connections.boxed()
     }
 
-    /// The file's mode is not enough: for a moment it had that of the umask.
+    /// Accepts the next connection of the owner or root. The file's mode is not enough, since it is set only after the socket is bound.
     async fn next_of_owner(&self) -> UnixStream {
         loop {
             match self.listener.accept().await {
@@ -104,7 +104,7 @@ impl AdminSocket {
 
 impl Drop for AdminSocket {
     fn drop(&mut self) {
-        // What stays is removed at the next start.
+        // A file that remains is removed at the next start.
         let _ = fs::remove_file(&self.path);
     }
 }

@@ -31,7 +31,7 @@ pub fn raise_limit(wanted: u64) {
     }
 }
 
-/// Whether a connection that was just accepted leaves the node of this process its share of the open files.
+/// Whether enough file descriptors stay free for the node if a newly accepted connection is kept.
 #[must_use]
 pub fn has_files_to_spare() -> bool {
     ListenerKind::Client.may_stay(0)
@@ -67,7 +67,7 @@ impl ListenerKind {
 #[derive(Debug, Default)]
 pub struct ClientFiles(Mutex<BTreeMap<RawFd, CancellationToken>>);
 
-/// The entry of one such connection. It must be dropped before its descriptor is closed, since the number may then be reused.
+/// A connection's entry in [`ClientFiles`]. It must be dropped before the descriptor is closed, since the number may then be reused.
 pub(crate) struct ClientFile(Arc<ClientFiles>, RawFd);
 
 impl ClientFiles {
@@ -123,7 +123,7 @@ fn share(limit: RawFd) -> usize {
     part.clamp(limits::FILES_KEPT_MIN, limits::FILES_KEPT_MAX)
 }
 
-/// Counts free numbers until there are `enough`. The lowest are taken first, so this begins at the top.
+/// Counts free descriptor numbers, up to `enough`. The kernel hands out the lowest first, so the search begins at the top.
 fn free(limit: RawFd, enough: usize) -> usize {
     // SAFETY: the call only asks, and may do so of any number. The safe wrappers take only open descriptors.
     let is_free = |number: &RawFd| unsafe { libc::fcntl(*number, libc::F_GETFD) } == -1;

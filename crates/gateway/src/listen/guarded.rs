@@ -8,8 +8,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures::future::{MaybeDone, maybe_done};
-use ticketrail_broker::PublishBudget;
-use ticketrail_broker::WhenWoken;
+use ticketrail_broker::{PublishBudget, WhenWoken};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::sync::OwnedSemaphorePermit;
@@ -94,7 +93,7 @@ impl Guarded {
         self.revoked = Some(WhenWoken::new(maybe_done(end)));
     }
 
-    /// A connection that waits to write may not be read any more, and must end all the same.
+    /// Checks for the connection's end when a write blocks. Reads check that, too, but a blocked writer may never read again.
     fn unless_stuck(
         &mut self,
         cx: &mut Context<'_>,

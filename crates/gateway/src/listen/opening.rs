@@ -1,4 +1,4 @@
-//! The first bytes of a connection: they say whether it is TLS, which each port takes beside plain connections.
+//! Opens an accepted connection. Every port takes both TLS and plain connections, and tells them apart by the first byte.
 
 use std::io;
 use std::pin::Pin;
@@ -171,7 +171,7 @@ async fn open(
         if accepted.is_pipeline {
             return None;
         }
-        // Its calls are refused with a reason. But it never counts as having greeted, so it cannot keep a slot meant for a node.
+        // The connection stays, so that its calls get a reason. Its greeting never completes, so it times out and frees its slot.
         accepted.greeting.as_mut()?.bytes_left = usize::MAX;
     }
     Some(accepted)

@@ -86,7 +86,7 @@ fn unanswered_for(stream: &TcpStream) -> Option<Duration> {
     (failed == 0 && in_vain > 1).then(|| Duration::from_millis(info.tcpi_last_ack_recv.into()))
 }
 
-/// Other kernels end such a connection when they have tried for long enough.
+/// On other systems, the kernel's own retry limit ends a connection to a dead machine.
 #[cfg(not(target_os = "linux"))]
 fn unanswered_for(_: &TcpStream) -> Option<Duration> {
     None

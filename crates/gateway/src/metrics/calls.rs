@@ -94,7 +94,7 @@ impl Calls {
     }
 }
 
-/// A call that is open, until it is dropped. Without a status by then its client went away.
+/// Counts a call as open until it is dropped. A call that has no status by then counts as cancelled.
 #[derive(Debug)]
 pub struct OpenCall {
     calls: Arc<Calls>,

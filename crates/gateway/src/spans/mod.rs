@@ -1,9 +1,6 @@
-//! Spans of messages for a collector of traces: `publish` with `commit` in it, `deliver`, `settle`, all in
-//! the trace that the message's header `traceparent` names, wherever it goes.
+//! Exports the spans `publish` (with `commit` inside), `deliver` and `settle`, in the trace that a message's `traceparent` names.
 //!
-//! Only messages whose `traceparent` says that they are sampled have any, and only where this program was
-//! built with the feature `otlp` and `[tracing] otlp_endpoint` says where a collector is. Without the
-//! feature nothing of this is left in the program.
+//! Only sampled messages get spans. Exporting needs the feature `otlp` and the setting `tracing.otlp_endpoint`.
 
 #[cfg(not(feature = "otlp"))]
 mod off;

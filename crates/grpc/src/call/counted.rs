@@ -8,15 +8,14 @@
 //! [`crate::limits::CALL_TIME_MAX`] at most: then its stream ends, as a call would.
 
 use std::collections::VecDeque;
-use std::future::Future;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use http_body::{Frame, SizeHint};
+use http_body::Frame;
 use ticketrail_broker::{Admission, CallBudgets, CallKind, MessageShare, PublishBudget};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::sync::watch;
@@ -31,10 +30,10 @@ const HEADER_BYTES: usize = 5;
 
 /// The shares of a request's messages, in order. A request extension; shares that nobody takes are
 /// released when the call ends.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct MessageShares(Arc<Ledger>);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Ledger {
     taken: Mutex<VecDeque<MessageShare>>,
     /// Since when a message waits for its share.
@@ -42,17 +41,10 @@ struct Ledger {
 }
 
 impl MessageShares {
-    fn new() -> Self {
-        Self(Arc::new(Ledger {
-            taken: Mutex::default(),
-            waiting: watch::Sender::new(None),
-        }))
-    }
-
-    /// The shares of a request that came through [`count`]; none are in it otherwise.
+    /// The shares of a request; empty unless the request came through [`count`].
     pub(crate) fn of<T>(request: &tonic::Request<T>) -> Self {
         let shares = request.extensions().get::<Self>();
-        shares.cloned().unwrap_or_else(Self::new)
+        shares.cloned().unwrap_or_default()
     }
 
     /// The share of the next message: to be called once for each that was decoded.
@@ -60,7 +52,7 @@ impl MessageShares {
         self.taken().pop_front()
     }
 
-    /// Since when a message waits for its share, and each change of it.
+    /// Watches since when a message has been waiting for its share.
     pub(crate) fn waiting(&self) -> watch::Receiver<Option<Instant>> {
         self.0.waiting.subscribe()
     }
@@ -84,7 +76,7 @@ pub(crate) fn count(
     connection: Option<&PublishBudget>,
     message_bytes_max: usize,
 ) -> (Body, MessageShares) {
-    let shares = MessageShares::new();
+    let shares = MessageShares::default();
     let Some(kind) = kind else {
         return (body, shares);
     };
@@ -119,17 +111,9 @@ struct Counted {
     taking: Option<BoxFuture<'static, MessageShare>>,
 }
 
-/// What a look at the chunk found.
-enum Found {
-    /// This many bytes of the chunk may be passed on.
-    Go(usize),
-    /// A header that is not whole, or whose message must wait, begins the chunk.
-    Header,
-}
-
 impl Counted {
-    /// Finds how much of the chunk may be passed on: the messages whose shares are available at once.
-    fn look(&mut self) -> Result<Found, Status> {
+    /// Returns how many bytes of the chunk may be passed on. Stops at an incomplete header, or at a message that must wait for its share.
+    fn admitted_bytes(&mut self) -> Result<usize, Status> {
         let mut at = 0;
         while at < self.chunk.len() {
             let body = self.left.min(self.chunk.len() - at);
@@ -139,9 +123,6 @@ impl Counted {
                 self.whole_by = None;
             }
             let rest = &self.chunk[at..];
-            if rest.is_empty() {
-                break;
-            }
             let Some(length) = length_of(rest) else { break };
             if !self.admit(length)? {
                 break;
@@ -149,10 +130,7 @@ impl Counted {
             at += HEADER_BYTES;
             self.left = length;
         }
-        Ok(match at {
-            0 => Found::Header,
-            at => Found::Go(at),
-        })
+        Ok(at)
     }
 
     /// Takes the share of a message; `false`: it must wait.
@@ -168,7 +146,8 @@ impl Counted {
         Ok(true)
     }
 
-    /// Moves what there is of a header out of the chunk. When it is whole: hands it on, or waits.
+    /// Collects a header from the chunk, and returns it once it is complete and its message has a share. If the budget is used up, begins
+    /// to wait for the share.
     fn header(&mut self) -> Result<Option<Bytes>, Status> {
         let more = (HEADER_BYTES - self.header.len()).min(self.chunk.len());
         let more = self.chunk.split_to(more);
@@ -177,7 +156,7 @@ impl Counted {
             return Ok(None);
         };
         if self.admit(length)? {
-            return Ok(Some(self.header_goes(length)));
+            return Ok(Some(self.release_header(length)));
         }
         let budgets = self.budgets.clone();
         self.shares.0.waiting.send_replace(Some(Instant::now()));
@@ -186,7 +165,7 @@ impl Counted {
     }
 
     /// Called when no data is ready. A partly received message must be completed in time, because it holds its share.
-    fn poll_patience<T>(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<T, Status>>> {
+    fn poll_deadline<T>(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<T, Status>>> {
         if self.left == 0 {
             return Poll::Pending;
         }
@@ -201,7 +180,7 @@ impl Counted {
         })
     }
 
-    fn header_goes(&mut self, length: usize) -> Bytes {
+    fn release_header(&mut self, length: usize) -> Bytes {
         self.left = length;
         Bytes::from(std::mem::take(&mut self.header))
     }
@@ -223,19 +202,17 @@ impl http_body::Body for Counted {
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         loop {
             if let Some(taking) = &mut self.taking {
-                let Poll::Ready(share) = taking.poll_unpin(cx) else {
-                    return Poll::Pending;
-                };
+                let share = ready!(taking.poll_unpin(cx));
                 self.taking = None;
                 self.shares.0.waiting.send_replace(None);
                 self.shares.put(share);
                 let length = length_of(&self.header).unwrap_or_default();
-                let header = self.header_goes(length);
+                let header = self.release_header(length);
                 return Poll::Ready(Some(Ok(Frame::data(header))));
             }
             if self.chunk.is_empty() {
                 let Poll::Ready(next) = Pin::new(&mut self.inner).poll_frame(cx) else {
-                    return self.poll_patience(cx);
+                    return self.poll_deadline(cx);
                 };
                 match next.map(|next| next.map(Frame::into_data)) {
                     Some(Ok(Ok(data))) => self.chunk = data,
@@ -246,19 +223,13 @@ impl http_body::Body for Counted {
                 continue;
             }
             if self.header.is_empty() {
-                match self.look() {
-                    Ok(Found::Go(bytes)) => {
-                        let data = self.chunk.split_to(bytes);
-                        return Poll::Ready(Some(Ok(Frame::data(data))));
-                    }
-                    Ok(Found::Header) => {}
-                    Err(refused) => return Poll::Ready(Some(Err(refused))),
+                let bytes = self.admitted_bytes()?;
+                if bytes > 0 {
+                    return Poll::Ready(Some(Ok(Frame::data(self.chunk.split_to(bytes)))));
                 }
             }
-            match self.header() {
-                Ok(Some(header)) => return Poll::Ready(Some(Ok(Frame::data(header)))),
-                Ok(None) => {}
-                Err(refused) => return Poll::Ready(Some(Err(refused))),
+            if let Some(header) = self.header()? {
+                return Poll::Ready(Some(Ok(Frame::data(header))));
             }
         }
     }
@@ -266,10 +237,6 @@ impl http_body::Body for Counted {
     fn is_end_stream(&self) -> bool {
         let empty = self.chunk.is_empty() && self.header.is_empty() && self.taking.is_none();
         empty && self.inner.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        SizeHint::default()
     }
 }
 

@@ -15,9 +15,10 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use ticketrail_broker::{AuthorizedBroker, Bound, CallKind, Share};
 use ticketrail_core::NodeId;
-use ticketrail_gateway::access::{AS_NODE, Presented};
+use ticketrail_gateway::access::{AS_NODE, Need, Presented};
 use ticketrail_gateway::clients::Client;
 use ticketrail_gateway::listen::Connection;
+use ticketrail_gateway::metrics::OpenCall;
 use ticketrail_gateway::{Call, Gateway, Route};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
@@ -56,7 +57,7 @@ struct Admitted {
     broker: AuthorizedBroker,
 }
 
-/// A request that needs the cluster, its deadline, and the broker for its user.
+/// Checks that this node has a quorum. Returns the request's message, its deadline, and the broker for its user.
 pub(crate) fn admitted<T>(
     gateway: &Gateway,
     request: tonic::Request<T>,
@@ -92,7 +93,7 @@ pub(crate) fn client_of<T>(request: &tonic::Request<T>) -> Option<Arc<Client>> {
     connection_of(request).ok()?.client.clone()
 }
 
-/// The server gives every request a connection, and the layer gives it a user.
+/// The error for a request without a connection or a user. That is a bug: the server and the layer always add both.
 fn no_caller() -> Problem {
     Problem::new(Reason::Internal, "the call has no user; please report this")
 }
@@ -102,7 +103,7 @@ fn no_caller() -> Problem {
 pub(crate) struct AnswerShare(Arc<Share>);
 
 impl AnswerShare {
-    /// An answer that holds its share; none where it has no messages.
+    /// Makes a response that holds `share`. An answer without messages has no share.
     pub(crate) fn with<T>(answer: T, share: Option<Share>) -> tonic::Response<T> {
         let mut response = tonic::Response::new(answer);
         if let Some(share) = share {
@@ -112,9 +113,8 @@ impl AnswerShare {
     }
 }
 
-/// What every call passes: its user is logged in, its bytes are counted, its deadline is read, a call that hangs is cut off, and a status that is
-/// not one of ours (tonic's about a request that is too large, not protobuf, or of an unknown method)
-/// gets the details that every status of ours has. And every call is counted.
+/// The middleware of every call. It logs the user in, counts the call and its bytes, and enforces its deadline. It also adds our error
+/// details to the statuses that tonic makes itself, such as for an unknown method.
 #[derive(Clone)]
 pub(crate) struct CallLayer {
     pub(crate) gateway: Arc<Gateway>,
@@ -140,20 +140,40 @@ pub(crate) struct CallService<S> {
     layer: CallLayer,
 }
 
-/// The times of a call, which count from its arrival.
+type Answering<E> = BoxFuture<'static, Result<Response<Body>, E>>;
+
+/// The kind of a call, and its time limits, which count from its arrival.
 #[derive(Clone, Copy)]
-struct Times {
+struct Arrival {
+    kind: Option<CallKind>,
     deadline: Instant,
     cut_off: Instant,
 }
 
-impl Times {
-    fn of(headers: &HeaderMap) -> Self {
-        let (now, asked) = (Instant::now(), timeout(headers));
+impl Arrival {
+    fn of(parts: &Parts) -> Self {
+        let (now, asked) = (Instant::now(), timeout(&parts.headers));
         let longest = limits::CALL_TIME_MAX;
         Self {
+            kind: kind_of(parts.uri.path()),
             deadline: now + asked.unwrap_or(limits::DEADLINE_DEFAULT),
             cut_off: now + asked.map_or(longest, |asked| asked.min(longest)),
+        }
+    }
+
+    /// Describes the call to the gate.
+    fn describe<'a>(self, parts: &'a Parts, connection: &Connection, need: Need) -> Call<'a> {
+        let method = parts.uri.path();
+        Call {
+            method,
+            kind: self.kind.unwrap_or(CallKind::Read),
+            publishes: method.starts_with(PUBLISHER),
+            presented: presented(connection, &parts.headers),
+            need,
+            // The handler checks route and slot later: the error for an unreadable request takes precedence.
+            route: Route::Local,
+            slot: None,
+            deadline: self.deadline.min(self.cut_off),
         }
     }
 }
@@ -165,7 +185,7 @@ where
 {
     type Response = Response<Body>;
     type Error = S::Error;
-    type Future = BoxFuture<'static, Result<Response<Body>, S::Error>>;
+    type Future = Answering<S::Error>;
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Self::Error>> {
         self.inner.poll_ready(cx)
@@ -173,102 +193,108 @@ where
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let call = metrics::begin(&self.layer.gateway.calls, request.uri().path());
-        let times = Times::of(request.headers());
-        // This instance was polled ready, so it must serve the call.
-        let spare = self.clone();
-        let Self { mut inner, layer } = std::mem::replace(self, spare);
-        Box::pin(async move {
-            let answer = layer.answer(&mut inner, request, times).await?;
-            let (mut parts, body) = answer.into_parts();
-            let body = match parts.extensions.remove::<AnswerShare>() {
-                Some(AnswerShare(share)) if share.amount() > limits::ANSWER_PIECE_BYTES => {
-                    in_pieces(body, share)
-                }
-                // A small answer is passed to HTTP/2 in one piece.
-                _ => body,
-            };
-            let body = metrics::watch(call, &parts.headers, body);
-            Ok(Response::from_parts(parts, body))
-        })
-    }
-}
-
-impl CallLayer {
-    /// Refuses a call, or hands it to its service.
-    async fn answer<S>(
-        &self,
-        service: &mut S,
-        request: Request<Body>,
-        times: Times,
-    ) -> Result<Response<Body>, S::Error>
-    where
-        S: Service<Request<Body>, Response = Response<Body>>,
-    {
-        let (mut parts, body) = request.into_parts();
-        let (kind, is_standard) = (kind_of(parts.uri.path()), is_standard(parts.uri.path()));
-        if !is_standard && let Some(encoding) = encoding(&parts.headers) {
+        let (parts, body) = request.into_parts();
+        let (path, headers, arrival) = (parts.uri.path(), &parts.headers, Arrival::of(&parts));
+        if !is_standard(path)
+            && let Some(encoding) = encoding(headers)
+        {
             let mut answer = not_encoded(&encoding).into_http::<Body>();
             answer.headers_mut().insert(ACCEPT_ENCODING, NO_ENCODING);
-            return Ok(answer);
+            return at_once(call, answer);
         }
-        if let Err(problem) = self.admit(&mut parts, kind, times).await {
-            return Ok(refused(problem));
-        }
-        let connection = parts.extensions.get::<Arc<Connection>>();
-        let budget = connection.map(|connection| &connection.publish);
-        let admission = self.gateway.admission();
-        // A call's shares are released when it is answered; streams keep their own.
-        let (body, shares) = counted::count(kind, body, admission, budget, self.request_bytes_max);
-        parts.extensions.insert(shares.clone());
-        let answer = service.call(Request::from_parts(parts, body));
-        tokio::select! {
-            biased;
-            answer = tokio::time::timeout_at(times.cut_off, answer) => match answer {
-                Ok(answer) if is_standard => answer,
-                Ok(answer) => answer.map(with_details),
-                Err(_) => Ok(refused(deadline_passed())),
-            },
-            // Waiting calls fail when the quorum is lost, so that their clients try another node.
-            () = self.gateway.quorum_loss.begins_anew(), if !is_standard => {
-                Ok(refused(Problem::outcome_unknown(limits::RETRY_AFTER)))
-            }
-        }
-    }
-
-    /// Takes a call through the gate before its request is read, and gives it its [`Admitted`].
-    async fn admit(
-        &self,
-        parts: &mut Parts,
-        kind: Option<CallKind>,
-        Times { deadline, cut_off }: Times,
-    ) -> Result<(), Problem> {
-        let (path, headers) = (parts.uri.path(), &parts.headers);
-        let connection: &Arc<Connection> = parts.extensions.get().ok_or_else(no_caller)?;
+        let Some(connection) = parts.extensions.get::<Arc<Connection>>() else {
+            return at_once(call, refused(no_caller()));
+        };
         if let Some(client) = &connection.client {
             client.introduce(|| headers.get(USER_AGENT).map_or(&[], HeaderValue::as_bytes));
         }
         let Some(need) = need_of(path) else {
-            // A health check gets no broker, and passes no gate: Kubernetes makes it only in plain.
+            // A health check gets no broker and skips the gate, since Kubernetes makes it without TLS.
             if let Some(client) = &connection.client {
                 client.calls(false);
             }
-            return Ok(());
+            return self.serve(call, parts, body, arrival, Ok(None));
         };
-        let call = Call {
-            method: path,
-            kind: kind.unwrap_or(CallKind::Read),
-            publishes: path.starts_with(PUBLISHER),
-            presented: presented(connection, headers),
-            need,
-            // The handler asks for these two, since a request that cannot be read is refused first.
-            route: Route::Local,
-            slot: None,
-            deadline: deadline.min(cut_off),
-        };
-        let broker = self.gateway.admit(connection, &call).await?.broker;
-        parts.extensions.insert(Admitted { deadline, broker });
-        Ok(())
+        let described = arrival.describe(&parts, connection, need);
+        if let Some(admitted) = self.layer.gateway.try_admit(connection, &described) {
+            return self.serve(call, parts, body, arrival, admitted.map(Some));
+        }
+        let (connection, spare) = (Arc::clone(connection), self.clone());
+        // This instance was polled ready, so it must serve the call after the login.
+        let mut ready = std::mem::replace(self, spare);
+        Box::pin(async move {
+            let described = arrival.describe(&parts, &connection, need);
+            let admitted = ready.layer.gateway.admit(&connection, &described).await;
+            let answer = ready.serve(call, parts, body, arrival, admitted.map(Some));
+            answer.await
+        })
     }
+}
+
+impl<S> CallService<S>
+where
+    S: Service<Request<Body>, Response = Response<Body>>,
+    S::Future: Send + 'static,
+{
+    /// Hands a call to its service, unless the gate has refused it.
+    fn serve(
+        &mut self,
+        call: OpenCall,
+        mut parts: Parts,
+        body: Body,
+        arrival: Arrival,
+        verdict: Result<Option<ticketrail_gateway::Admitted>, Problem>,
+    ) -> Answering<S::Error> {
+        match verdict {
+            Ok(Some(admitted)) => {
+                let (deadline, broker) = (arrival.deadline, admitted.broker);
+                parts.extensions.insert(Admitted { deadline, broker });
+            }
+            Ok(None) => {}
+            Err(problem) => return at_once(call, refused(problem)),
+        }
+        let is_standard = is_standard(parts.uri.path());
+        let connection = parts.extensions.get::<Arc<Connection>>();
+        let budget = connection.map(|connection| &connection.publish);
+        let (admission, bytes_max) = (self.layer.gateway.admission(), self.layer.request_bytes_max);
+        let (body, shares) = counted::count(arrival.kind, body, admission, budget, bytes_max);
+        parts.extensions.insert(shares.clone());
+        let answer = self.inner.call(Request::from_parts(parts, body));
+        let quorum_loss = self.layer.gateway.quorum_loss.clone();
+        Box::pin(async move {
+            let answer = tokio::select! {
+                biased;
+                answer = tokio::time::timeout_at(arrival.cut_off, answer) => match answer {
+                    Ok(answer) if is_standard => answer?,
+                    Ok(answer) => with_details(answer?),
+                    Err(_) => refused(deadline_passed()),
+                },
+                // Waiting calls fail when the quorum is lost, so that their clients try another node.
+                () = quorum_loss.begins_anew(), if !is_standard => {
+                    refused(Problem::outcome_unknown(limits::RETRY_AFTER))
+                }
+            };
+            // A call's shares are released when it is answered; streams keep their own.
+            drop(shares);
+            Ok(finish(call, answer))
+        })
+    }
+}
+
+fn at_once<E>(call: OpenCall, answer: Response<Body>) -> Answering<E> {
+    Box::pin(async move { Ok(finish(call, answer)) })
+}
+
+/// Keeps the call counted, and the memory share of a large answer held, until the answer is written.
+fn finish(call: OpenCall, answer: Response<Body>) -> Response<Body> {
+    let (mut parts, mut body) = answer.into_parts();
+    if let Some(AnswerShare(share)) = parts.extensions.remove()
+        && share.amount() > limits::ANSWER_PIECE_BYTES
+    {
+        body = in_pieces(body, share);
+    }
+    let body = metrics::watch(call, &parts.headers, body);
+    Response::from_parts(parts, body)
 }
 
 fn presented<'a>(connection: &Connection, headers: &'a HeaderMap) -> Presented<'a> {
@@ -308,7 +334,7 @@ fn not_encoded(encoding: &str) -> Status {
     problem.with("field", ENCODING).into_status()
 }
 
-/// The client's deadline, a little earlier, so that our answer is there before it gives up.
+/// The client's timeout, shortened a little, so that our answer arrives before the client gives up.
 fn timeout(headers: &HeaderMap) -> Option<Duration> {
     let text = headers.get(TIMEOUT)?.to_str().ok()?;
     let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
@@ -333,10 +359,8 @@ fn with_details(response: Response<Body>) -> Response<Body> {
     if headers.contains_key(DETAILS) {
         return response;
     }
-    let code = match headers.get(STATUS) {
-        None => return response,
-        Some(code) => Code::from_bytes(code.as_bytes()),
-    };
+    let status = headers.get(STATUS);
+    let code = status.map_or(Code::Ok, |code| Code::from_bytes(code.as_bytes()));
     if code == Code::Ok {
         return response;
     }
@@ -350,7 +374,9 @@ fn with_details(response: Response<Body>) -> Response<Body> {
 /// Converts a status created by tonic into a problem.
 fn problem_of(code: Code, text: &str) -> Problem {
     match code {
-        Code::OutOfRange => too_large(),
+        Code::OutOfRange => {
+            Problem::invalid_field("request", "smaller; see the limits of messages and batches")
+        }
         Code::Internal | Code::InvalidArgument => Problem::invalid_field(
             "request",
             "a gRPC message of the method's type; make the client from the published protos",
@@ -369,18 +395,6 @@ fn problem_of(code: Code, text: &str) -> Problem {
             tracing::warn!(?code, text, "a status without a reason");
             Problem::new(Reason::Internal, "the server failed; please report this")
         }
-    }
-}
-
-fn too_large() -> Problem {
-    Problem::invalid_field("request", "smaller; see the limits of messages and batches")
-}
-
-/// Converts the status that ended a client's stream into a problem.
-pub(crate) fn frame_problem(status: &Status) -> Problem {
-    match status.code() {
-        Code::OutOfRange => too_large(),
-        code => problem_of(code, status.message()),
     }
 }
 

@@ -15,7 +15,7 @@ pub(super) fn need_of(path: &str) -> Option<Need> {
     }
 }
 
-/// The calls of messages come first, since the lines are tried in their order.
+/// The table of calls. The frequent ones come first, since names are compared in order.
 fn line(call: &str) -> Option<Need> {
     Some(match call {
         "PublisherService/Publish"

@@ -12,14 +12,13 @@ use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
-use super::frame_problem;
+use super::problem_of;
 use crate::limits;
 
 /// The answers of a stream.
 pub(crate) type Frames<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
-/// What waits to be written to a client. Bounded by its users: while something waits, nothing is
-/// taken from the broker.
+/// The frames that wait to be written to a client. Callers keep it small: they take nothing from the broker while frames wait.
 pub(crate) struct Outbox<T> {
     sender: mpsc::Sender<Result<T, Status>>,
     /// Resolves when the client is gone. Made once: a stream waits for it at each frame.
@@ -30,15 +29,15 @@ pub(crate) struct Outbox<T> {
     /// How long frames may wait without progress.
     patience: Duration,
     /// Why the stream ended, for a client that reads again after it was cut off.
-    last_word: Arc<OnceLock<Status>>,
+    final_status: Arc<OnceLock<Status>>,
 }
 
 impl<T: Send + 'static> Outbox<T> {
     /// An outbox and the stream that it feeds.
     pub(crate) fn new() -> (Self, Frames<T>) {
         let (sender, frames) = mpsc::channel(limits::FRAMES_WAITING_MAX);
-        let last_word = Arc::new(OnceLock::new());
-        let last = Arc::clone(&last_word);
+        let final_status = Arc::new(OnceLock::new());
+        let last = Arc::clone(&final_status);
         let last = stream::once(async move { last.get().cloned().map(Err) });
         let frames = ReceiverStream::new(frames).chain(last.filter_map(std::future::ready));
         let watched = sender.clone();
@@ -49,7 +48,7 @@ impl<T: Send + 'static> Outbox<T> {
                 waiting: VecDeque::new(),
                 waiting_since: None,
                 patience: limits::SLOW_READER_MAX,
-                last_word,
+                final_status,
             },
             Box::pin(frames),
         )
@@ -60,7 +59,6 @@ impl<T: Send + 'static> Outbox<T> {
         self.patience = time.max(limits::SLOW_READER_MAX);
     }
 
-    /// Puts a frame behind those that wait.
     pub(crate) fn push(&mut self, frame: T) {
         self.waiting.push_back(frame);
     }
@@ -70,7 +68,7 @@ impl<T: Send + 'static> Outbox<T> {
         self.waiting.back_mut()
     }
 
-    /// Moves on all frames that the channel takes now. That spares a stream a turn of its loop for each. Returns what is left.
+    /// Sends as many frames as the channel has room for, without waiting. Returns how full the outbox still is.
     pub(crate) fn hand_over(&mut self) -> Buffered {
         while !self.waiting.is_empty()
             && let Ok(permit) = self.sender.try_reserve()
@@ -86,8 +84,7 @@ impl<T: Send + 'static> Outbox<T> {
         }
     }
 
-    /// Moves the first frame on, as soon as the channel takes it; waits for ever where none waits. `Err`:
-    /// the client is gone. Cancel safe.
+    /// Sends the first frame as soon as the channel has room. If no frame waits, resolves only when the client is gone. Cancel safe.
     pub(crate) async fn advance(&mut self) -> Result<(), Gone> {
         if self.waiting.is_empty() {
             self.gone().await;
@@ -100,8 +97,8 @@ impl<T: Send + 'static> Outbox<T> {
                 let permit = tokio::time::timeout_at(stuck_at, self.sender.reserve()).await;
                 let Ok(permit) = permit else {
                     tracing::info!("a client does not read what waits for it and is cut off");
-                    // Nobody else sets it.
-                    let _ = self.last_word.set(cut_off(self.patience).into_status());
+                    // This is the only place that sets the status.
+                    let _ = self.final_status.set(cut_off(self.patience).into_status());
                     return Err(Gone);
                 };
                 permit.map_err(|_| Gone)?
@@ -200,7 +197,7 @@ pub(crate) async fn next_frame<T>(frames: &mut Streaming<T>) -> Result<Option<T>
     frames
         .message()
         .await
-        .map_err(|status| frame_problem(&status))
+        .map_err(|status| problem_of(status.code(), status.message()))
 }
 
 /// Returns a frame that has already arrived, without waiting.

@@ -1,7 +1,7 @@
 //! Large answers, handed on as their clients read them.
 //!
-//! HTTP/2 takes a whole message at once, and keeps what its client does not read where nobody counts it. In pieces it takes as much
-//! as the client's window allows; the rest stays here, with its share of the memory, until the client goes on or is given up.
+//! HTTP/2 would buffer a whole message, outside of every memory budget. Given pieces, it takes only what the client's window allows.
+//! The rest stays here and keeps its memory share, until the client reads on or times out.
 
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -37,7 +37,7 @@ struct Pieces {
     watch: AbortHandle,
 }
 
-/// Hands an answer on in pieces. It keeps its share until the last one is taken, or none was for [`limits::SLOW_READER_MAX`].
+/// Splits an answer into pieces. The share is released after the last piece, or when none is read for [`limits::SLOW_READER_MAX`].
 pub(super) fn in_pieces(body: Body, share: Arc<Share>) -> Body {
     let unread = Unread {
         body,
@@ -96,7 +96,7 @@ impl http_body::Body for Pieces {
             }
         }
         let piece = limits::ANSWER_PIECE_BYTES.min(unread.frame.len());
-        // Not a slice, which would keep the whole in memory where the rest is given up.
+        // Copy the piece: a slice would keep the whole answer in memory after the rest is discarded.
         let piece = Bytes::copy_from_slice(&unread.frame.split_to(piece));
         Poll::Ready(Some(Ok(Frame::data(piece))))
     }

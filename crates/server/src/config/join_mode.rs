@@ -13,16 +13,16 @@ use super::validated::{ConfigError, address, invalid};
 /// How a node with an empty folder comes into a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum JoinMode {
-    /// As one of the first members of a new one.
+    /// The node is one of the first members of a new cluster.
     Bootstrap(Bootstrap),
-    /// Through members of one that is there.
+    /// The node joins an existing cluster.
     Join {
-        /// Where these serve clients.
+        /// The client addresses of some members.
         endpoints: Vec<String>,
-        /// It is to vote when it has caught up.
+        /// The node becomes a voter when it has caught up.
         votes: bool,
     },
-    /// It is not said: the folder is not empty, or an operator adds the node.
+    /// Neither `bootstrap` nor `join` is set: the folder has data already, or an operator adds the node.
     None,
 }
 
@@ -81,7 +81,7 @@ fn bootstrap(node: NodeId, list: &str, given: Option<u128>) -> Result<Bootstrap,
         ));
     }
     Ok(Bootstrap {
-        cluster_id: given.unwrap_or_else(|| made_from(&members)),
+        cluster_id: given.unwrap_or_else(|| derived_cluster_id(&members)),
         members,
     })
 }
@@ -97,7 +97,7 @@ pub(crate) fn members(list: &str) -> Result<BTreeMap<NodeId, PeerAddress>, Confi
     Ok(members)
 }
 
-/// One of such a list.
+/// Formats one member as [`members`] reads it.
 pub(crate) fn member_text((node, address): (&NodeId, &PeerAddress)) -> String {
     format!("{node}={}@{}", address.peer, address.client)
 }
@@ -113,8 +113,8 @@ pub(super) fn cluster_id(text: &str) -> Result<u128, ConfigError> {
     }
 }
 
-/// The same on all members, whatever the order in which the list was written.
-fn made_from(members: &BTreeMap<NodeId, PeerAddress>) -> u128 {
+/// Hashes the members, so that all of them get the same id, in whatever order their lists are written.
+fn derived_cluster_id(members: &BTreeMap<NodeId, PeerAddress>) -> u128 {
     let lines = members.iter().map(|member| member_text(member) + "\n");
     xxh3_128(lines.collect::<String>().as_bytes()).max(1)
 }

@@ -33,7 +33,7 @@ pub fn setting_called(words: &str) -> Option<String> {
     })
 }
 
-/// As a file is read: of a key that is there, a table without anything in it is the wrong type.
+/// Asks the parser, with a value that fits no setting: a known key fails with a type error, any other with "unknown field".
 fn is_known(section: &str, key: &str) -> bool {
     let is_key = key.chars().all(|c| c.is_ascii_lowercase() || c == '_');
     let text = match section {

@@ -16,8 +16,7 @@ pub struct OverloadLimits {
     pub admission: AdmissionConfig,
 }
 
-/// The most streams of a kind, where so much memory is allowed: a client may send a stream's window
-/// before anything of it is read.
+/// The highest configurable number of streams of one kind. Each stream may hold a whole window of unread bytes in memory.
 fn streams_hard(memory_bytes_max: u64) -> u32 {
     let windows = memory_bytes_max / limits::WINDOWS_PART / u64::from(limits::STREAM_WINDOW_BYTES);
     u32::try_from(windows).unwrap_or(u32::MAX)

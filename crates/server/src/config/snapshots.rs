@@ -26,7 +26,7 @@ pub struct RawSnapshots {
     pub hold_bytes_max: Option<u64>,
 }
 
-/// As validated.
+/// Section `[snapshots]`, validated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Snapshots {
     /// Bytes applied between two snapshot files.

@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
+use ticketrail_gateway::tls::TlsSettings;
 use ticketrail_tls::{Certificates, Error, KeyPair, NODE_NAME, Pem, Settings};
 
 use super::{ConfigError, RawConfig};
@@ -45,13 +46,9 @@ pub struct RawTls {
 /// The TLS of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsConfig {
-    /// Its certificates. A running node replaces them when their files change.
-    pub certificates: Certificates,
-    /// Plain connections are refused, until the cluster is given a policy.
-    pub require: bool,
-    /// Clients on loopback may connect without TLS all the same.
-    pub plain_loopback: bool,
-    /// What holds for as long as the process lives.
+    /// The certificates and the rules for plain connections.
+    pub settings: TlsSettings,
+    /// The settings that cannot change while the process runs.
     fixed: RawTls,
     /// The settings file, for what `fixed` leaves out.
     file: Option<PathBuf>,
@@ -93,9 +90,11 @@ impl RawTls {
         }
         let certificates = self.read().and_then(Certificates::new);
         Ok(Some(TlsConfig {
-            certificates: certificates.map_err(ConfigError::Tls)?,
-            require: self.require.unwrap_or(false),
-            plain_loopback: self.plain_loopback.unwrap_or(true),
+            settings: TlsSettings {
+                certificates: certificates.map_err(ConfigError::Tls)?,
+                require: self.require.unwrap_or(false),
+                plain_loopback: self.plain_loopback.unwrap_or(true),
+            },
             fixed: self,
             file: None,
         }))
@@ -180,7 +179,7 @@ impl TlsConfig {
         }
     }
 
-    /// What the files contain now. It blocks.
+    /// Reads the settings file and the certificates again. Blocks.
     pub(crate) fn read_again(&self) -> Result<Settings, Error> {
         let Some(file) = &self.file else {
             return self.fixed.read();

@@ -1,4 +1,4 @@
-//! Section `[users]`: the first user, and the way back in.
+//! Section `[users]`: the first user, and the admin socket.
 
 use serde::Deserialize;
 use ticketrail_broker::TokenHash;
@@ -31,7 +31,7 @@ impl RawUsers {
     pub(super) fn validate(self) -> Result<UsersConfig, ConfigError> {
         let first_admin = self.first_admin_token_sha256.map(|text| {
             let must = "the token's id and its SHA-256 in hexadecimal, as `ID:HEX`";
-            // It may be the token itself, which no error shows.
+            // The text may be the token itself, so the error must not show it.
             let found = format!("another text of {} characters", text.chars().count());
             (text.parse()).map_err(|()| invalid("users.first_admin_token_sha256", must, found))
         });

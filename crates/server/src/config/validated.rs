@@ -17,8 +17,8 @@ use super::tls::TlsConfig;
 use super::users::UsersConfig;
 use crate::limits;
 
-/// What is logged unless said otherwise: what happens to the node, and not each detail of a vote.
-/// The library logs errors whenever a node stops; what matters of them is logged here, with what to do.
+/// The default log filter. `openraft` is off, since it logs errors whenever a node stops. Our own code logs those that matter, with
+/// advice.
 const LOG_DEFAULT: &str = "info,openraft=off";
 
 /// A configuration that can start a node.
@@ -36,11 +36,11 @@ pub struct ServerConfig {
     pub file: Option<(PathBuf, RawConfig)>,
     /// Whether server reflection is on.
     pub reflection: bool,
-    /// A disk that is found to be an older state catches up.
+    /// If the disk turns out to hold an older state than it once had, the node catches up from the others.
     pub catch_up: bool,
     /// Whether an unverified disk is used without the voters that are away. None: after a wait.
     pub trust_disk: Option<bool>,
-    /// Nothing counts against the disk.
+    /// The node uses its disk even if that loses confirmed messages.
     pub accept_loss: bool,
     /// Identity of the cluster, where it was written.
     pub cluster_id: Option<u128>,
@@ -48,7 +48,7 @@ pub struct ServerConfig {
     pub join_mode: JoinMode,
     /// Where others reach this node.
     pub address: PeerAddress,
-    /// How long it waits for a silent leader before an election.
+    /// How long this node waits for a silent leader before an election.
     pub election_timeout: Duration,
     /// Size of the log's segments, for tests, which write less with small ones. It is no setting: a segment bounds an entry, so
     /// a node with smaller segments than its leader's could be sent an entry that it cannot store.
@@ -59,17 +59,17 @@ pub struct ServerConfig {
     pub users: UsersConfig,
     /// Bounds of what clients may send.
     pub limits: MessageLimits,
-    /// Bytes of settled messages that may stay because others in the same file do.
+    /// Maximum bytes of settled messages that stay on disk because they share a file with live ones.
     pub dead_bytes_max: u64,
     /// What is kept for nodes that lag, and how they catch up.
     pub snapshots: Snapshots,
     /// How long calls and streams have to end when the node stops.
     pub stop_timeout: Duration,
-    /// How much may be under way.
+    /// The limits that protect the node from overload.
     pub overload: OverloadLimits,
-    /// What watchers are told, and where.
+    /// The settings of the metrics endpoint.
     pub metrics: MetricsConfig,
-    /// Where the console is served, `host:port`, which the caller does; nowhere if none.
+    /// The console's `host:port`, if it is on. The caller serves the console.
     pub console_listen: Option<String>,
     /// What is logged, and how; the caller sets it up.
     pub log: LogConfig,
@@ -95,7 +95,7 @@ pub enum LogFormat {
     Json,
 }
 
-/// What watchers are told, and where.
+/// The settings of the metrics endpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MetricsConfig {
     /// Where `/metrics`, `/healthz` and `/readyz` are served, `host:port`; nowhere if none.
@@ -110,9 +110,9 @@ pub enum ConfigError {
     /// A file cannot be read, or is not what it should be.
     #[error("configuration file `{}`: {why}", path.display())]
     File {
-        /// Which.
+        /// The path of the file.
         path: PathBuf,
-        /// Why.
+        /// What is wrong with the file.
         why: String,
     },
     /// A setting is missing.
@@ -124,18 +124,17 @@ pub enum ConfigError {
     /// A setting is out of its bounds.
     #[error("`{setting}` must be {must}, not `{found}`")]
     Invalid {
-        /// Which.
+        /// The name of the setting.
         setting: &'static str,
-        /// What it must be.
+        /// The values that are allowed.
         must: String,
-        /// What it is.
+        /// The value that was given.
         found: String,
     },
 }
 
 impl RawConfig {
-    /// Where others reach this node. Told to the cluster by a node that joins, so it must be good then;
-    /// of a first member `bootstrap` has told it.
+    /// The addresses that this node advertises. Those of a joining node must be reachable; those of a first member must match `bootstrap`.
     fn reached_at(
         &self,
         node: NodeId,
@@ -167,43 +166,24 @@ impl RawConfig {
                 _ => Ok(text),
             }
         };
-        let (peer, client) = (
-            founded.map(|founded| &founded.peer),
-            founded.map(|founded| &founded.client),
-        );
+        let (peer, client) = founded.map(|at| (&at.peer, &at.client)).unzip();
         Ok(PeerAddress {
             peer: one("peer_advertise", &self.peer_advertise, peer_listen, peer)?,
             client: one("advertise", &self.advertise, listen, client)?,
         })
     }
-}
 
-pub(super) fn invalid(
-    setting: &'static str,
-    must: impl Into<String>,
-    found: impl ToString,
-) -> ConfigError {
-    ConfigError::Invalid {
-        setting,
-        must: must.into(),
-        found: found.to_string(),
-    }
-}
-
-impl RawConfig {
     /// Checks everything and fills the defaults in.
     pub fn validate(self) -> Result<ServerConfig, ConfigError> {
         let node = NodeId(self.node_id.ok_or(ConfigError::Missing("node_id"))?);
         if node.0 == 0 {
             return Err(invalid("node_id", "1 or more", 0));
         }
-        let listen = self.listen.clone().ok_or(ConfigError::Missing("listen"))?;
-        let listen = address("listen", listen)?;
-        let peer_listen = self
-            .peer_listen
-            .clone()
-            .ok_or(ConfigError::Missing("peer_listen"))?;
-        let peer_listen = address("peer_listen", peer_listen)?;
+        let required = |setting, written: &Option<String>| {
+            optional_address(setting, written.clone())?.ok_or(ConfigError::Missing(setting))
+        };
+        let listen = required("listen", &self.listen)?;
+        let peer_listen = required("peer_listen", &self.peer_listen)?;
         if listen == peer_listen && !listen.ends_with(":0") {
             return Err(invalid(
                 "peer_listen",
@@ -252,10 +232,22 @@ impl RawConfig {
                 limits::STOP_WAIT_MIN..=limits::STOP_WAIT_HARD,
             )?,
             metrics: metrics(self.metrics)?,
-            console_listen: console_listen(self.console.listen)?,
+            console_listen: optional_address("console.listen", self.console.listen)?,
             log: log(self.log)?,
             otlp_endpoint: self.tracing.validate()?,
         })
+    }
+}
+
+pub(super) fn invalid(
+    setting: &'static str,
+    must: impl Into<String>,
+    found: impl ToString,
+) -> ConfigError {
+    ConfigError::Invalid {
+        setting,
+        must: must.into(),
+        found: found.to_string(),
     }
 }
 
@@ -266,7 +258,7 @@ pub(super) fn address(setting: &'static str, text: String) -> Result<String, Con
     Err(invalid(setting, "`host:port`", text))
 }
 
-/// Whether others can reach a node there.
+/// Whether others could connect to this address: neither its host nor its port is a wildcard.
 pub(crate) fn is_reachable(address: &str) -> bool {
     let Some((host, port)) = address.rsplit_once(':') else {
         return false;
@@ -284,17 +276,17 @@ fn log(written: RawLog) -> Result<LogConfig, ConfigError> {
     Ok(LogConfig { format, filter })
 }
 
-fn console_listen(written: Option<String>) -> Result<Option<String>, ConfigError> {
-    written
-        .map(|text| address("console.listen", text))
-        .transpose()
+fn optional_address(
+    name: &'static str,
+    text: Option<String>,
+) -> Result<Option<String>, ConfigError> {
+    text.map(|text| address(name, text)).transpose()
 }
 
 fn metrics(metrics: RawMetrics) -> Result<MetricsConfig, ConfigError> {
     let queues_max = setting!(metrics.queues_max).within(0..=limits::METRICS_QUEUES_HARD)?;
-    let listen = metrics.listen.map(|text| address("metrics.listen", text));
     Ok(MetricsConfig {
-        listen: listen.transpose()?,
+        listen: optional_address("metrics.listen", metrics.listen)?,
         queues_max: queues_max.unwrap_or(limits::METRICS_QUEUES_DEFAULT),
     })
 }

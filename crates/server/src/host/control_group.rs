@@ -1,5 +1,5 @@
-//! Which memory the control groups of this process leave it: Docker, Kubernetes and systemd put it into one, that one into others, and
-//! the smallest limit of all counts. Version 1 has a tree of groups for memory, version 2 one for everything; a machine may have both.
+//! The memory limits of this process's control groups (cgroups). Groups are nested, and the smallest limit counts. A machine may have
+//! both version 1, with a separate tree for memory, and version 2.
 
 use std::fs;
 use std::path::{Path, PathBuf};

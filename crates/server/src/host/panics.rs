@@ -1,5 +1,5 @@
-//! A panic ends the node. The task that it would take along may hold a lock, or be what others wait for; a node that is gone is
-//! replaced by the others, and one that half works is not.
+//! A panic ends the whole process, since other tasks may depend on the one that panicked. The cluster copes with a node that is gone,
+//! but not with one that half works.
 
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::{panic, process, thread};

@@ -136,10 +136,7 @@ async fn metrics(sources: Arc<MetricSources>) -> Response<Body> {
     tokio::spawn(async move { sources.scrape(pieces).await });
     // The first piece comes when everything is gathered. A scraper that waits too long gets an error.
     let Ok(Some(first)) = timeout(limits::SCRAPE_WAIT_MAX, written.recv()).await else {
-        return plain(
-            StatusCode::SERVICE_UNAVAILABLE,
-            "another scrape takes too long\n",
-        );
+        return unavailable("another scrape takes too long\n");
     };
     let rest = ReceiverStream::new(written);
     let pieces = futures::stream::once(async move { first }).chain(rest);
@@ -154,8 +151,7 @@ async fn metrics(sources: Arc<MetricSources>) -> Response<Body> {
 fn starting(path: &str) -> Response<Body> {
     match path {
         "/healthz" => plain(StatusCode::OK, "ok: it starts\n"),
-        _ => plain(
-            StatusCode::SERVICE_UNAVAILABLE,
+        _ => unavailable(
             "not ready: this node reads its disk, or fetches its state from another one\n",
         ),
     }
@@ -174,7 +170,7 @@ fn healthz(sources: &MetricSources) -> Response<Body> {
     let failure = sources.node.broker.replica().failure().borrow().clone();
     match failure {
         None => plain(StatusCode::OK, "ok\n"),
-        Some(why) => plain(StatusCode::SERVICE_UNAVAILABLE, format!("failed: {why}\n")),
+        Some(why) => unavailable(format!("failed: {why}\n")),
     }
 }
 
@@ -182,11 +178,12 @@ fn healthz(sources: &MetricSources) -> Response<Body> {
 fn readyz(sources: &MetricSources) -> Response<Body> {
     match sources.gateway.health().unhealthy {
         None => plain(StatusCode::OK, "ready\n"),
-        Some(why) => plain(
-            StatusCode::SERVICE_UNAVAILABLE,
-            format!("not ready: {why}\n"),
-        ),
+        Some(why) => unavailable(format!("not ready: {why}\n")),
     }
+}
+
+fn unavailable(text: impl Into<Bytes>) -> Response<Body> {
+    plain(StatusCode::SERVICE_UNAVAILABLE, text)
 }
 
 fn plain(status: StatusCode, text: impl Into<Bytes>) -> Response<Body> {

@@ -28,3 +28,4 @@ mod workers;
 
 pub(crate) use http::{Started, serve};
 pub(crate) use scrape::MetricSources;
+pub(crate) use targets::on_the_port_of;

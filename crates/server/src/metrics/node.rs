@@ -15,6 +15,7 @@ const MS: f64 = 1e3;
 const NS: f64 = 1e9;
 
 /// The measurements that need system calls, taken on a thread that may block.
+#[derive(Default)]
 pub(super) struct Machine {
     pub(super) process: Process,
     pub(super) data: Option<DataFolder>,
@@ -77,43 +78,34 @@ fn raft(status: &Status, text: &mut Text) {
     text.maybe(&n::QUORUM_ACK_AGE, seconds(acked));
     let members = status.members.values();
     let voters = members.filter(|member| member.voter).count();
-    text.begin(&n::MEMBERS);
-    text.sample(&n::MEMBERS, &["true"], voters);
-    text.sample(&n::MEMBERS, &["false"], status.members.len() - voters);
+    let learners = status.members.len() - voters;
+    text.each(&n::MEMBERS, [(true, voters), (false, learners)]);
 }
 
 fn peers(sources: &MetricSources, status: &Status, text: &mut Text) {
     let is_leader = status.leader == Some(status.node_id);
     let last = status.last_log_index.unwrap_or_default();
-    let others = || {
-        let members = status.members.iter();
-        members.filter(|(id, _)| **id != status.node_id)
-    };
+    let is_follower = |id: NodeId| is_leader && id != status.node_id;
+    let followers = || status.members.iter().filter(|(id, _)| is_follower(**id));
+    let broker = &sources.node.broker;
     let absent = status.went_on_without.iter().map(|id| (id.0, 1));
     text.each(&n::WENT_ON_WITHOUT, absent);
     text.begin(&n::PEER_LAG);
-    for (id, member) in others().filter(|_| is_leader) {
+    for (id, member) in followers() {
         let lag = last.saturating_sub(member.matched_index.unwrap_or_default());
         text.sample(&n::PEER_LAG, &[&id.0.to_string()], lag);
     }
-    text.begin(&n::PEER_OVERDUE);
-    for (id, _) in others().filter(|_| is_leader) {
-        let overdue = sources.node.broker.overdue_entries(status, *id);
-        text.sample(&n::PEER_OVERDUE, &[&id.0.to_string()], overdue);
-    }
-    text.begin(&n::PEER_ANSWER_AGE);
-    for (id, silence) in sources.node.broker.silences() {
-        let seconds = silence.as_secs_f64();
-        text.sample(&n::PEER_ANSWER_AGE, &[&id.0.to_string()], seconds);
-    }
+    let overdue = followers().map(|(id, _)| (id.0, broker.overdue_entries(status, *id)));
+    text.each(&n::PEER_OVERDUE, overdue);
+    let silences = broker.silences().into_iter();
+    let ages = silences.map(|(id, silence)| (id.0, silence.as_secs_f64()));
+    text.each(&n::PEER_ANSWER_AGE, ages);
     // Followers hear only from their leader, so one follower's view of another is meaningless.
-    let view = sources.node.broker.cluster();
+    let view = broker.cluster();
     let hears = |id: NodeId| is_leader || status.leader == Some(id);
     let heard = view.nodes.iter().filter(|node| hears(node.node));
-    text.begin(&n::PEER_SILENCE);
-    for (id, ms) in heard.filter_map(|node| Some((node.node, node.silent_ms?))) {
-        text.sample(&n::PEER_SILENCE, &[&id.0.to_string()], ms as f64 / MS);
-    }
+    let silent = heard.filter_map(|node| Some((node.node.0, node.silent_ms? as f64 / MS)));
+    text.each(&n::PEER_SILENCE, silent);
 }
 
 fn broker(figures: &BrokerFigures, text: &mut Text) {
@@ -138,43 +130,30 @@ fn bounds(admission: &Admission, text: &mut Text) {
     text.each(&n::BOUND_USED, used);
     let max = levels().map(|(bound, level)| (bound.word(), level.max));
     text.each(&n::BOUND_MAX, max);
-    text.begin(&n::BOUND_REFUSALS);
-    for bound in Bound::ALL {
-        let count = admission.refusals().of(*bound);
-        text.sample(&n::BOUND_REFUSALS, &[bound.word()], count);
-    }
-    text.begin(&n::SHORT);
-    for (bound, level) in levels().filter(|(bound, _)| bound.is_watermark()) {
-        text.sample(&n::SHORT, &[bound.word()], u8::from(level.short));
-    }
+    let refusals = |bound: &Bound| (bound.word(), admission.refusals().of(*bound));
+    text.each(&n::BOUND_REFUSALS, Bound::ALL.iter().map(refusals));
+    let watermarks = || levels().filter(|(bound, _)| bound.is_watermark());
+    let short = watermarks().map(|(bound, level)| (bound.word(), u8::from(level.short)));
+    text.each(&n::SHORT, short);
     let blocked = admission.blocked().borrow().map(|blocked| blocked.bound);
-    text.begin(&n::PUBLISHES_BLOCKED);
-    for (bound, _) in levels().filter(|(bound, _)| bound.is_watermark()) {
-        let blocks = u8::from(blocked == Some(bound));
-        text.sample(&n::PUBLISHES_BLOCKED, &[bound.word()], blocks);
-    }
+    let blocks = watermarks().map(|(bound, _)| (bound.word(), u8::from(blocked == Some(bound))));
+    text.each(&n::PUBLISHES_BLOCKED, blocks);
 }
 
 fn clients(sources: &MetricSources, text: &mut Text) {
     let calls = &sources.gateway.calls;
     text.begin(&n::CALLS);
     for (method, _, ended) in calls.methods() {
-        for (code, count) in ended
-            .into_iter()
-            .enumerate()
-            .filter(|(_, count)| *count > 0)
-        {
-            let code = format!("{:?}", Code::from_i32(code as i32));
+        for (code, count) in (0..).zip(ended).filter(|(_, count)| *count > 0) {
+            let code = format!("{:?}", Code::from_i32(code));
             text.sample(&n::CALLS, &[method, &code], count);
         }
     }
     let open = calls.methods().map(|(method, open, _)| (method, open));
     text.each(&n::CALLS_IN_FLIGHT, open);
     // Write all reasons from the start: a first refusal must be seen as a rise from 0.
-    text.begin(&n::REFUSALS);
-    for (reason, count) in calls.refusals() {
-        text.sample(&n::REFUSALS, &[reason.as_str()], count);
-    }
+    let refusals = calls.refusals().map(|(why, count)| (why.as_str(), count));
+    text.each(&n::REFUSALS, refusals);
     text.each(&n::TRANSACTIONS, calls.transactions.each());
     let full = calls.full_queues.each();
     text.begin(&n::FULL_QUEUE_REFUSALS);
@@ -204,12 +183,10 @@ fn disk(data: Option<&DataFolder>, text: &mut Text) {
     let folders = data.map_or(&[][..], |data| &data.folders);
     let used = folders.iter().map(|one| (&one.name, one.used_bytes));
     text.each(&n::DISK_USED, used);
-    text.begin(&n::DISK_NEWEST_AGE);
-    for folder in folders {
-        if let Some(age) = folder.newest_age {
-            text.sample(&n::DISK_NEWEST_AGE, &[&folder.name], age.as_secs_f64());
-        }
-    }
+    let ages = folders
+        .iter()
+        .filter_map(|one| Some((&one.name, one.newest_age?.as_secs_f64())));
+    text.each(&n::DISK_NEWEST_AGE, ages);
     text.maybe(&n::DISK_FREE, data.map(|data| data.space.free_bytes));
     text.maybe(&n::DISK_SIZE, data.map(|data| data.space.total_bytes));
 }

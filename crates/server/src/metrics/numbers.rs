@@ -41,7 +41,7 @@ pub(super) struct Numbers {
 impl Numbers {
     pub(super) fn of(view: &QueueView<'_>) -> Self {
         let has_target = view.settings.dead_letter.is_some();
-        // A message that holds its key waits for a person.
+        // A parked message that holds its key stays until an operator acts.
         let may_leave = view.parked.saturating_sub(view.held_keys);
         Self {
             ready: view.ready,
@@ -137,8 +137,8 @@ fn each(counters: &mut Counters) -> [&mut u64; 17] {
     ]
 }
 
-/// The counters of a sum of queues that come and go. A sum that fell would look like a restart and be
-/// counted once more as a whole; so only what is added from look to look counts.
+/// Sums the counters of queues that come and go. Prometheus takes a falling counter for a restart, so only the increases between
+/// scrapes are added.
 #[derive(Debug, Default)]
 pub(super) struct MonotonicSum {
     last: Counters,
@@ -146,7 +146,7 @@ pub(super) struct MonotonicSum {
 }
 
 impl MonotonicSum {
-    /// Puts growing counters in the place of those of the sum.
+    /// Replaces the counters in `sum` with totals that never fall.
     pub(super) fn grow(&mut self, sum: &mut Numbers) {
         let now = sum.counters;
         let last = &mut { self.last };

@@ -34,7 +34,7 @@ pub(super) struct Series {
 }
 
 impl Series {
-    /// The numbers of each that has series, and of the sum of the others: with namespace, queue and, for a metric that takes it, group.
+    /// The labels (namespace, queue, group) and numbers of each queue that is shown, then those of the sum of the others.
     pub(super) fn labelled(&self) -> impl Iterator<Item = ([&str; 3], &Numbers)> {
         let shown = self.shown.iter().map(|shown| {
             let (queue, group) = (shown.name.queue(), shown.name.group());
@@ -49,7 +49,7 @@ impl Series {
         match &mut self.others {
             _ if self.shown.len() < shown_max => self.shown.push(Shown {
                 namespace: view.namespace.to_owned(),
-                name: QueueName::of(&view),
+                name: QueueName::of(view),
                 numbers: *numbers,
             }),
             Some(sum) => sum.add(numbers),
@@ -87,7 +87,7 @@ impl Queues {
         let mut after = None;
         loop {
             let page = broker.replica().with_state(|state| {
-                // From here on the state is held: the wait for it is not ours to count.
+                // Measure only how long the lock is held, without the wait for it.
                 let start = Instant::now();
                 let page = queues.page(state, after, shown_max, |id| broker.worker_counts(id));
                 queues.held = queues.held.max(start.elapsed());
@@ -95,7 +95,7 @@ impl Queues {
             });
             let Some(last) = page else { return queues };
             after = Some(last);
-            // Apply waits for the lock, and on a small machine for the thread.
+            // Let log entries be applied: that needs the lock, and on a small machine this thread.
             tokio::task::yield_now().await;
         }
     }

@@ -1,13 +1,13 @@
 //! One answer of `/metrics`, gathered and written piece by piece.
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
 use ticketrail_gateway::Gateway;
 use ticketrail_gateway::metrics::Connections;
-use tokio::sync::{Mutex as AsyncMutex, mpsc};
+use tokio::sync::{Mutex, mpsc};
 use tokio::time::timeout;
 
 use super::exchanges::Exchanges;
@@ -34,9 +34,7 @@ pub(crate) struct MetricSources {
     pub(crate) clients: Arc<Connections>,
     pub(crate) peers: Arc<Connections>,
     pub(crate) scrapers: Arc<Connections>,
-    /// Held by the answer that is under way.
-    pub(super) turn: AsyncMutex<()>,
-    /// The summed counters of the work queues, streams and groups without their own series.
+    /// The summed counters of the work queues, streams and groups without their own series. A scrape holds the lock to its end.
     others: Mutex<[MonotonicSum; 3]>,
     pub(super) targets: Targets,
 }
@@ -60,7 +58,6 @@ impl MetricSources {
             clients: Arc::default(),
             peers: Arc::default(),
             scrapers,
-            turn: AsyncMutex::default(),
             others: Mutex::default(),
             targets: Targets::default(),
         }
@@ -68,19 +65,28 @@ impl MetricSources {
 
     /// Gathers and writes everything; ends early when nobody reads any more. One at a time.
     pub(super) async fn scrape(&self, pieces: mpsc::Sender<Bytes>) {
-        let _turn = self.turn.lock().await;
+        let mut others = self.others.lock().await;
         // An error means that the scraper is gone, so there is nobody to report it to.
-        let _ = self.write(&pieces).await;
+        let _ = self.write(&mut others, &pieces).await;
     }
 
-    async fn write(&self, pieces: &mpsc::Sender<Bytes>) -> Result<(), Gone> {
+    async fn write(
+        &self,
+        others: &mut [MonotonicSum; 3],
+        pieces: &mpsc::Sender<Bytes>,
+    ) -> Result<(), Gone> {
         let start = Instant::now();
         let machine = self.machine().await;
         let replica = self.node.broker.replica();
         let mut queues = Queues::gather(&self.node.broker, self.queues_max).await;
         let exchanges = Exchanges::gather(replica).await;
         let now_ms = queues.now_ms;
-        self.grow_others(&mut queues);
+        let all = [&mut queues.work, &mut queues.streams, &mut queues.groups];
+        for (series, monotonic) in all.into_iter().zip(others) {
+            if let Some(sum) = &mut series.others {
+                monotonic.grow(sum);
+            }
+        }
         let mut text = Text::default();
         node::write(self, &machine, &mut text);
         sums(&queues, &mut text);
@@ -109,16 +115,6 @@ impl MetricSources {
         send(&mut text, pieces).await
     }
 
-    fn grow_others(&self, queues: &mut Queues) {
-        let mut growing = self.others.lock().unwrap_or_else(PoisonError::into_inner);
-        let all = [&mut queues.work, &mut queues.streams, &mut queues.groups];
-        for (series, growing) in all.into_iter().zip(growing.iter_mut()) {
-            if let Some(others) = &mut series.others {
-                growing.grow(others);
-            }
-        }
-    }
-
     /// Takes the measurements that need system calls, on a thread that may block.
     async fn machine(&self) -> Machine {
         let root = self.data_dir.clone();
@@ -126,11 +122,7 @@ impl MetricSources {
             process: Process::read(),
             data: DataFolder::look(&root).ok(),
         };
-        let looked = tokio::task::spawn_blocking(look).await;
-        looked.unwrap_or_else(|_| Machine {
-            process: Process::default(),
-            data: None,
-        })
+        tokio::task::spawn_blocking(look).await.unwrap_or_default()
     }
 }
 

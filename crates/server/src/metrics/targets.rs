@@ -42,7 +42,7 @@ impl Targets {
 }
 
 /// The same port on the host of another address.
-fn on_the_port_of(address: &str, host_of: &str) -> Option<String> {
+pub(crate) fn on_the_port_of(address: &str, host_of: &str) -> Option<String> {
     let (_, port) = address.rsplit_once(':')?;
     let (host, _) = host_of.rsplit_once(':')?;
     Some(format!("{host}:{port}"))

@@ -2,7 +2,6 @@
 //! is needed.
 
 use std::fs::{self, File};
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -32,13 +31,9 @@ impl LastBackup {
     pub(crate) fn note(&self) {
         let now = SystemTime::now();
         *self.at.lock().unwrap_or_else(PoisonError::into_inner) = Some(now);
-        if let Err(error) = self.write(now) {
+        if let Err(error) = File::create(&self.file).and_then(|file| file.set_modified(now)) {
             tracing::warn!(%error, "the time of the last backup cannot be written down");
         }
-    }
-
-    fn write(&self, now: SystemTime) -> io::Result<()> {
-        File::create(&self.file)?.set_modified(now)
     }
 
     /// The time of the last backup in seconds since 1970; `None` if there was none.

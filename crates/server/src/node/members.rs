@@ -1,7 +1,7 @@
 //! A change of the members as a client asks for it, with its entry in the audit log.
 //!
-//! Raft makes these changes, so no command carries the act. The entry comes first and says what was asked for: the node that takes
-//! the call may be the one that leaves.
+//! Raft makes these changes, so there is no command that could carry the audit entry. The entry is written before the change, since the
+//! node that takes the call may be the one that leaves.
 
 use ticketrail_broker::{AuthorizedBroker, Broker, MembersAnswer, MembersRequest};
 use ticketrail_core::{Act, State};
@@ -23,7 +23,8 @@ pub(crate) async fn change_for(
     deadline: Instant,
 ) -> Result<MembersAnswer, Problem> {
     let act = act(broker, wanted);
-    let mut is_due = !is_so(&node.broker, wanted) && !is_repeated(&node.broker, wanted, &act);
+    let mut is_due =
+        !changes_nothing(&node.broker, wanted) && !is_repeated(&node.broker, wanted, &act);
     // Without a leader, the change itself soon reports that.
     let has_leader = node.broker.leadership().borrow().leader.is_some();
     if is_due && has_leader {
@@ -53,8 +54,8 @@ fn act(broker: &AuthorizedBroker, wanted: &MemberChange) -> Act {
     caller.act_in_cluster(action, &name, detail.unwrap_or_default())
 }
 
-/// Whether it would change nothing, as far as this node knows. A node that has joined asks to be added at each start.
-fn is_so(broker: &Broker, wanted: &MemberChange) -> bool {
+/// Whether the change is already made, as far as this node knows. A node that has joined asks to be added at each start.
+fn changes_nothing(broker: &Broker, wanted: &MemberChange) -> bool {
     let members = broker.replica().status().members;
     match wanted {
         MemberChange::Add { node, address } => {

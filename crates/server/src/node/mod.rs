@@ -30,29 +30,21 @@ pub(crate) use openness::{OpennessFile, open_to_as_told};
 
 /// What the tasks of this process share.
 pub(crate) struct Node {
-    /// The broker that executes the calls.
     pub(crate) broker: Broker,
-    /// The connections to the other nodes.
     pub(crate) peers: Peers,
-    /// The cluster.
     pub(crate) cluster_id: u128,
-    /// This node.
     pub(crate) id: NodeId,
     /// The disk usage at the last scan; `None` before the first.
     pub(crate) data: Mutex<Option<DataFolder>>,
-    /// When this node last served a backup.
     pub(crate) last_backup: LastBackup,
-    /// Who is connected.
     pub(crate) clients: Arc<Clients>,
-    /// It listens for clients on another address than loopback.
+    /// The node listens for clients on an address other than loopback.
     pub(crate) reachable_by_others: bool,
-    /// Its TLS.
     pub(crate) encryption: Encryption,
-    /// Whether it would come back after a restart.
+    /// Checks whether the node would come back after a restart.
     pub(crate) restart_check: Arc<RestartCheck>,
 }
 
-/// A [`Node`], shared.
 pub(crate) type SharedNode = Arc<Node>;
 
 impl ClusterControl for Node {

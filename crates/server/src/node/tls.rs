@@ -42,7 +42,7 @@ pub(super) async fn check_policy(
     policy: TlsPolicy,
     caller: Protection,
 ) -> Result<(), Problem> {
-    // A step back locks nobody out, and must work while a node is down.
+    // Relaxing the policy locks nobody out, and must work while a node is down.
     if policy > TlsPolicy::AllowPlain && policy >= node.encryption.policy() {
         check_members(node, policy == TlsPolicy::Require).await?;
         if caller == Protection::Exposed {

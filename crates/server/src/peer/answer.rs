@@ -11,7 +11,7 @@ use ticketrail_proto::peer::{
     AdmitRequest, AdmitResponse, ChangeMembersRequest, ChangeMembersResponse, HelloRequest,
     HelloResponse, MemberAddress, Stage, Standing,
 };
-use ticketrail_raft::{PeerAddress, Replica};
+use ticketrail_raft::Replica;
 use tokio::time::{Instant, timeout};
 use tonic::Status;
 
@@ -24,7 +24,7 @@ impl PeerEndpoint {
     /// Reports who this node is, and accepts a welcome if it is waiting for one.
     pub(super) async fn greet(&self, request: &HelloRequest) -> Result<HelloResponse, Problem> {
         if self.peers.me().has_my_number(request.header.as_ref()) {
-            return Ok(self.disk_alone());
+            return Ok(self.greet_own_id());
         }
         let sender = self.check(request.header.as_ref(), 0)?.node;
         let disk = disk_of(&request.disk_id)?;
@@ -72,7 +72,7 @@ impl PeerEndpoint {
     }
 
     /// The answer to a caller with this node's own id: it is either this node or a duplicate.
-    fn disk_alone(&self) -> HelloResponse {
+    fn greet_own_id(&self) -> HelloResponse {
         let me = self.peers.me();
         HelloResponse {
             header: Some(me.header_to(me.node)),
@@ -96,7 +96,10 @@ impl PeerEndpoint {
     }
 
     /// Registers the sender's id for its disk in the log.
-    pub(super) async fn take_in(&self, request: AdmitRequest) -> Result<AdmitResponse, Problem> {
+    pub(super) async fn register_disk(
+        &self,
+        request: AdmitRequest,
+    ) -> Result<AdmitResponse, Problem> {
         let process = self.check(request.header.as_ref(), 0)?;
         let sender = process.node;
         self.peers.join_barrier().check()?;
@@ -131,13 +134,9 @@ impl PeerEndpoint {
 fn wanted(change: Option<Change>) -> Result<MemberChange, Problem> {
     let change = change.ok_or_else(|| Problem::field_must("change", "be set"))?;
     Ok(match change {
-        Change::Add(add) => MemberChange::Add {
-            node: NodeId(add.node_id),
-            address: PeerAddress {
-                peer: add.peer_address,
-                client: add.client_address,
-            },
-        },
+        Change::Add(add) => {
+            MemberChange::add(NodeId(add.node_id), add.client_address, add.peer_address)
+        }
         Change::Promote(node) => MemberChange::Other(MembersRequest::Promote(NodeId(node))),
         Change::Demote(node) => MemberChange::Other(MembersRequest::Demote(NodeId(node))),
         Change::Remove(node) => MemberChange::Other(MembersRequest::Remove(NodeId(node))),

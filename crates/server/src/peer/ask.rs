@@ -7,7 +7,7 @@ use bytes::Bytes;
 use ticketrail_broker::{MembersAnswer, MembersRequest, PeerProcess};
 use ticketrail_core::{DiskId, NodeId};
 use ticketrail_gateway::cluster::MemberChange;
-use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::error::{Problem, Reason, reason_of};
 use ticketrail_proto::peer::change_members_request::Change;
 use ticketrail_proto::peer::peer_service_client::PeerServiceClient;
 use ticketrail_proto::peer::{
@@ -26,19 +26,16 @@ use crate::limits;
 /// What another node said of itself and of this one.
 #[derive(Clone, Debug)]
 pub(crate) struct Greeting {
-    /// Its process.
     pub(crate) process: PeerProcess,
-    /// Its disk.
     pub(crate) disk: DiskId,
-    /// How much of the cluster's history it holds.
+    /// How much of the cluster's history the peer holds.
     pub(crate) stage: Stage,
-    /// What it knows of this node.
+    /// Whether the peer's log has this node's id, and for which disk.
     pub(crate) standing: Standing,
     /// Where the log says that this node is reached.
     pub(crate) known_at: Option<PeerAddress>,
-    /// This node's number belongs to another disk, which answers there.
+    /// A process with this node's id and another disk answers at `known_at`.
     pub(crate) is_up_there: bool,
-    /// Where it serves its metrics.
     pub(crate) metrics_address: Option<String>,
 }
 
@@ -49,8 +46,7 @@ impl Peers {
         self.hello_to(client, target, None).await
     }
 
-    /// Asks whoever answers at an address, which must be `target` of this cluster. `welcome`: the disk
-    /// of `target`, when its id is taken for it.
+    /// Greets `target` at `address`. With `welcome`, tells it that the log has registered its id for that disk.
     pub(crate) async fn hello_at(
         &self,
         target: NodeId,
@@ -61,21 +57,25 @@ impl Peers {
         self.hello_to(client, target, welcome).await
     }
 
-    /// Whether an address that others know this node by leads here; an error says why nobody can tell.
+    /// Whether a process with this node's id and disk answers at `address`. An error says why that is unknown.
     ///
-    /// Release 0.1.0 refuses such a question, and is another process.
+    /// Release 0.1.0 refuses a hello with its own id, so a refusal means that another process is there.
     pub(crate) async fn is_reached_at(&self, address: &str) -> Result<bool, String> {
         let mut client = self.client_at(address)?;
-        let request = HelloRequest {
-            header: Some(self.me().header_to(self.me().node)),
-            disk_id: disk_bytes(self.disk()),
-            ..HelloRequest::default()
-        };
+        let request = self.hello_request(self.me().node);
         let answer = timeout(limits::HELLO_WAIT_MAX, client.hello(request)).await;
         match answer.map_err(|_| "nobody answers in time".to_owned())? {
             Ok(answer) => Ok(disk_from(&answer.get_ref().disk_id) == Some(self.disk())),
             Err(status) if status.code() == Code::FailedPrecondition => Ok(false),
             Err(status) => Err(describe(&status)),
+        }
+    }
+
+    pub(super) fn hello_request(&self, target: NodeId) -> HelloRequest {
+        HelloRequest {
+            header: Some(self.me().header_to(target)),
+            disk_id: disk_bytes(self.disk()),
+            ..HelloRequest::default()
         }
     }
 
@@ -86,11 +86,9 @@ impl Peers {
         welcome: Option<DiskId>,
     ) -> Result<Greeting, String> {
         let request = HelloRequest {
-            header: Some(self.me().header_to(target)),
-            disk_id: disk_bytes(self.disk()),
             welcome_disk_id: welcome.map(disk_bytes).unwrap_or_default(),
             members: welcome.map(|_| self.members()).unwrap_or_default(),
-            try_way_back: false,
+            ..self.hello_request(target)
         };
         let answer = timeout(limits::HELLO_WAIT_MAX, client.hello(request)).await;
         let answer = answer
@@ -114,20 +112,14 @@ impl Peers {
 
     /// Where the members serve other nodes.
     fn members(&self) -> Vec<MemberAddress> {
-        let members = self
-            .broker()
-            .as_ref()
-            .map(|broker| broker.replica().status().members);
+        let broker = self.broker();
+        let members = broker.iter().flat_map(|it| it.replica().status().members);
         let address = |(node, member): (NodeId, Member)| MemberAddress {
             node_id: node.0,
             peer_address: member.address.peer,
             client_address: String::new(),
         };
-        members
-            .unwrap_or_default()
-            .into_iter()
-            .map(address)
-            .collect()
+        members.map(address).collect()
     }
 
     /// Asks a member to register this node's id for its disk in the log.
@@ -161,9 +153,7 @@ impl Peers {
         };
         let answer = timeout(wait, client.change_members(request)).await;
         let answer = answer.map_err(|_| unknown())?;
-        // A status without a reason is not from the leader: the connection broke, before or after the change was made.
-        let answer = answer.map_err(|status| problem_in(&status).unwrap_or_else(unknown))?;
-        let answer = answer.into_inner();
+        let answer = answer.map_err(|status| problem_in(&status))?.into_inner();
         let leader = NodeId(answer.leader_node_id);
         Ok(MembersAnswer {
             unchanged: answer.unchanged,
@@ -173,12 +163,20 @@ impl Peers {
     }
 }
 
-/// The problem with which the leader refused a change of the members.
-fn problem_in(status: &Status) -> Option<Problem> {
+/// Converts the status of a forwarded member change. A refusal keeps the leader's message and details.
+fn problem_in(status: &Status) -> Problem {
+    let by_code = match status.code() {
+        // This status is not from the leader: the connection broke, before or after the change was made.
+        Code::Unavailable | Code::Unknown | Code::Cancelled if status.details().is_empty() => {
+            return unknown();
+        }
+        Code::Unimplemented => Reason::NotYet,
+        Code::DeadlineExceeded => Reason::DeadlinePassed,
+        _ => Reason::Internal,
+    };
+    let mut problem = Problem::new(reason_of(status).unwrap_or(by_code), status.message());
     let details = status.get_error_details();
-    let info = details.error_info()?;
-    let mut problem = Problem::new(Reason::parse(&info.reason)?, status.message());
-    for (key, value) in &info.metadata {
+    for (key, value) in details.error_info().into_iter().flat_map(|it| &it.metadata) {
         problem = problem.with(key, value);
     }
     if let Some(wrong) = details
@@ -197,7 +195,7 @@ fn problem_in(status: &Status) -> Option<Problem> {
     if let Some(wait) = details.retry_info().and_then(|it| it.retry_delay) {
         problem = problem.retry_after(wait);
     }
-    Some(problem)
+    problem
 }
 
 fn unknown() -> Problem {
@@ -226,7 +224,6 @@ fn to_peer(wanted: &MemberChange) -> Change {
     }
 }
 
-/// Encodes a disk id.
 pub(super) fn disk_bytes(disk: DiskId) -> Bytes {
     Bytes::copy_from_slice(&disk.0.to_be_bytes())
 }
@@ -248,8 +245,13 @@ mod tests {
             Problem::overloaded("calls", limits::RETRY_AFTER),
             unknown().precondition("node 2", "lags"),
         ] {
-            assert_eq!(problem_in(&problem.clone().into_status()), Some(problem));
+            assert_eq!(problem_in(&problem.clone().into_status()), problem);
         }
-        assert_eq!(problem_in(&Status::unavailable("no connection")), None);
+        assert_eq!(problem_in(&Status::unavailable("no connection")), unknown());
+        let other = problem_in(&Status::failed_precondition("not now"));
+        assert_eq!(
+            (other.reason(), other.message()),
+            (Reason::Internal, "not now")
+        );
     }
 }

@@ -31,7 +31,7 @@ struct Fallback {
     end: CancellationToken,
 }
 
-/// A connection to another node. This side, too, ends a plain fallback connection, since the other end need not be a node.
+/// A connection to another node. This node cancels a plain one itself when TLS takes over, since the other end cannot be trusted to.
 pub(super) type Dialled = Cancellable<Stream<TcpStream>>;
 
 impl Dialer {
@@ -99,7 +99,7 @@ impl Dialer {
         fallback.map(|fallback| fallback.why.clone())
     }
 
-    /// A connection that has TLS if this node has.
+    /// Connects, and tries a TLS handshake if this node uses TLS between nodes.
     async fn with_tls(&self, protocol: NodeProtocol) -> io::Result<Attempt> {
         let stream = connect(&self.address).await.inspect_err(|error| {
             if error.kind() == io::ErrorKind::ConnectionRefused {
@@ -146,7 +146,7 @@ enum Attempt {
     Failed(HandshakeError),
 }
 
-/// A channel to a member's port for clients, by the same rule.
+/// A channel to a member's port for clients. It tries TLS first, and falls back to plain if the policy allows.
 pub(crate) fn channel_to_client_port(
     address: &str,
     encryption: &Encryption,
@@ -208,7 +208,7 @@ async fn connect(address: &str) -> io::Result<TcpStream> {
     connect_tcp(address, limits::PEER_CONNECT_WAIT_MAX).await
 }
 
-async fn in_time<T>(connecting: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+pub(super) async fn in_time<T>(connecting: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     let connected = timeout(limits::PEER_CONNECT_WAIT_MAX, connecting).await;
     connected.unwrap_or_else(|_| Err(io::Error::other("no connection in time")))
 }

@@ -20,19 +20,14 @@ use super::peers::Peers;
 use super::wire;
 use crate::limits;
 
-/// The answering half: `ticketrail.peer.v1.PeerService`.
+/// Answers the requests of other nodes: `ticketrail.peer.v1.PeerService`.
 #[derive(Clone)]
 pub(crate) struct PeerEndpoint {
-    pub(super) peers: Peers,
-    pub(super) broker: Broker,
+    pub(crate) peers: Peers,
+    pub(crate) broker: Broker,
 }
 
 impl PeerEndpoint {
-    /// Creates the endpoint for messages to this node.
-    pub(crate) fn new(peers: Peers, broker: Broker) -> Self {
-        Self { peers, broker }
-    }
-
     /// Checks a message's header and notes its sender.
     pub(super) fn check(
         &self,
@@ -70,10 +65,10 @@ impl PeerEndpoint {
     pub(super) async fn append(self, connection: Accepted) -> io::Result<()> {
         let (mut requests, mut answers) =
             wire::messages::<_, AppendEntriesRequest, AppendEntriesResponse>(connection);
-        // Pushed, and so first polled, in the order in which they came: that is their order in Raft.
+        // Requests are first polled in their order of arrival, which fixes their order in Raft.
         let mut working = InOrder::default();
         let mut from = None;
-        // Not the same as bytes in the write buffer: TLS takes them out of it, and keeps what the socket has no room for.
+        // An empty write buffer does not mean flushed: TLS may still hold bytes that the socket had no room for.
         let mut is_flushed = true;
         let ended = loop {
             tokio::select! {
@@ -228,93 +223,85 @@ macro_rules! ask {
     };
 }
 
+type Answer<T> = Result<Response<T>, Status>;
+
 #[tonic::async_trait]
 impl PeerService for PeerEndpoint {
-    async fn vote(&self, request: Request<VoteRequest>) -> Result<Response<VoteResponse>, Status> {
+    async fn vote(&self, request: Request<VoteRequest>) -> Answer<VoteResponse> {
         ask!(self, request, Vote)
     }
 
-    async fn pre_vote(
-        &self,
-        request: Request<PreVoteRequest>,
-    ) -> Result<Response<PreVoteResponse>, Status> {
+    async fn pre_vote(&self, request: Request<PreVoteRequest>) -> Answer<PreVoteResponse> {
         ask!(self, request, PreVote)
     }
 
     async fn transfer_leader(
         &self,
         request: Request<TransferLeaderRequest>,
-    ) -> Result<Response<TransferLeaderResponse>, Status> {
+    ) -> Answer<TransferLeaderResponse> {
         ask!(self, request, TransferLeader)
     }
 
-    async fn read_index(
-        &self,
-        request: Request<ReadIndexRequest>,
-    ) -> Result<Response<ReadIndexResponse>, Status> {
+    async fn read_index(&self, request: Request<ReadIndexRequest>) -> Answer<ReadIndexResponse> {
         ask!(self, request, ReadIndex)
     }
 
-    async fn hello(
-        &self,
-        request: Request<HelloRequest>,
-    ) -> Result<Response<HelloResponse>, Status> {
+    async fn hello(&self, request: Request<HelloRequest>) -> Answer<HelloResponse> {
         Ok(Response::new(self.greet(request.get_ref()).await?))
     }
 
-    async fn admit(
-        &self,
-        request: Request<AdmitRequest>,
-    ) -> Result<Response<AdmitResponse>, Status> {
-        Ok(Response::new(self.take_in(request.into_inner()).await?))
+    async fn admit(&self, request: Request<AdmitRequest>) -> Answer<AdmitResponse> {
+        Ok(Response::new(
+            self.register_disk(request.into_inner()).await?,
+        ))
     }
 
     async fn change_members(
         &self,
         request: Request<ChangeMembersRequest>,
-    ) -> Result<Response<ChangeMembersResponse>, Status> {
+    ) -> Answer<ChangeMembersResponse> {
         Ok(Response::new(self.change(request.into_inner()).await?))
     }
 
     async fn report_workers(
         &self,
         request: Request<peer::ReportWorkersRequest>,
-    ) -> Result<Response<peer::ReportWorkersResponse>, Status> {
+    ) -> Answer<peer::ReportWorkersResponse> {
         Ok(Response::new(self.workers(request.into_inner()).await?))
     }
 
     async fn check_tls(
         &self,
         request: Request<peer::CheckTlsRequest>,
-    ) -> Result<Response<peer::CheckTlsResponse>, Status> {
+    ) -> Answer<peer::CheckTlsResponse> {
         Ok(Response::new(self.tls_readiness(request.get_ref()).await?))
     }
 
     async fn offer_snapshot(
         &self,
         request: Request<peer::OfferSnapshotRequest>,
-    ) -> Result<Response<peer::OfferSnapshotResponse>, Status> {
+    ) -> Answer<peer::OfferSnapshotResponse> {
         ask!(self, request, OfferSnapshot)
     }
 
     async fn open_snapshot(
         &self,
         request: Request<peer::OpenSnapshotRequest>,
-    ) -> Result<Response<peer::OpenSnapshotResponse>, Status> {
+    ) -> Answer<peer::OpenSnapshotResponse> {
         ask!(self, request, OpenSnapshot)
     }
 
     async fn read_snapshot(
         &self,
         request: Request<peer::ReadSnapshotRequest>,
-    ) -> Result<Response<peer::ReadSnapshotResponse>, Status> {
+    ) -> Answer<peer::ReadSnapshotResponse> {
         ask!(self, request, ReadSnapshot)
     }
 
     async fn close_snapshot(
         &self,
         request: Request<peer::CloseSnapshotRequest>,
-    ) -> Result<Response<peer::CloseSnapshotResponse>, Status> {
+    ) -> Answer<peer::CloseSnapshotResponse> {
         ask!(self, request, CloseSnapshot)
     }
 }

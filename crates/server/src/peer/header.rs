@@ -8,9 +8,7 @@ use ticketrail_raft::GROUP;
 /// Who this process is among its peers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LocalNode {
-    /// The cluster.
     pub(crate) cluster_id: u128,
-    /// The node.
     pub(crate) node: NodeId,
     /// This run of its process.
     pub(crate) boot: BootId,
@@ -40,35 +38,24 @@ impl LocalNode {
 
     /// Checks that a message is for this node and cluster, and returns its sender.
     pub(crate) fn check(&self, header: Option<&Header>) -> Result<PeerProcess, Problem> {
-        let Some(header) = header else {
-            return Err(Problem::wrong_cluster("it has no header"));
-        };
-        if header.cluster_id[..] != self.cluster_id.to_be_bytes() {
-            let own = self.cluster_id;
-            return Err(Problem::wrong_cluster(format!(
-                "this is cluster {own:032x}, it is of another"
-            )));
+        let header = header.ok_or_else(|| Problem::wrong_cluster("it has no header"))?;
+        let refuse = |why: String| Err(Problem::wrong_cluster(why));
+        let (cluster, own) = (self.cluster_id, self.node);
+        let (sender, meant) = (header.sender_node_id, header.target_node_id);
+        if header.cluster_id[..] != cluster.to_be_bytes() {
+            return refuse(format!("this is cluster {cluster:032x}, it is of another"));
         }
-        if header.target_node_id != self.node.0 {
-            let (own, meant) = (self.node, header.target_node_id);
-            return Err(Problem::wrong_cluster(format!(
-                "this is node {own}, it is for node {meant}"
-            )));
+        if meant != own.0 {
+            return refuse(format!("this is node {own}, it is for node {meant}"));
         }
-        if header.sender_node_id == self.node.0 || header.sender_node_id == 0 {
-            let sender = header.sender_node_id;
-            return Err(Problem::wrong_cluster(format!(
-                "it says that node {sender} sent it to itself"
-            )));
+        if sender == own.0 || sender == 0 {
+            return refuse(format!("it says that node {sender} sent it to itself"));
         }
         if header.group_id != GROUP {
-            let group = header.group_id;
-            return Err(Problem::wrong_cluster(format!(
-                "there is no group {group} here"
-            )));
+            return refuse(format!("there is no group {} here", header.group_id));
         }
         Ok(PeerProcess {
-            node: NodeId(header.sender_node_id),
+            node: NodeId(sender),
             boot: BootId(header.boot_id),
             state_version_max: header.state_version(),
         })

@@ -1,16 +1,12 @@
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::sync::watch;
 
-/// Keeps a node with an empty disk out of Raft until it is known that it may be who it says: a node
-/// that lost its disk has forgotten what it voted for and what it acknowledged.
-#[derive(Debug)]
+/// Keeps a node with an empty disk out of Raft until it is safe to use its id. A node that lost its disk has forgotten its votes and
+/// acknowledgements.
+#[derive(Debug, Default)]
 pub(crate) struct JoinBarrier(watch::Sender<bool>);
 
 impl JoinBarrier {
-    pub(crate) fn new() -> Self {
-        Self(watch::Sender::new(false))
-    }
-
     /// The node takes part from now on.
     pub(crate) fn open(&self) {
         self.0.send_replace(true);

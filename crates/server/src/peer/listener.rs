@@ -104,14 +104,14 @@ impl Demultiplexer {
 }
 
 async fn serve_pipeline(endpoint: PeerEndpoint, mut connection: Accepted) -> io::Result<()> {
-    connection.pipeline().map_or(Ok(()), wire::watch_over)?;
+    connection.pipeline().map_or(Ok(()), wire::set_keepalive)?;
     match Kind::accept(&mut connection).await? {
         Kind::Entries => endpoint.append(connection).await,
         Kind::Forwards => endpoint.take_forwards(connection).await,
     }
 }
 
-/// A connection as tonic takes it. Pinned, it reads and writes as the connection does.
+/// Lets us implement tonic's `Connected` for a connection. `Pin<Io>` gets `AsyncRead` and `AsyncWrite` through `DerefMut`.
 struct Io(Accepted);
 
 impl Deref for Io {

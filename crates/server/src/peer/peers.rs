@@ -4,9 +4,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
 
-use futures::FutureExt;
 use futures::future::BoxFuture;
-use ticketrail_broker::{Broker, Forward, Link, LinkError, PeerProcess, Urgency};
+use futures::{FutureExt, TryFutureExt};
+use ticketrail_broker::{Broker, Forward, Link, LinkError, PeerProcess, Urgency, WallClockSource};
 use ticketrail_core::{BootId, DiskId, NodeId};
 use ticketrail_gateway::runtime::LogThrottles;
 use ticketrail_gateway::tls::Encryption;
@@ -30,9 +30,6 @@ use super::pipeline::{PeerPipeline, PipelineError, describe};
 use super::wire::Kind;
 use crate::limits;
 
-/// Reads this node's wall clock: UTC, milliseconds since 1970.
-pub(crate) type WallClock = Arc<dyn Fn() -> u64 + Send + Sync>;
-
 /// The connections to all other nodes. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Peers(Arc<Shared>);
@@ -41,7 +38,7 @@ struct Shared {
     me: LocalNode,
     disk: DiskId,
     join_barrier: JoinBarrier,
-    wall_clock: WallClock,
+    wall_clock: WallClockSource,
     /// The broker to notify whenever a peer is heard from.
     broker: RwLock<Option<Broker>>,
     links: RwLock<BTreeMap<NodeId, Arc<PeerLink>>>,
@@ -76,25 +73,23 @@ impl Peers {
     pub(crate) fn new(
         me: LocalNode,
         disk: DiskId,
-        wall_clock: WallClock,
+        wall_clock: WallClockSource,
         metrics_address: Option<String>,
         encryption: Encryption,
     ) -> Self {
-        let (broker, links) = (RwLock::default(), RwLock::default());
         Self(Arc::new(Shared {
             me,
             disk,
-            join_barrier: JoinBarrier::new(),
+            join_barrier: JoinBarrier::default(),
             wall_clock,
-            broker,
-            links,
+            broker: RwLock::default(),
+            links: RwLock::default(),
             strangers: LogThrottles::default(),
             metrics_address,
             encryption,
         }))
     }
 
-    /// This node's TLS.
     pub(crate) fn encryption(&self) -> &Encryption {
         &self.0.encryption
     }
@@ -113,12 +108,10 @@ impl Peers {
         Ok(PeerServiceClient::new(dialer.channel(&dialer.endpoint()?)))
     }
 
-    /// The log throttles for nodes that do not belong here.
     pub(super) fn strangers(&self) -> &LogThrottles {
         &self.0.strangers
     }
 
-    /// Where others find this node's metrics.
     pub(crate) fn metrics_address(&self) -> Option<&str> {
         self.0.metrics_address.as_deref()
     }
@@ -134,17 +127,14 @@ impl Peers {
         *write(&self.0.broker) = None;
     }
 
-    /// Who this node is.
     pub(crate) fn me(&self) -> LocalNode {
         self.0.me
     }
 
-    /// This node's disk.
     pub(crate) fn disk(&self) -> DiskId {
         self.0.disk
     }
 
-    /// What keeps this node out of Raft until it may take part.
     pub(crate) fn join_barrier(&self) -> &JoinBarrier {
         &self.0.join_barrier
     }
@@ -159,7 +149,6 @@ impl Peers {
         self.links().keys().copied().collect()
     }
 
-    /// A gRPC client for a peer.
     pub(super) fn client(&self, node: NodeId) -> Option<PeerServiceClient<Channel>> {
         Some(self.link(node)?.client.clone())
     }
@@ -170,7 +159,6 @@ impl Peers {
         Some(link.forwards_answered.load(Ordering::Relaxed))
     }
 
-    /// This node's wall clock.
     pub(crate) fn wall_ms(&self) -> u64 {
         (self.0.wall_clock)()
     }
@@ -214,7 +202,7 @@ impl Peers {
         }
     }
 
-    /// The pressure on this node.
+    /// This node's shortages, as a bit set.
     pub(crate) fn own_pressure(&self) -> u32 {
         let broker = self.broker();
         broker
@@ -238,7 +226,7 @@ impl Peers {
         self.0.broker.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The run of a node's process, where it is known.
+    /// The boot id of a node's process, if it is known.
     pub(crate) fn boot_of(&self, node: NodeId) -> Option<BootId> {
         if node == self.0.me.node {
             return Some(self.0.me.boot);
@@ -256,12 +244,8 @@ impl Peers {
         };
         // A process that dies closes its connections and its listener one after the other.
         for _ in 0..limits::GONE_TRIES {
-            let dialled = timeout(
-                limits::GONE_WAIT_MAX,
-                TcpStream::connect(&link.dialer.address),
-            )
-            .await;
-            match dialled {
+            let dialling = TcpStream::connect(&link.dialer.address);
+            match timeout(limits::GONE_WAIT_MAX, dialling).await {
                 Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => return true,
                 Ok(Ok(_)) => tokio::time::sleep(limits::GONE_PAUSE).await,
                 Ok(Err(_)) | Err(_) => return false,
@@ -289,7 +273,7 @@ impl Peers {
         self.links().get(&node).cloned()
     }
 
-    /// An answer counts only when it is of the node that was asked.
+    /// Checks that an answer comes from the node that was asked, and records the contact.
     pub(super) fn check_answer(
         &self,
         target: NodeId,
@@ -373,13 +357,8 @@ impl Transport for Peers {
                 request.wall_clock_ms = self.wall_ms();
                 (request.pressure, request.short_node_id) = self.pressure_of_all();
                 let answer = link.entries.call(request);
-                async move {
-                    let answer = answer
-                        .await
-                        .map_err(|error| pipeline_error(target, error))?;
-                    Ok(PeerResponse::AppendEntries(answer))
-                }
-                .boxed()
+                let answer = answer.map_err(move |error| pipeline_error(target, error));
+                answer.map_ok(PeerResponse::AppendEntries).boxed()
             }
             other => timeout(wait, unary(target, link, other))
                 .map(move |answer| answer.unwrap_or(Err(TransportError::TimedOut { target })))
@@ -450,11 +429,8 @@ fn is_unreachable(status: &Status) -> bool {
 }
 
 fn pipeline_error(target: NodeId, error: PipelineError) -> TransportError {
-    match error {
-        PipelineError::NotSent(reason) | PipelineError::Broken(reason) => {
-            TransportError::Unreachable { target, reason }
-        }
-    }
+    let (PipelineError::NotSent(reason) | PipelineError::Broken(reason)) = error;
+    TransportError::Unreachable { target, reason }
 }
 
 impl Link for Peers {
@@ -487,12 +463,8 @@ impl Link for Peers {
                 Ok(Err(PipelineError::NotSent(_))) => return Err(LinkError::NotTaken),
                 Ok(Err(PipelineError::Broken(_))) | Err(_) => return Err(LinkError::Broken),
             };
-            if peers
-                .check_answer(leader, answer.header.as_ref(), 0)
-                .is_err()
-            {
-                return Err(LinkError::Broken);
-            }
+            let checked = peers.check_answer(leader, answer.header.as_ref(), 0);
+            checked.map_err(|_| LinkError::Broken)?;
             link.forwards_answered.fetch_add(1, Ordering::Relaxed);
             match answer.result {
                 Some(forward_response::Result::Taken(_)) => Ok(()),

@@ -2,16 +2,15 @@
 //! (see `wire`), and are answered in that order, one for one.
 
 use std::collections::VecDeque;
-use std::future::Future;
 use std::sync::Arc;
 
 use futures::{SinkExt, StreamExt};
 use prost::Message;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 use tonic::Status;
 
-use super::dial::{Dialer, Dialled};
+use super::dial::{Dialer, Dialled, in_time};
 use super::pause::Pause;
 use super::wire::{self, Kind};
 use crate::limits;
@@ -19,9 +18,9 @@ use crate::limits;
 /// Why a request of a pipeline brought no answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum PipelineError {
-    /// It was not sent.
+    /// The request was not sent.
     NotSent(String),
-    /// The stream ended with it under way; whether it arrived is not known.
+    /// The connection ended before the answer; the request may or may not have arrived.
     Broken(String),
 }
 
@@ -117,12 +116,7 @@ impl<Q: Message + 'static, A: Message + Default + 'static> PipelineTask<Q, A> {
                 self.refuse(first, &why);
                 continue;
             }
-            let opening = wire::open(&self.dialer, self.kind);
-            let opened = match timeout(limits::PEER_CONNECT_WAIT_MAX, opening).await {
-                Ok(opened) => opened.map_err(|error| error.to_string()),
-                Err(_) => Err("no connection in time".to_owned()),
-            };
-            match opened {
+            match in_time(wire::open(&self.dialer, self.kind)).await {
                 Ok(stream) => {
                     self.pause.over();
                     match self.carry(first, stream).await {
@@ -130,7 +124,8 @@ impl<Q: Message + 'static, A: Message + Default + 'static> PipelineTask<Q, A> {
                         false => self.unanswered(),
                     }
                 }
-                Err(why) => {
+                Err(error) => {
+                    let why = error.to_string();
                     self.pause.failed(&why, Instant::now());
                     self.refuse(first, &why);
                 }
@@ -164,13 +159,13 @@ impl<Q: Message + 'static, A: Message + Default + 'static> PipelineTask<Q, A> {
         let mut next = Some(first);
         let mut unanswered: VecDeque<Waiting<A>> = VecDeque::new();
         let mut answered = false;
-        // Not the same as bytes in the write buffer: TLS takes them out of it, and keeps what the socket has no room for.
+        // An empty write buffer does not mean flushed: TLS may still hold bytes that the socket had no room for.
         let mut is_flushed = true;
         let why = loop {
             if let Some(Call { request, waiting }) = next.take() {
                 unanswered.push_back(waiting);
                 is_flushed = false;
-                // The budget allows it: it only waits to be sent.
+                // This only buffers the request, which already has its share of the budget.
                 if let Err(error) = requests.feed(request).await {
                     break error.to_string();
                 }

@@ -8,7 +8,7 @@ use tokio::time::timeout;
 use tonic::transport::Channel;
 
 use super::Peers;
-use super::ask::{disk_bytes, disk_from};
+use super::ask::disk_from;
 use super::pipeline::describe;
 use crate::limits;
 
@@ -29,16 +29,16 @@ impl Peers {
     pub(super) async fn try_ways_to(&self, target: NodeId) -> Result<u64, String> {
         let before = self.forwards_answered(target).ok_or(UNKNOWN)?;
         let client = self.client(target).ok_or(UNKNOWN)?;
-        // Nobody leads in this term: each release answers, and proposes nothing.
+        // No node leads in term 0, so a peer of any release answers without proposing anything.
         let nothing = Forward {
             term: 0,
             commands: Vec::new(),
             urgency: Urgency::WithOthers,
         };
         let forwarded = self.forward(target, nothing);
-        let (answer, _) = tokio::join!(self.knock(client, target, false), forwarded);
+        let (answer, _) = tokio::join!(self.probe(client, target, false), forwarded);
         let overdue_entries = answer?.overdue_entries;
-        // Any answer counts: under load this one waits behind many others.
+        // An answer to any forward counts: under load, this probe waits behind many others.
         match self.forwards_answered(target) == Some(before) {
             true => Err("commands that are sent there get no answer".to_owned()),
             false => Ok(overdue_entries),
@@ -47,7 +47,7 @@ impl Peers {
 
     /// Why a member that answers cannot reach this node. None where it can, or does not say.
     pub(crate) async fn why_no_way_from(&self, member: NodeId) -> Option<String> {
-        let answer = self.knock(self.client(member)?, member, true).await.ok()?;
+        let answer = self.probe(self.client(member)?, member, true).await.ok()?;
         Some(answer.why_no_way_back).filter(|why| !why.is_empty())
     }
 
@@ -59,7 +59,6 @@ impl Peers {
         }
     }
 
-    /// This process.
     pub(crate) fn as_occupant(&self) -> Occupant {
         Occupant {
             boot: self.me().boot,
@@ -70,25 +69,23 @@ impl Peers {
     /// Returns the process that answers at `address` as `node` of this cluster. It may be this process.
     pub(crate) async fn occupant(&self, node: NodeId, address: &str) -> Result<Occupant, String> {
         let client = self.client_at(address)?;
-        let answer = self.knock(client, node, false).await?;
+        let answer = self.probe(client, node, false).await?;
         Ok(Occupant {
             boot: BootId(answer.header.map_or(0, |header| header.boot_id)),
             disk: disk_from(&answer.disk_id).ok_or("it did not say its disk")?,
         })
     }
 
-    /// A hello whose answer is not noted as a sign of the member: it may be that of a copy.
-    async fn knock(
+    /// Sends a hello without recording contact with the member, since a copy of the member may answer.
+    async fn probe(
         &self,
         mut client: PeerServiceClient<Channel>,
         target: NodeId,
         try_way_back: bool,
     ) -> Result<HelloResponse, String> {
         let request = HelloRequest {
-            header: Some(self.me().header_to(target)),
-            disk_id: disk_bytes(self.disk()),
             try_way_back,
-            ..HelloRequest::default()
+            ..self.hello_request(target)
         };
         let answer = timeout(limits::HELLO_WAIT_MAX, client.hello(request)).await;
         let answer = answer.map_err(|_| LATE)?;

@@ -57,7 +57,7 @@ impl Kind {
 /// Opens a pipeline to a peer. An error means that nobody serves it.
 pub(super) async fn open(dialer: &Dialer, kind: Kind) -> io::Result<Dialled> {
     let mut stream = dialer.dial(NodeProtocol::Pipeline).await?;
-    watch_over(stream.get_ref().get_ref())?;
+    set_keepalive(stream.get_ref().get_ref())?;
     stream.write_all(&kind.opening()).await?;
     stream.flush().await?;
     let mut repeated = [0; 8];
@@ -69,7 +69,7 @@ pub(super) async fn open(dialer: &Dialer, kind: Kind) -> io::Result<Dialled> {
 }
 
 /// Ends the connection when the other machine is gone without a word, as HTTP/2's pings do elsewhere.
-pub(super) fn watch_over(stream: &TcpStream) -> io::Result<()> {
+pub(super) fn set_keepalive(stream: &TcpStream) -> io::Result<()> {
     let socket = SockRef::from(stream);
     let keepalive = TcpKeepalive::new()
         .with_time(limits::PEER_KEEPALIVE)

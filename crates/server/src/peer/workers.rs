@@ -34,7 +34,7 @@ impl Peers {
         reports.into_iter().collect()
     }
 
-    /// A failure does not begin the peer's pause: that would hold up votes, for the sake of a list.
+    /// A failure does not start the peer's backoff, since that would also delay Raft's votes.
     async fn worker_report(
         &self,
         node: NodeId,

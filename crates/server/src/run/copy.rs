@@ -13,7 +13,7 @@ pub(super) async fn refuse_beside_original(
     address: &str,
     own: &TcpListener,
 ) -> Result<(), RunError> {
-    // This process answers nobody yet. Mostly the address is its own: it hangs up, so as not to wait for itself.
+    // The address is usually this process's own, which serves nothing yet. Close incoming connections, so that the probe fails at once.
     let hang_up = async {
         loop {
             if own.accept().await.is_err() {

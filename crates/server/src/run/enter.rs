@@ -9,10 +9,9 @@
 //! * no cluster is there yet: a majority of the configured first members, this one included, answers
 //!   and holds nothing but, perhaps, the list of them.
 //!
-//! Two things it does not see. A majority of the first members that lost their disks together would form a
-//! new cluster. And a first member that loses its disk between the founding and the entry that takes it in
-//! (it says `serving` after that) is taken in again; the leader stops when it finds that what that member
-//! acknowledged is gone.
+//! Two cases are not detected. If a majority of the first members lose their disks together, they form a new cluster. And a first
+//! member that loses its disk before the log has registered that disk (before it logs `serving`) is admitted again. The leader then
+//! stops when it finds that entries which the member acknowledged are gone.
 
 use std::collections::BTreeMap;
 
@@ -35,10 +34,7 @@ pub(super) enum JoinPlan {
     /// By asking the members.
     Joining(Joining),
     /// By waiting for an operator to add it.
-    Waiting {
-        /// Where it is reached.
-        address: PeerAddress,
-    },
+    Waiting { address: PeerAddress },
 }
 
 /// Enters the cluster and opens the join barrier. If that is impossible, fails the replica with the reason.

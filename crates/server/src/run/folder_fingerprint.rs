@@ -70,7 +70,7 @@ fn fingerprint(folder: &Path, record: &Path) -> io::Result<Fingerprint> {
     })
 }
 
-/// Linux makes a folder for each of these file systems when it is mounted, under a new inode. Containers see the same one.
+/// Identifies a mount of ext4 or XFS by the inode of its folder in `/sys/fs`, which is new at each mount and the same in containers.
 ///
 /// `/sys/dev/block` would name the disk at once, but Podman up to 5.2 hides it.
 fn mount(sys: &Path, device: u64) -> Option<u64> {
@@ -87,8 +87,8 @@ fn mount(sys: &Path, device: u64) -> Option<u64> {
     Some(folder.metadata().ok()?.ino())
 }
 
-/// A node only makes and removes files in its folder, which sets both times alike. A rename of the folder sets one, and so does a tool that
-/// restores times.
+/// Compares the folder's ctime and mtime. Creating or removing a file sets both. Renaming the folder, or restoring its times, makes
+/// them differ.
 fn was_moved(folder: &Path) -> bool {
     fs::metadata(folder)
         .is_ok_and(|its| (its.ctime(), its.ctime_nsec()) != (its.mtime(), its.mtime_nsec()))

@@ -23,8 +23,7 @@ use crate::limits;
 use crate::node::open_to_as_told;
 use crate::peer::{Peers, channel_to_client_port};
 
-/// Says, in the data folder, that the node is still to become a voter: one that an operator demotes
-/// later is not promoted again by a restart.
+/// A marker file that exists until the node has become a voter. So a restart does not promote a node that an operator demoted later.
 const TO_VOTE: &str = "becoming-a-voter";
 
 /// What a node that joins needs to know.
@@ -35,7 +34,6 @@ pub(super) struct Joining {
     pub(super) votes: bool,
     /// Where this node is reached.
     pub(super) address: PeerAddress,
-    /// This node's folder.
     pub(super) folder: PathBuf,
 }
 
@@ -74,13 +72,8 @@ pub(super) async fn cluster_id(
                     return Err(RunError::Start(not_without_login(node)));
                 }
                 Err(status) => {
-                    told.again(|| {
-                        tracing::info!(
-                            endpoint,
-                            why = status.message(),
-                            "no member to join answers yet"
-                        );
-                    });
+                    let why = status.message();
+                    told.again(|| tracing::info!(endpoint, why, "no member to join answers yet"));
                 }
             }
         }
@@ -132,7 +125,7 @@ pub(super) async fn cluster_of(
 
 /// Brings this node into the cluster, and among the voters if it is to be.
 pub(super) async fn join(replica: &Replica, peers: &Peers, joining: Joining) {
-    let me = peers.me().node;
+    let (me, endpoints) = (peers.me().node, &joining.endpoints);
     let to_vote = joining.folder.join(TO_VOTE);
     if !replica.is_initialized()
         && joining.votes
@@ -149,12 +142,12 @@ pub(super) async fn join(replica: &Replica, peers: &Peers, joining: Joining) {
             client_address: joining.address.client.clone(),
             peer_address: joining.address.peer.clone(),
         };
-        async move { timed(client.add_node(as_node(me, request))).await.map(drop) }
+        async move { client.add_node(as_node(me, request)).await }
     };
     // Each welcome tells where the members are now, which a node that waits for a snapshot learns in no other way.
     let mut is_told = false;
     loop {
-        if !until_done(replica, peers, &joining.endpoints, "join the cluster", add).await {
+        if !until_done(replica, peers, endpoints, "join the cluster", add).await {
             return;
         }
         peers.join_barrier().open();
@@ -167,21 +160,9 @@ pub(super) async fn join(replica: &Replica, peers: &Peers, joining: Joining) {
     }
     let promote = |mut client: ClusterServiceClient<Channel>| {
         let request = v1::PromoteNodeRequest { node_id: me.0 };
-        async move {
-            timed(client.promote_node(as_node(me, request)))
-                .await
-                .map(drop)
-        }
+        async move { client.promote_node(as_node(me, request)).await }
     };
-    if until_done(
-        replica,
-        peers,
-        &joining.endpoints,
-        "become a voter",
-        promote,
-    )
-    .await
-    {
+    if until_done(replica, peers, endpoints, "become a voter", promote).await {
         tracing::info!("this node votes");
         if let Err(error) = tokio::fs::remove_file(&to_vote).await {
             tracing::warn!(%error, file = %to_vote.display(), "a file that says that this node is to vote stays");
@@ -218,7 +199,7 @@ async fn reaches_leader(replica: &Replica, peers: &Peers, is_told: &mut bool) ->
 }
 
 /// Asks the members in turn until one answers OK; `false` when none ever will, which fails the replica.
-async fn until_done<F: Future<Output = Result<(), Status>>>(
+async fn until_done<T, F: Future<Output = Result<T, Status>>>(
     replica: &Replica,
     peers: &Peers,
     endpoints: &[String],
@@ -233,7 +214,7 @@ async fn until_done<F: Future<Output = Result<(), Status>>>(
         let known = members.iter().filter(|(node, _)| **node != me);
         let known = known.map(|(_, member)| &member.address.client);
         for endpoint in endpoints.iter().chain(known) {
-            let asked = async { ask(client(endpoint, encryption)?).await };
+            let asked = async { timed(ask(client(endpoint, encryption)?)).await };
             let Err(status) = asked.await else {
                 tracing::info!(node = %me, "done: {what}");
                 return true;
@@ -246,7 +227,7 @@ async fn until_done<F: Future<Output = Result<(), Status>>>(
                     ));
                     return false;
                 }
-                // It joined while the cluster was open, and asks again at each start.
+                // This node joined while the cluster needed no login, and asks again at each start.
                 Some(Reason::NotLoggedIn) if replica.is_initialized() => {
                     tracing::info!(
                         "this node has no login, and does not ask to {what}: an administrator can do that for it"
@@ -258,10 +239,8 @@ async fn until_done<F: Future<Output = Result<(), Status>>>(
                     return false;
                 }
                 _ => {
-                    told.again(|| {
-                        let why = status.message();
-                        tracing::info!(endpoint, why, "waiting to {what}");
-                    });
+                    let why = status.message();
+                    told.again(|| tracing::info!(endpoint, why, "waiting to {what}"));
                 }
             }
         }

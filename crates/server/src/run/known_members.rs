@@ -1,5 +1,5 @@
-//! The members as this node last knew them, in a file of its data folder. A node whose state is lost or
-//! wrong takes another's, and cannot read in its own where the others are.
+//! The members as this node last knew them, in a file of its data folder. A node whose state is lost or wrong needs these addresses to
+//! fetch the state from another member.
 //!
 //! The file is only a hint: if it is missing or old, only the members in the configuration are asked.
 
@@ -18,21 +18,16 @@ const FILE: &str = "members";
 
 /// Reads the stored members; empty if the file is missing or unreadable.
 pub(super) fn read(data_dir: &Path) -> BTreeMap<NodeId, PeerAddress> {
-    let text = match fs::read_to_string(data_dir.join(FILE)) {
-        Ok(text) => text,
+    let members = match fs::read_to_string(data_dir.join(FILE)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return BTreeMap::new(),
-        Err(error) => {
-            tracing::warn!(%error, "the members that this node knew cannot be read");
-            return BTreeMap::new();
-        }
+        read => read.and_then(|text| config::members(text.trim()).map_err(io::Error::other)),
     };
-    config::members(text.trim()).unwrap_or_else(|error| {
+    members.unwrap_or_else(|error| {
         tracing::warn!(%error, "the members that this node knew cannot be read");
         BTreeMap::new()
     })
 }
 
-/// Stores the members in the file.
 pub(super) fn write(data_dir: &Path, members: &BTreeMap<NodeId, PeerAddress>) -> io::Result<()> {
     let text: Vec<String> = members.iter().map(config::member_text).collect();
     write_small_file(data_dir, FILE, (text.join(",") + "\n").as_bytes())

@@ -11,7 +11,6 @@ use crate::host::data_folder::DataFolder;
 use crate::node::SharedNode;
 use crate::{host, limits};
 
-/// The result of one measurement.
 struct Measured {
     resident_bytes: u64,
     space: DiskSpace,
@@ -19,7 +18,6 @@ struct Measured {
     data: Option<DataFolder>,
 }
 
-/// Measures until `stop`.
 pub(super) async fn measure(node: SharedNode, data_dir: PathBuf, stop: CancellationToken) {
     let mut look = tokio::time::interval(limits::MEASURE_EVERY);
     look.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -32,14 +30,14 @@ pub(super) async fn measure(node: SharedNode, data_dir: PathBuf, stop: Cancellat
             () = stop.cancelled() => return,
         }
         let folder = data_dir.clone();
-        let wanted = looked_at.is_none_or(|at| at.elapsed() >= limits::DATA_FOLDER_LOOK_EVERY);
+        let scan_files = looked_at.is_none_or(|at| at.elapsed() >= limits::DATA_FOLDER_LOOK_EVERY);
         // A disk that hangs must not hang anything else.
-        let measured = tokio::task::spawn_blocking(move || measured(&folder, wanted)).await;
+        let measured = tokio::task::spawn_blocking(move || measured(&folder, scan_files)).await;
         let measured = measured.unwrap_or_else(|error| Err(std::io::Error::other(error)));
         match measured {
             Ok(measured) => {
                 unknown = false;
-                if wanted {
+                if scan_files {
                     looked_at = Some(Instant::now());
                 }
                 tell(&node, measured);
@@ -53,27 +51,21 @@ pub(super) async fn measure(node: SharedNode, data_dir: PathBuf, stop: Cancellat
     }
 }
 
-fn measured(folder: &Path, wanted: bool) -> std::io::Result<Measured> {
+fn measured(folder: &Path, scan_files: bool) -> std::io::Result<Measured> {
     Ok(Measured {
         resident_bytes: host::resident_bytes()?,
         space: disk_space(folder)?,
-        data: match wanted {
-            true => Some(DataFolder::look(folder)?),
-            false => None,
-        },
+        data: scan_files.then(|| DataFolder::look(folder)).transpose()?,
     })
 }
 
 fn tell(node: &SharedNode, measured: Measured) {
     let (admission, replica) = (node.broker.admission(), node.broker.replica());
     admission.memory_measured(measured.resident_bytes);
-    let DiskSpace {
-        free_bytes,
-        total_bytes,
-    } = measured.space;
+    let free_bytes = measured.space.free_bytes;
     let space = free_bytes + replica.spare_log_bytes();
     let space = space.saturating_sub(replica.log_shortage().shared_bytes);
-    let short = admission.disk_measured(space, total_bytes);
+    let short = admission.disk_measured(space, measured.space.total_bytes);
     replica.disk_measured(free_bytes, short);
     if measured.data.is_some() {
         *node.data.lock().unwrap_or_else(PoisonError::into_inner) = measured.data;

@@ -15,9 +15,9 @@ use crate::config::{JoinMode, ServerConfig};
 use crate::limits;
 use crate::peer::Peers;
 
-/// The cluster that the folder belongs to, or that shall be made in it. What was wrong in the settings of a node that has not taken part
-/// in anything yet is forgotten: its folder becomes that of the node that they name now.
-/// `open_to` is set to the openness reported by the member through which this node joins.
+/// The id of the cluster that the folder belongs to, or is to belong to. Until a node has taken part in a cluster, its folder follows
+/// the settings, so that mistakes can be corrected. Sets `open_to` to the openness reported by the member through which this node
+/// joins.
 pub(super) async fn cluster_id(
     config: &ServerConfig,
     encryption: &Encryption,
@@ -64,7 +64,7 @@ async fn wanted(
     match &config.join_mode {
         JoinMode::Bootstrap(bootstrap) if given.is_some() => Ok(bootstrap.cluster_id),
         JoinMode::Bootstrap(bootstrap) => {
-            // It may have been founded by a list that was corrected since.
+            // Ask the others first: the cluster's id may come from a `bootstrap` list that was corrected since.
             let others = bootstrap.members.iter();
             let others = others.filter(|(node, _)| **node != config.node);
             let others = others.map(|(_, address)| address.client.as_str());

@@ -87,7 +87,7 @@ pub enum RunError {
         /// What could not be done.
         failed: String,
     },
-    /// The node had to stop: nothing that was not confirmed before was confirmed after.
+    /// The node had to stop, and confirmed nothing after the failure.
     #[error("the node stopped: {0}")]
     Failed(String),
 }
@@ -195,8 +195,8 @@ pub async fn run_with(
     }
 }
 
-/// The body of an `async fn` is compiled by the crate that awaits it. Without this box that is the whole node, with openraft and
-/// tonic: once more for each program and each test that runs one, and never with the optimisation of this crate.
+/// Boxes the start, so that this crate compiles it. Otherwise each program and test that awaits it would compile the whole node again,
+/// without this crate's optimisation.
 #[inline(never)]
 fn start(
     config: ServerConfig,

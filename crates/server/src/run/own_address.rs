@@ -1,5 +1,4 @@
-//! A node that leads after its start, as the only voter always does, has nobody to tell where it is now: it writes that into the log
-//! itself.
+//! A node that has moved, and leads after its start, writes its new address into the log itself. A single voter always does.
 //!
 //! Both the settings and `ticketrail cluster add` set addresses, and the later one wins. So a file in the data folder keeps what the
 //! settings said at the last start.
@@ -104,7 +103,7 @@ impl OwnAddress {
                 _ => leads_here(peers, &known.peer).await.is_err(),
             },
         };
-        // A node alone is believed: behind some routers it cannot reach itself, and a mistake cuts no voter off.
+        // A single voter skips the check: behind some routers it cannot reach itself, and a wrong address cuts no voter off.
         if has_moved && (is_alone(status) || leads_here(peers, &wanted.peer).await.is_ok()) {
             let deadline = Instant::now() + limits::JOIN_WAIT_MAX;
             set_own(broker, peers, &wanted, deadline).await?;

@@ -22,7 +22,8 @@ use crate::limits;
 
 const FILE: &str = "past";
 
-/// Reads what the last process left, before anything else is made in the folder. A doubt is written down at once: its traces would not last.
+/// Reads the file. Call this before anything else changes the folder. A folder in doubt loses its seal at once, since later writes
+/// would erase the evidence.
 pub(super) fn read(config: &ServerConfig, cluster_id: u128) -> Past {
     let (folder, path) = (&config.data_dir, config.data_dir.join(FILE));
     let mut past = Past {

@@ -1,5 +1,5 @@
-//! A node that hears of no leader asks the members why. One that was removed while it was away is not told by the log, since nobody
-//! sends it any. And one that the others look for at a wrong address tells them its own.
+//! A node that hears from no leader asks the members why. It may have been removed while it was away, and then gets no log entries that
+//! would say so. Or the members have a wrong address for it, which it corrects.
 
 use std::time::Duration;
 

@@ -2,13 +2,13 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ticketrail_broker::{Broker, BrokerConfig, OpenTo, WallClockSource};
+use ticketrail_broker::{Broker, BrokerConfig, OpenTo};
 use ticketrail_core::{BootId, DiskId, NodeId, STATE_VERSION};
 use ticketrail_gateway::listen::files::{ClientFiles, ListenerKind};
 use ticketrail_gateway::listen::{Acceptor, AdminSocket, ClientRules, ListenerConfig};
 use ticketrail_gateway::metrics::Connections;
 use ticketrail_gateway::spans::Spans;
-use ticketrail_gateway::tls::{Encryption, TlsSettings};
+use ticketrail_gateway::tls::Encryption;
 use ticketrail_gateway::{Gateway, GatewayParts, Port, Serving};
 use ticketrail_raft::{Folders, PeerAddress, Replica, ReplicaConfig};
 use ticketrail_storage::{LogConfig, write_in_place};
@@ -27,16 +27,14 @@ use super::shortage::watch_shortages;
 use super::{Listeners, Machine, RunError, copy, known_members, removal};
 use crate::config::{JoinMode, ServerConfig, is_reachable};
 use crate::limits;
-use crate::metrics::{MetricSources, Started};
+use crate::metrics::{MetricSources, Started, on_the_port_of};
 use crate::node::{LastBackup, Node, OpennessFile, SharedNode};
 use crate::peer::{self, LocalNode, PeerEndpoint, Peers};
 use crate::tls::{self, PolicyFile, RestartCheck};
 
-/// A node that runs.
 pub(super) struct Running {
     node: SharedNode,
     gateway: Arc<Gateway>,
-    peers: Peers,
     folders: Folders,
     past: ProgressKeeper,
     stop_timeout: Duration,
@@ -57,11 +55,7 @@ impl Running {
     ) -> Result<Self, RunError> {
         let (stop_peers, mut peer_tasks) = (CancellationToken::new(), JoinSet::new());
         let (scrapers, started) = (Arc::<Connections>::default(), Started::default());
-        let encryption = Encryption::new(config.tls.as_ref().map(|tls| TlsSettings {
-            certificates: tls.certificates.clone(),
-            require: tls.require,
-            plain_loopback: tls.plain_loopback,
-        }));
+        let encryption = Encryption::new(config.tls.as_ref().map(|tls| tls.settings.clone()));
         // Reload from the very start: a node that waits to join may be waiting for a valid certificate.
         if let Some(tls) = config.tls.clone() {
             peer_tasks.spawn(until(stop_peers.clone(), tls::reload_certificates(tls)));
@@ -152,18 +146,23 @@ impl Running {
             planted_divergence: machine.planted_divergence,
             ..ReplicaConfig::new(cluster_id, me.node, me.boot)
         };
+        let broker_config = BrokerConfig {
+            node: me.node,
+            boot: me.boot,
+            disk: folders.disk_id(),
+            cluster_id,
+            state_version: STATE_VERSION,
+            voters: first_members.len(),
+            first_admin: config.users.first_admin,
+            admission: config.overload.admission.clone(),
+            wall_clock: machine.wall_clock,
+            entropy: Arc::new(rand::random),
+            enclose: BrokerConfig::plain(),
+        };
         let transport = Arc::new(peers.clone());
-        let broker = Broker::start(
-            broker_config(
-                me,
-                folders.disk_id(),
-                first_members.len(),
-                machine.wall_clock,
-                &config,
-            ),
-            Arc::new(peers.clone()),
-            |sink| Replica::start(replica_config, storage, transport, sink),
-        );
+        let broker = Broker::start(broker_config, Arc::new(peers.clone()), |sink| {
+            Replica::start(replica_config, storage, transport, sink)
+        });
         let broker = broker
             .await
             .map_err(|error| RunError::Start(error.to_string()))?;
@@ -222,7 +221,6 @@ impl Running {
         let mut running = Self {
             node,
             gateway,
-            peers,
             folders,
             past,
             stop_timeout: config.stop_timeout,
@@ -242,19 +240,15 @@ impl Running {
     /// Enters the cluster, and watches whether this node stays a member.
     fn enter(&mut self, plan: JoinPlan) {
         let replica = self.node.broker.replica().clone();
-        let (peers, stop) = (self.peers.clone(), self.stop_peers.clone());
+        let (peers, stop) = (self.node.peers.clone(), self.stop_peers.clone());
         let own = match &plan {
             JoinPlan::Founding(members) => members.get(&self.node.id).cloned(),
             JoinPlan::Joining(_) | JoinPlan::Waiting { .. } => None,
         };
         let watch = removal::watch(replica.clone(), peers.clone(), own, stop.clone());
         self.peer_tasks.spawn(watch);
-        self.peer_tasks.spawn(async move {
-            tokio::select! {
-                () = enter(replica, peers, plan) => {}
-                () = stop.cancelled() => {}
-            }
-        });
+        let entering = enter(replica, peers, plan);
+        self.peer_tasks.spawn(until(stop, entering));
     }
 
     /// Starts the tasks that measure the machine, and that keep the small files of the data folder current.
@@ -269,7 +263,7 @@ impl Running {
         let (stop, folder) = (|| self.stop_peers.clone(), || config.data_dir.clone());
         let (broker, peers) = (&node.broker, &node.peers);
         tasks.spawn(measure(Arc::clone(node), folder(), stop()));
-        tasks.spawn(watch_shortages(Arc::clone(node), files, stop()));
+        tasks.spawn(until(stop(), watch_shortages(Arc::clone(node), files)));
         let replica = broker.replica().clone();
         tasks.spawn(follow_members(replica, peers.clone(), folder(), stop()));
         let policy = tls::follow_policy(node.encryption.clone(), broker.clone(), policy);
@@ -289,7 +283,8 @@ impl Running {
             clients: None,
         };
         let connections = Acceptor::new(config, self.kill.clone()).accept(listener, peer::OPENING);
-        let endpoint = PeerEndpoint::new(self.peers.clone(), self.node.broker.clone());
+        let (peers, broker) = (self.node.peers.clone(), self.node.broker.clone());
+        let endpoint = PeerEndpoint { peers, broker };
         self.peer_tasks
             .spawn(peer::serve(connections, endpoint, self.stop_peers.clone()));
     }
@@ -299,7 +294,7 @@ impl Running {
         self.node.broker.replica().failed().await
     }
 
-    /// Stops in order: leadership, clients, what works for them, peers, the log.
+    /// Stops in order: leadership, clients, the broker, peers, the log.
     pub(super) async fn stop(mut self) -> Result<(), RunError> {
         tracing::info!("stopping");
         let deadline = Instant::now() + self.stop_timeout;
@@ -322,7 +317,7 @@ impl Running {
         self.kill.cancel();
         self.clients.abort().await;
         while self.peer_tasks.join_next().await.is_some() {}
-        self.peers.close();
+        self.node.peers.close();
         drop(self.past);
         let folders = self.folders;
         let closed = tokio::task::spawn_blocking(move || folders.close()).await;
@@ -344,12 +339,12 @@ impl Running {
         }
         // Spans that are not exported by then are dropped.
         let _ = timeout(limits::ABORT_WAIT_MAX, self.gateway.spans.stop()).await;
-        self.peers.close();
+        self.node.peers.close();
         Err(RunError::Failed(reason))
     }
 }
 
-/// The members that are known before the log tells, and how this node comes to be one.
+/// The first members from the settings, if any, and how this node becomes a member.
 fn join_plan(config: &ServerConfig) -> (BTreeMap<NodeId, PeerAddress>, JoinPlan) {
     let address = config.address.clone();
     match &config.join_mode {
@@ -370,15 +365,13 @@ fn join_plan(config: &ServerConfig) -> (BTreeMap<NodeId, PeerAddress>, JoinPlan)
     }
 }
 
-/// Where others find this node's metrics: where it listens on all addresses, on the host that the other nodes know.
+/// The advertised address of the metrics. A wildcard host is replaced by the host of this node's peer address.
 fn metrics_address(config: &ServerConfig) -> Option<String> {
     let listen = config.metrics.listen.as_deref()?;
     if is_reachable(listen) {
         return Some(listen.to_owned());
     }
-    let (_, port) = listen.rsplit_once(':')?;
-    let (host, _) = config.address.peer.rsplit_once(':')?;
-    Some(format!("{host}:{port}"))
+    on_the_port_of(listen, &config.address.peer)
 }
 
 /// The rules that all ports for clients share.
@@ -419,26 +412,4 @@ fn admin_socket(config: &ServerConfig) -> Option<AdminSocket> {
 
 async fn until(stop: CancellationToken, task: impl Future<Output = ()>) {
     stop.run_until_cancelled(task).await;
-}
-
-fn broker_config(
-    me: LocalNode,
-    disk: DiskId,
-    voters: usize,
-    wall_clock: WallClockSource,
-    config: &ServerConfig,
-) -> BrokerConfig {
-    BrokerConfig {
-        node: me.node,
-        boot: me.boot,
-        disk,
-        cluster_id: me.cluster_id,
-        state_version: STATE_VERSION,
-        voters,
-        first_admin: config.users.first_admin,
-        admission: config.overload.admission.clone(),
-        wall_clock,
-        entropy: Arc::new(rand::random),
-        enclose: BrokerConfig::plain(),
-    }
 }

@@ -1,27 +1,18 @@
-//! Looks after what the log needs: keeps open files free for it, and tells people what it lacks. Nothing here waits for a disk.
+//! Keeps file descriptors free for the Raft log, and warns when that log lacks files or space. Nothing here waits for a disk.
 
 use std::sync::Arc;
 
 use ticketrail_gateway::listen::files::ClientFiles;
 use ticketrail_storage::LogShortage;
 use tokio::time::sleep;
-use tokio_util::sync::CancellationToken;
 
 use crate::limits;
 use crate::node::SharedNode;
 
-/// Watches what the log needs until `stop` is cancelled.
-pub(super) async fn watch_shortages(
-    node: SharedNode,
-    client_files: Arc<ClientFiles>,
-    stop: CancellationToken,
-) {
+pub(super) async fn watch_shortages(node: SharedNode, client_files: Arc<ClientFiles>) {
     let mut told = LogShortage::default();
     loop {
-        tokio::select! {
-            () = sleep(limits::MEASURE_EVERY) => {}
-            () = stop.cancelled() => return,
-        }
+        sleep(limits::MEASURE_EVERY).await;
         client_files.reclaim();
         let shortage = node.broker.replica().log_shortage();
         tell(&told, &shortage);

@@ -80,6 +80,6 @@ impl RestartCheck {
                 .map_err(ConfigError::Tls);
         };
         let config = flags.clone().over_file(RawConfig::read(path)?).validate()?;
-        Ok(config.tls.map(|tls| tls.certificates))
+        Ok(config.tls.map(|tls| tls.settings.certificates))
     }
 }

@@ -16,14 +16,15 @@ use crate::limits;
 
 /// Reloads certificates when their files change, and warns of expiry. It compares contents, since Kubernetes and certbot swap links.
 pub(crate) async fn reload_certificates(config: TlsConfig) {
-    let certificates = &config.certificates;
+    let certificates = &config.settings.certificates;
     tell_in_use(certificates, "TLS is on");
     let mut warned = LogThrottle::default();
     loop {
         warned.again_after(limits::EXPIRY_TELL, || warn_of_expiry(certificates));
         sleep(limits::CERTIFICATES_LOOK).await;
         let (config, was_failing) = (config.clone(), certificates.reload_failure().is_some());
-        match spawn_blocking(move || config.certificates.reload(config.read_again())).await {
+        match spawn_blocking(move || config.settings.certificates.reload(config.read_again())).await
+        {
             Ok(Reload::Replaced) => {
                 tell_in_use(certificates, "new certificates are in use");
                 warned = LogThrottle::default();
@@ -121,7 +122,7 @@ pub(crate) async fn follow_policy(encryption: Encryption, broker: Broker, file: 
     let mut told = LogThrottle::default();
     loop {
         let is_new = |policy| !kept.is_of_cluster || kept.policy != policy;
-        // A node that catches up passes policies that were taken back since. One of them could cut it off from the entry that says so.
+        // Confirm a new policy with the leader: a node that catches up replays outdated policies, which could cut it off from its peers.
         if broker.tls_rule().is_some_and(|rule| is_new(rule.policy))
             && let deadline = Instant::now() + limits::POLICY_READ_WAIT_MAX
             && let Ok(Some(rule)) = broker.read_tls_rule(deadline).await

@@ -51,7 +51,7 @@ pub(crate) async fn set_own(
 ) -> Result<MembersAnswer, Problem> {
     let node = peers.me().node;
     if let Some(known) = known_at(broker, node) {
-        check_left(peers, node, &known.peer, peers.as_occupant()).await?;
+        check_old_address_is_left(peers, node, &known.peer, peers.as_occupant()).await?;
     }
     let request = MembersRequest::Add {
         node,
@@ -81,7 +81,7 @@ pub(super) async fn check_no_copy(
     };
     let new = peers.occupant(node, address).await;
     let new = new.map_err(|why| super::unreachable(node, address, &why))?;
-    check_left(peers, node, &known.peer, new).await
+    check_old_address_is_left(peers, node, &known.peer, new).await
 }
 
 /// Refuses a vote to a learner that cannot reach this leader: a majority would count on a node that serves nobody.
@@ -106,8 +106,13 @@ pub(super) async fn check_way_back(
     Err(Problem::new(Reason::NodeUnreachable, message).with("node_id", node))
 }
 
-/// Two processes with one disk would each vote and acknowledge for it.
-async fn check_left(peers: &Peers, node: NodeId, old: &str, new: Occupant) -> Result<(), Problem> {
+/// Fails if another process with the same disk id still answers at `old`: both would vote and acknowledge as one node.
+async fn check_old_address_is_left(
+    peers: &Peers,
+    node: NodeId,
+    old: &str,
+    new: Occupant,
+) -> Result<(), Problem> {
     let there = peers.occupant(node, old).await;
     if !there.is_ok_and(|there| there.disk == new.disk && there.boot != new.boot) {
         return Ok(());

@@ -85,7 +85,7 @@ pub(crate) async fn change_here(
         disk: greeting.disk,
     };
     let answer = broker.change_members(request, deadline).await?;
-    // A node that waits to be added may take part now. If this is lost, it asks or is added again.
+    // Tell the new node that it may take part. If this message is lost, adding the node again repeats it.
     let welcome = peers.hello_at(node, &address.peer, Some(greeting.disk));
     if let Err(why) = welcome.await {
         return Err(unreachable(node, &address.peer, &why));
