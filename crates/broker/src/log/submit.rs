@@ -37,7 +37,6 @@ impl Log {
     pub(crate) async fn submit(
         &self,
         command: &Command,
-
         deadline: Instant,
     ) -> Result<(Position, Outcome), Problem> {
         self.submit_with(None, command, &[], Urgency::Now, deadline)
