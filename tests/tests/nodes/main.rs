@@ -18,6 +18,7 @@ mod isolation;
 mod keys_and_transactions;
 mod leases;
 mod limits;
+mod line_protocol;
 mod logins;
 mod messages;
 mod programs;

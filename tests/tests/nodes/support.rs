@@ -247,11 +247,17 @@ impl Cluster {
 
     /// Starts a stopped node again, on its old ports.
     pub(crate) async fn start_again(&mut self, place: usize) {
+        self.start_again_with(place, Vec::new()).await;
+    }
+
+    /// As [`Self::start_again`], with further ports for clients.
+    pub(crate) async fn start_again_with(&mut self, place: usize, ports: Vec<Port>) {
         let node = &self.nodes[place];
-        let bound = Listeners {
+        let mut bound = Listeners {
             clients: grpc_on(listen(&node.client_address).await),
             peers: listen(&node.peer_address).await,
         };
+        bound.clients.extend(ports);
         self.run(place, bound);
     }
 

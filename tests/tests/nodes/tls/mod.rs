@@ -17,7 +17,7 @@ use crate::support::{Cluster, PATIENCE};
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The settings of a node with a certificate of a new CA, and what a client of it connects with.
-fn of_a_new_ca() -> (RawTls, Connector) {
+pub(crate) fn of_a_new_ca() -> (RawTls, Connector) {
     let valid = SystemTime::now() - DAY..SystemTime::now() + 365 * DAY;
     let (ca, own) = Ca::create(valid.clone()).unwrap();
     let node = ca
@@ -35,7 +35,10 @@ fn of_a_new_ca() -> (RawTls, Connector) {
 }
 
 /// Looks until the condition gives a value.
-async fn until<T, E: Debug>(what: &str, mut look: impl AsyncFnMut() -> Result<T, E>) -> T {
+pub(crate) async fn until<T, E: Debug>(
+    what: &str,
+    mut look: impl AsyncFnMut() -> Result<T, E>,
+) -> T {
     let end = Instant::now() + PATIENCE;
     loop {
         match look().await {

@@ -29,7 +29,7 @@ impl Cluster {
         Ok(self.cluster(0).set_tls_policy(request).await?.into_inner())
     }
 
-    async fn set_policy(&self, policy: TlsPolicy) {
+    pub(crate) async fn set_policy(&self, policy: TlsPolicy) {
         until("a policy to be set", async || self.ask_for(policy).await).await;
         for place in 0..self.nodes.len() {
             self.tls_when(place, "the policy", |tls| tls.policy() == policy)
