@@ -9,9 +9,12 @@ use ticketrail_tests::pages::{name, root};
 
 use super::links::prose;
 
-const PAGES: [&str; 4] = [
+const PAGES: [&str; 7] = [
     "ARCHITECTURE.md",
     "CONTRIBUTING.md",
+    "crates/broker/README.md",
+    "crates/core/README.md",
+    "crates/gateway/README.md",
     "docs/decisions.md",
     "tests/README.md",
 ];
