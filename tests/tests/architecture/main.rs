@@ -21,14 +21,8 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("proto", &["api", "core"]),
     ("raft", &["core", "proto", "storage"]),
     ("broker", &["core", "proto", "raft", "hints"]),
-    (
-        "gateway",
-        &["core", "proto", "storage", "raft", "broker", "tls"],
-    ),
-    (
-        "grpc",
-        &["core", "proto", "raft", "broker", "gateway", "tls"],
-    ),
+    ("gateway", &["core", "proto", "raft", "broker", "tls"]),
+    ("grpc", &["core", "proto", "broker", "gateway"]),
     (
         "server",
         &[
@@ -36,17 +30,13 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
         ],
     ),
     ("client", &["api", "tls"]),
-    ("views", &["api", "client", "tls", "hints"]),
+    ("views", &["client", "tls", "hints"]),
     ("console", &["client", "views", "tls"]),
-    (
-        "verbs",
-        &["api", "client", "views", "console", "tls", "hints"],
-    ),
+    ("verbs", &["client", "views", "console", "tls", "hints"]),
     (
         "cli",
         &[
-            "proto", "client", "views", "console", "verbs", "gateway", "grpc", "server", "tls",
-            "hints",
+            "client", "views", "console", "verbs", "gateway", "grpc", "server", "hints",
         ],
     ),
 ];
