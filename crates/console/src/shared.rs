@@ -25,7 +25,7 @@ pub(crate) struct Shared {
 }
 
 /// The argument by which a handler gets the state of its request's login.
-pub(crate) type Caller = Extension<Arc<Shared>>;
+pub(crate) type UserState = Extension<Arc<Shared>>;
 
 /// The state that all users of the console share.
 pub(crate) struct ConsoleState {

@@ -1,4 +1,4 @@
-//! Support for the tests named `forgotten`, which find a place that lacks a setting of a queue or a type of exchange. It is here since the
+//! Support for the tests named `completeness`, which find a place that lacks a setting of a queue or a type of exchange. It is here since the
 //! tests of several crates need it, and it is no part of the API.
 //!
 //! The names come from the proto file, so no list here can lack one.

@@ -139,7 +139,7 @@ async fn ten_times_the_load_is_refused_at_once_and_nothing_tips_over() {
     }
     for place in 0..CALLERS {
         let clients = node(&cluster, place);
-        tasks.spawn(call(clients, Arc::clone(&counts), Caller::Load));
+        tasks.spawn(call(clients, Arc::clone(&counts), ClientKind::Load));
     }
     sleep(secs(2)).await;
     // Before and after: a shared machine is not as fast at all times.
@@ -151,7 +151,7 @@ async fn ten_times_the_load_is_refused_at_once_and_nothing_tips_over() {
     }
     for place in CALLERS..CALLERS * OVERLOAD {
         let clients = node(&cluster, place);
-        excess.spawn(call(clients, Arc::clone(&counts), Caller::Load));
+        excess.spawn(call(clients, Arc::clone(&counts), ClientKind::Load));
     }
     let probe = probe(&cluster, Arc::clone(&counts));
     sleep(secs(1)).await;
@@ -417,14 +417,14 @@ fn called() -> PublishRequest {
 }
 
 #[derive(Clone, Copy)]
-enum Caller {
+enum ClientKind {
     /// Waits as it is told.
     Load,
     /// Asks again a moment after each refusal, whatever it is told.
     Probe,
 }
 
-impl Caller {
+impl ClientKind {
     fn refused(self, counts: &Counts) -> &Mutex<Vec<Duration>> {
         match self {
             Self::Load => &counts.refused,
@@ -434,9 +434,9 @@ impl Caller {
 }
 
 /// Calls on and on; a probe while there is overload.
-async fn call(mut clients: Clients, counts: Arc<Counts>, caller: Caller) {
+async fn call(mut clients: Clients, counts: Arc<Counts>, caller: ClientKind) {
     let request = called();
-    let is_probe = matches!(caller, Caller::Probe);
+    let is_probe = matches!(caller, ClientKind::Probe);
     while !is_probe || !counts.overload_ends.load(Relaxed) {
         let began = Instant::now();
         match clients
@@ -455,8 +455,8 @@ async fn call(mut clients: Clients, counts: Arc<Counts>, caller: Caller) {
                     return counts.trouble(what).await;
                 };
                 sleep(match caller {
-                    Caller::Load => told,
-                    Caller::Probe => PROBE_PAUSE,
+                    ClientKind::Load => told,
+                    ClientKind::Probe => PROBE_PAUSE,
                 })
                 .await;
             }
@@ -482,7 +482,7 @@ fn probe(cluster: &Cluster, counts: Arc<Counts>) -> JoinHandle<()> {
             let mut callers = JoinSet::new();
             for address in addresses.iter().cycle().take(addresses.len() * PROBES) {
                 let (clients, counts) = (Clients::of(address), Arc::clone(&counts));
-                callers.spawn(call(clients, counts, Caller::Probe));
+                callers.spawn(call(clients, counts, ClientKind::Probe));
             }
             callers.join_all().await;
         });

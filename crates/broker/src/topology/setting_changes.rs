@@ -322,7 +322,7 @@ mod tests {
 }
 
 #[cfg(test)]
-mod forgotten {
+mod completeness {
     use ticketrail_proto::checklist::each_setting;
 
     use super::*;

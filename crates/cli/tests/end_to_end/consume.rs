@@ -13,7 +13,7 @@ use crate::dev::{Dev, PROGRAM, base_port};
 
 #[test]
 fn no_message_is_lost_to_whoever_consumes_it() {
-    let place = Place::new();
+    let place = Fixture::new();
     a_look_gives_back_what_it_showed(&place);
     who_reads_one_message_costs_one(&place);
     what_nobody_took_is_not_acknowledged(&place);
@@ -36,12 +36,12 @@ fn no_message_is_lost_to_whoever_consumes_it() {
 }
 
 /// A cluster, and a folder for what its commands leave behind.
-struct Place {
+struct Fixture {
     dev: Dev,
     folder: TempDir,
 }
 
-impl Place {
+impl Fixture {
     fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let dev = Dev::start(&folder.path().join("dev"), base_port());
@@ -130,7 +130,7 @@ struct Consuming {
 }
 
 impl Consuming {
-    fn start(place: &Place, queue: &str) -> Self {
+    fn start(place: &Fixture, queue: &str) -> Self {
         let command = place.file(&format!("{queue}.pid"));
         let may_end = place.file(&format!("{queue}.end"));
         let exec = format!(
@@ -185,7 +185,7 @@ impl Drop for Consuming {
     }
 }
 
-fn a_look_gives_back_what_it_showed(place: &Place) {
+fn a_look_gives_back_what_it_showed(place: &Fixture) {
     let queue = "looked-at";
     // The lease is extended every second, which leaves two for a process that stalls.
     place.queue(queue, &["--lease", "3s"], 25);
@@ -210,7 +210,7 @@ fn a_look_gives_back_what_it_showed(place: &Place) {
     assert_eq!((code, &*printed, &*said), (0, "1\n2\n3\n", ""));
 }
 
-fn who_reads_one_message_costs_one(place: &Place) {
+fn who_reads_one_message_costs_one(place: &Fixture) {
     place.queue("read-once", &[], 50);
     let (_, printed, said) = place.shell("$t consume read-once --ack --raw | head -1");
     assert_eq!(printed, "1\n");
@@ -229,7 +229,7 @@ fn who_reads_one_message_costs_one(place: &Place) {
     assert_eq!(place.acknowledged("read-once"), 50);
 }
 
-fn what_nobody_took_is_not_acknowledged(place: &Place) {
+fn what_nobody_took_is_not_acknowledged(place: &Fixture) {
     place.queue("unread", &[], 9);
     // All output fits into the pipe, which is never read.
     let (_, _, said) = place.shell("$t consume unread --ack | sleep 0.3");
@@ -242,7 +242,7 @@ fn what_nobody_took_is_not_acknowledged(place: &Place) {
     place.is_untouched("unread", 9);
 }
 
-fn who_reads_after_the_end_gets_all_of_it(place: &Place) {
+fn who_reads_after_the_end_gets_all_of_it(place: &Fixture) {
     place.queue("read-late", &[], 4);
     for (verb, expected) in [("consume", "1\n2\n"), ("receive", "3\n4\n")] {
         let mut command = place
@@ -257,7 +257,7 @@ fn who_reads_after_the_end_gets_all_of_it(place: &Place) {
     assert_eq!(place.acknowledged("read-late"), 4);
 }
 
-fn who_stops_reading_keeps_nothing_from_others(place: &Place) {
+fn who_stops_reading_keeps_nothing_from_others(place: &Fixture) {
     place
         .dev
         .ok(&["queue", "create", "unread-yet", "--lease", "1s"]);
@@ -280,7 +280,7 @@ fn who_stops_reading_keeps_nothing_from_others(place: &Place) {
     assert_eq!(stats()["acknowledged"], 3);
 }
 
-fn commands_that_write_to_nobody_fail_no_message(place: &Place) {
+fn commands_that_write_to_nobody_fail_no_message(place: &Fixture) {
     place.queue("piped", &[], 9);
     // Two at a time: the reader is gone when the second one writes, and when the third would begin.
     let gone = place.file("piped.gone");
@@ -299,7 +299,7 @@ fn commands_that_write_to_nobody_fail_no_message(place: &Place) {
     place.is_untouched("piped", 8);
 }
 
-fn idle_is_not_who_works(place: &Place) {
+fn idle_is_not_who_works(place: &Fixture) {
     place.queue("slow", &[], 2);
     // Only the first job is longer than the idle time.
     let exec = "if grep -q 1; then sleep 3.2; fi";
@@ -307,7 +307,7 @@ fn idle_is_not_who_works(place: &Place) {
     assert_eq!(place.acknowledged("slow"), 2);
 }
 
-fn a_signal_lets_the_command_end_that_runs(place: &Place, queue: &str, signals: &[libc::c_int]) {
+fn a_signal_lets_the_command_end_that_runs(place: &Fixture, queue: &str, signals: &[libc::c_int]) {
     place.queue(queue, &[], 3);
     let mut consuming = Consuming::start(place, queue);
     consuming.signal(signals[0]);
@@ -327,7 +327,7 @@ fn a_signal_lets_the_command_end_that_runs(place: &Place, queue: &str, signals: 
 }
 
 /// `timeout` sends one signal to its command and one to the group.
-fn signals_at_the_same_time_are_one(place: &Place) {
+fn signals_at_the_same_time_are_one(place: &Fixture) {
     place.queue("timed-out", &[], 1);
     let mut consuming = Consuming::start(place, "timed-out");
     consuming.signal(libc::SIGTERM);
@@ -338,7 +338,7 @@ fn signals_at_the_same_time_are_one(place: &Place) {
     assert_eq!(place.acknowledged("timed-out"), 1);
 }
 
-fn a_second_signal_ends_all_at_once(place: &Place) {
+fn a_second_signal_ends_all_at_once(place: &Fixture) {
     place.queue("killed", &[], 1);
     let mut consuming = Consuming::start(place, "killed");
     consuming.signal(libc::SIGTERM);
@@ -352,7 +352,7 @@ fn a_second_signal_ends_all_at_once(place: &Place) {
     assert_eq!(place.acknowledged("killed"), 0);
 }
 
-fn a_command_that_hangs_is_ended_with_all_that_it_started(place: &Place) {
+fn a_command_that_hangs_is_ended_with_all_that_it_started(place: &Fixture) {
     place.queue("hangs", &[], 1);
     let started = place.file("hangs.pid");
     let exec = format!("sleep 1000 & echo $! >{}; wait", text(&started));
@@ -365,7 +365,7 @@ fn a_command_that_hangs_is_ended_with_all_that_it_started(place: &Place) {
     assert_eq!(message["delivery_count"], 1, "{message}");
 }
 
-fn commands_that_fail_in_a_row_are_slowed_down(place: &Place) {
+fn commands_that_fail_in_a_row_are_slowed_down(place: &Fixture) {
     // Each of them fails once.
     let settings = [
         "--retry-backoff",
@@ -385,7 +385,7 @@ fn commands_that_fail_in_a_row_are_slowed_down(place: &Place) {
     assert!(began.elapsed() >= Duration::from_secs(1));
 }
 
-fn who_ends_when_nothing_comes_says_what_is_still_to_come(place: &Place) {
+fn who_ends_when_nothing_comes_says_what_is_still_to_come(place: &Fixture) {
     let settings = [
         "--retry-backoff",
         "1m",
@@ -399,7 +399,7 @@ fn who_ends_when_nothing_comes_says_what_is_still_to_come(place: &Place) {
     assert!(said.ends_with(told), "{said}");
 }
 
-fn what_is_given_back_comes_when_it_should(place: &Place) {
+fn what_is_given_back_comes_when_it_should(place: &Fixture) {
     // The second command fails, and the others say "not now".
     place.queue("busy", &[], 3);
     let exec = "grep -q 2 && exit 1; exit 75";
@@ -430,7 +430,7 @@ fn what_is_given_back_comes_when_it_should(place: &Place) {
     assert_eq!(found, (&"delayed".into(), &0.into()));
 }
 
-fn the_last_failure_says_where_the_message_is(place: &Place) {
+fn the_last_failure_says_where_the_message_is(place: &Fixture) {
     place.dev.ok(&["queue", "create", "dead"]);
     let settings = ["--max-deliveries", "2", "--dead-letter", "dead"];
     place.queue("doomed", &settings, 1);
@@ -450,7 +450,7 @@ fn the_last_failure_says_where_the_message_is(place: &Place) {
     place.is_untouched("dead", 2);
 }
 
-fn so_does_whoever_settles_it(place: &Place) {
+fn so_does_whoever_settles_it(place: &Fixture) {
     let settled = |queue: &str, how: &str| {
         let received = &place.dev.json(&["receive", queue])[0];
         let receipt = received["receipt"].as_str().unwrap();

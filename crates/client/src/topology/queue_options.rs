@@ -248,7 +248,7 @@ impl Backoff {
 }
 
 #[cfg(test)]
-mod forgotten {
+mod completeness {
     use prost::Message;
     use ticketrail_proto::checklist::{each_setting, example_settings, fields};
 

@@ -12,7 +12,7 @@ use ticketrail_views::settings::HeadersMatch;
 use super::done;
 use super::headers::Typed;
 use crate::http::answer::{Answer, Refused};
-use crate::shared::Caller;
+use crate::shared::UserState;
 
 pub(super) fn routes() -> Router {
     Router::new()
@@ -69,7 +69,7 @@ struct BindingsQuery {
     page_token: String,
 }
 
-async fn list(shared: Caller, Query(which): Query<BindingsQuery>) -> Answer {
+async fn list(shared: UserState, Query(which): Query<BindingsQuery>) -> Answer {
     let key = format!("bindings {which:?}");
     let client = shared.of(&which.namespace);
     let filter = which.queue.map(BindingFilter::Queue);
@@ -90,13 +90,13 @@ struct BindingChange {
     binding: RawBinding,
 }
 
-async fn create(shared: Caller, Json(one): Json<BindingChange>) -> Answer {
+async fn create(shared: UserState, Json(one): Json<BindingChange>) -> Answer {
     let client = shared.of(&one.namespace);
     let created = client.create_binding(one.binding.binding()?).await?;
     Ok(Json(json!({ "already_existed": created.already_existed })))
 }
 
-async fn delete(shared: Caller, Json(one): Json<BindingChange>) -> Answer {
+async fn delete(shared: UserState, Json(one): Json<BindingChange>) -> Answer {
     let client = shared.of(&one.namespace);
     client.delete_binding(one.binding.binding()?).await?;
     done()

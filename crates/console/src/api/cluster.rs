@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 
 use super::done;
 use crate::http::answer::{Answer, Refused};
-use crate::shared::{Caller, NodeOrder};
+use crate::shared::{NodeOrder, UserState};
 
 pub(super) fn routes() -> Router {
     Router::new()
@@ -19,7 +19,7 @@ pub(super) fn routes() -> Router {
 }
 
 /// What this console can do, and where its pages begin.
-async fn console(shared: Caller) -> Answer {
+async fn console(shared: UserState) -> Answer {
     Ok(Json(json!({
         "namespace": shared.first_namespace().await,
         "starts_nodes": shared.console.nodes.is_some(),
@@ -32,7 +32,7 @@ struct NodeId {
     node: u64,
 }
 
-async fn lead(shared: Caller, Json(wanted): Json<NodeId>) -> Answer {
+async fn lead(shared: UserState, Json(wanted): Json<NodeId>) -> Answer {
     let moved = shared.client.transfer_leadership(wanted.node).await?;
     Ok(Json(json!({ "leader": moved.leader_node_id })))
 }
@@ -44,7 +44,7 @@ struct Order {
     start: bool,
 }
 
-async fn order(shared: Caller, Json(wanted): Json<Order>) -> Answer {
+async fn order(shared: UserState, Json(wanted): Json<Order>) -> Answer {
     let cannot = |message: &str| Refused::new(StatusCode::CONFLICT, "NO_SUCH_POWER", message);
     let Some(nodes) = &shared.console.nodes else {
         return Err(cannot(

@@ -11,7 +11,7 @@ use ticketrail_client::{Client, LeasesOf, Reason, Result};
 use ticketrail_views::json::{consumer, lease, time};
 
 use crate::http::answer::{Answer, Refused};
-use crate::shared::{Caller, QueueName};
+use crate::shared::{QueueName, UserState};
 
 /// The maximum number of consumers, and of lease holders, on a page.
 const SHOWN_MAX: u32 = 100;
@@ -22,7 +22,7 @@ pub(super) fn routes() -> Router {
         .route("/api/leases/end", post(end))
 }
 
-async fn show(shared: Caller, Query(of): Query<QueueName>) -> Answer {
+async fn show(shared: UserState, Query(of): Query<QueueName>) -> Answer {
     let fetch = async {
         let (client, group) = (shared.of(&of.namespace), shared.group(&of));
         let (workers, mut leases) = try_join!(workers(&client, &of), group.lease_holders())?;
@@ -70,7 +70,7 @@ struct End {
     everybody: bool,
 }
 
-async fn end(shared: Caller, Json(wanted): Json<End>) -> Answer {
+async fn end(shared: UserState, Json(wanted): Json<End>) -> Answer {
     let group = shared.group(&wanted.of);
     let whose = match (&wanted.holder, wanted.everybody) {
         (None, true) => Some(LeasesOf::Everybody(true)),

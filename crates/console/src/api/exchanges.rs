@@ -21,7 +21,7 @@ use ticketrail_views::topology::plan;
 
 use super::{DRAWN_MAX, done};
 use crate::http::answer::{Answer, Refused};
-use crate::shared::Caller;
+use crate::shared::UserState;
 
 pub(super) fn routes() -> Router {
     Router::new()
@@ -39,7 +39,7 @@ struct ExchangeName {
     exchange: String,
 }
 
-async fn show(shared: Caller, Query(of): Query<ExchangeName>) -> Answer {
+async fn show(shared: UserState, Query(of): Query<ExchangeName>) -> Answer {
     let client = shared.of(&of.namespace);
     let key = format!("exchange {of:?}");
     shared.cache.answer(key, fetch(&client, &of.exchange)).await
@@ -59,7 +59,7 @@ async fn fetch(client: &Client, name: &str) -> Answer {
 }
 
 /// The exchanges that route to and from this one. This lists all exchanges, so a page asks only after a change.
-async fn neighbours(shared: Caller, Query(of): Query<ExchangeName>) -> Answer {
+async fn neighbours(shared: UserState, Query(of): Query<ExchangeName>) -> Answer {
     let (client, name) = (shared.of(&of.namespace), &of.exchange);
     let (own, to_it, all) = try_join!(
         client.list_bindings_page(Some(BindingFilter::Exchange(name.clone())), ""),
@@ -117,7 +117,7 @@ struct New {
     alternate_exchange: Option<String>,
 }
 
-async fn create(shared: Caller, Json(new): Json<New>) -> Answer {
+async fn create(shared: UserState, Json(new): Json<New>) -> Answer {
     let kind = ExchangeType::from_word(&new.r#type).ok_or_else(|| {
         let known: Vec<_> = ExchangeType::all().map(ExchangeType::word).collect();
         let text = format!("`type` must be one of {}", known.join(", "));
@@ -137,7 +137,7 @@ struct Alternate {
     alternate_exchange: Option<String>,
 }
 
-async fn set_alternate(shared: Caller, Json(wanted): Json<Alternate>) -> Answer {
+async fn set_alternate(shared: UserState, Json(wanted): Json<Alternate>) -> Answer {
     let client = shared.of(&wanted.of.namespace);
     let changed = client.set_alternate_exchange(wanted.of.exchange, wanted.alternate_exchange);
     changed.await?;
@@ -156,7 +156,7 @@ struct Keep {
     preview: bool,
 }
 
-async fn keep(shared: Caller, Json(wanted): Json<Keep>) -> Answer {
+async fn keep(shared: UserState, Json(wanted): Json<Keep>) -> Answer {
     let client = shared.of(&wanted.of.namespace);
     let request = ApplyTopologyRequest {
         topology: Some(topology_with_alternate(&client, &wanted.of.exchange, &wanted.name).await?),
@@ -235,7 +235,7 @@ struct Delete {
     with_bindings: bool,
 }
 
-async fn delete(shared: Caller, Json(delete): Json<Delete>) -> Answer {
+async fn delete(shared: UserState, Json(delete): Json<Delete>) -> Answer {
     let client = shared.of(&delete.of.namespace);
     let deleted = client.delete_exchange(delete.of.exchange, delete.with_bindings);
     let bindings = deleted.await?.deleted_bindings;

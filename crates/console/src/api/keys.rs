@@ -10,7 +10,7 @@ use ticketrail_views::json::key;
 
 use super::messages::exact::with_exact_ids;
 use crate::http::answer::Answer;
-use crate::shared::{Caller, QueueName};
+use crate::shared::{QueueName, UserState};
 
 pub(super) fn routes() -> Router {
     Router::new().route("/api/keys", get(list))
@@ -38,7 +38,7 @@ enum Show {
     Held,
 }
 
-async fn list(shared: Caller, Query(query): Query<KeysQuery>) -> Answer {
+async fn list(shared: UserState, Query(query): Query<KeysQuery>) -> Answer {
     let order = match query.show {
         Show::Wait | Show::Held => KeyOrder::LongestWait,
         Show::Count => KeyOrder::MostMessages,

@@ -8,7 +8,7 @@ use ticketrail_client::{Labelled, Labels};
 
 use super::bindings::RawBinding;
 use crate::http::answer::{Answer, Refused};
-use crate::shared::Caller;
+use crate::shared::UserState;
 
 pub(super) fn routes() -> Router {
     Router::new().route("/api/labels", post(change))
@@ -28,7 +28,7 @@ struct Change {
     remove: Vec<String>,
 }
 
-async fn change(shared: Caller, Json(change): Json<Change>) -> Answer {
+async fn change(shared: UserState, Json(change): Json<Change>) -> Answer {
     let of = match (change.queue, change.exchange, change.binding) {
         (None, None, None) => Labelled::Namespace,
         (Some(queue), None, None) => Labelled::Queue(queue),

@@ -20,7 +20,7 @@ use super::messages::beginning;
 use super::messages::correction::Correction;
 use super::messages::exact::with_exact_ids;
 use crate::http::answer::{Answer, Refused};
-use crate::shared::{Caller, QueueName};
+use crate::shared::{QueueName, UserState};
 use selection::LetterFilter;
 
 /// The maximum number of letters scanned for their headers: enough to see what they have in common.
@@ -63,7 +63,7 @@ impl LettersQuery {
     }
 }
 
-async fn list(shared: Caller, Query(query): Query<LettersQuery>) -> Answer {
+async fn list(shared: UserState, Query(query): Query<LettersQuery>) -> Answer {
     let request = PeekRequest {
         filter: query.filter()?,
         queue: query.of.queue,
@@ -81,7 +81,7 @@ async fn list(shared: Caller, Query(query): Query<LettersQuery>) -> Answer {
 }
 
 /// Which headers the letters have, and how many have which value.
-async fn headers(shared: Caller, Query(query): Query<LettersQuery>) -> Answer {
+async fn headers(shared: UserState, Query(query): Query<LettersQuery>) -> Answer {
     let client = shared.of(&query.of.namespace);
     let mut request = PeekRequest {
         filter: query.filter()?,
@@ -132,7 +132,7 @@ struct NewJob {
     messages_per_second: Option<f64>,
 }
 
-async fn redrive(shared: Caller, Json(work): Json<NewJob>) -> Answer {
+async fn redrive(shared: UserState, Json(work): Json<NewJob>) -> Answer {
     let request = RedriveDeadLettersRequest {
         queue: work.of.queue,
         group: work.of.group,
@@ -145,7 +145,7 @@ async fn redrive(shared: Caller, Json(work): Json<NewJob>) -> Answer {
     Ok(Json(job::json(&begun)))
 }
 
-async fn delete(shared: Caller, Json(work): Json<NewJob>) -> Answer {
+async fn delete(shared: UserState, Json(work): Json<NewJob>) -> Answer {
     let filter = work.which.filter()?;
     let begun = shared.group(&work.of).delete_dead_letters(filter).await?;
     Ok(Json(job::json(&begun)))
@@ -160,7 +160,7 @@ struct Replacement {
     to: Option<String>,
 }
 
-async fn replace(shared: Caller, Json(new): Json<Replacement>) -> Answer {
+async fn replace(shared: UserState, Json(new): Json<Replacement>) -> Answer {
     let of = new.correction.of.clone();
     let client = shared.of(&of.namespace);
     let (letter, message) = new.correction.old_and_new(&client).await?;
@@ -175,7 +175,7 @@ async fn replace(shared: Caller, Json(new): Json<Replacement>) -> Answer {
     Ok(Json(with_exact_ids(told)))
 }
 
-async fn jobs(shared: Caller, Query(of): Query<NamespaceName>) -> Answer {
+async fn jobs(shared: UserState, Query(of): Query<NamespaceName>) -> Answer {
     let fetch = async {
         let jobs = shared.of(&of.namespace).jobs().await?;
         let jobs = jobs.iter().take(JOBS_MAX).map(job::json);
@@ -191,7 +191,7 @@ struct JobChange {
     change: String,
 }
 
-async fn change_job(shared: Caller, Json(wanted): Json<JobChange>) -> Answer {
+async fn change_job(shared: UserState, Json(wanted): Json<JobChange>) -> Answer {
     let client = shared.of(&wanted.namespace);
     let changed = match wanted.change.as_str() {
         "pause" => client.pause_job(wanted.job).await?,

@@ -13,7 +13,7 @@ use ticketrail_views::advice::retention::{self, Count, Limits, lower, unfinished
 use ticketrail_views::json::{duration, text};
 
 use crate::http::answer::{Answer, Refused};
-use crate::shared::{Caller, QueueName, Shared};
+use crate::shared::{QueueName, Shared, UserState};
 
 /// The maximum number of groups that are listed. Those that lose most come first.
 const GROUPS_NAMED_MAX: usize = 20;
@@ -23,7 +23,7 @@ pub(super) fn routes() -> Router {
 }
 
 /// What its groups lose when a stream is purged or deleted.
-async fn of_whole_stream(shared: Caller, Query(of): Query<QueueName>) -> Answer {
+async fn of_whole_stream(shared: UserState, Query(of): Query<QueueName>) -> Answer {
     let client = shared.of(&of.namespace);
     let stream = client.get_queue(&of.queue).await?;
     let groups = client.list_groups(&of.queue).await?;

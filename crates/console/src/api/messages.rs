@@ -20,7 +20,7 @@ use ticketrail_views::correction::type_name;
 use ticketrail_views::json::{dead_letter, message, route};
 
 use crate::http::answer::{Answer, Refused};
-use crate::shared::{Caller, QueueName};
+use crate::shared::{QueueName, UserState};
 use exact::{Exact, with_exact_ids};
 
 const PAGE_SIZE: u32 = 50;
@@ -58,7 +58,7 @@ struct PeekQuery {
     page_token: Option<String>,
 }
 
-async fn list(shared: Caller, Query(query): Query<PeekQuery>) -> Answer {
+async fn list(shared: UserState, Query(query): Query<PeekQuery>) -> Answer {
     let state = match query.state.as_deref().unwrap_or_default() {
         "" => None,
         "ready" => Some(MessageState::Ready),
@@ -128,7 +128,7 @@ struct MessageQuery {
     offset: Option<Exact>,
 }
 
-async fn show(shared: Caller, Query(one): Query<MessageQuery>) -> Answer {
+async fn show(shared: UserState, Query(one): Query<MessageQuery>) -> Answer {
     let (client, of) = (shared.of(&one.of.namespace), &one.of);
     let found = find(&client, of, one.id.0, one.offset.map(u64::from)).await?;
     let content = Message::from(found.message.clone().unwrap_or_default());

@@ -32,7 +32,7 @@ use ticketrail_client::{Code, Error};
 
 use crate::http::answer::{Answer, Refused};
 use crate::playground::{self, Playgrounds};
-use crate::shared::Caller;
+use crate::shared::UserState;
 
 /// The limit of a request body: the largest message fits as base64.
 const BODY_BYTES_MAX: usize = 24 << 20;
@@ -79,7 +79,7 @@ pub(crate) struct NamespaceName {
     pub(crate) namespace: String,
 }
 
-async fn live(shared: Caller) -> Result<Response, Refused> {
+async fn live(shared: UserState) -> Result<Response, Refused> {
     let events = Sse::new(shared.live()?.events()).keep_alive(KeepAlive::default());
     Ok(events.into_response())
 }
@@ -91,7 +91,7 @@ struct HistoryOf {
     span_ms: Option<u64>,
 }
 
-async fn history(shared: Caller, Query(of): Query<HistoryOf>) -> Answer {
+async fn history(shared: UserState, Query(of): Query<HistoryOf>) -> Answer {
     let span_ms = of.span_ms.unwrap_or(HISTORY_SPAN_MS);
     let (live, record) = (shared.live()?, &shared.console.record);
     Ok(Json(live.history(record, of.id, span_ms).await))

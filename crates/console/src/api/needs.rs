@@ -8,7 +8,7 @@ use ticketrail_client::{Labelled, Labels};
 use super::done;
 use crate::http::answer::{Answer, Refused};
 use crate::live::{Kind, Snooze};
-use crate::shared::{Caller, Shared};
+use crate::shared::{Shared, UserState};
 
 pub(super) fn routes() -> Router {
     Router::new()
@@ -33,7 +33,7 @@ struct PutAside {
     aside: Snooze,
 }
 
-async fn put_aside(shared: Caller, Json(wanted): Json<PutAside>) -> Answer {
+async fn put_aside(shared: UserState, Json(wanted): Json<PutAside>) -> Answer {
     let PutAside { line, aside } = wanted;
     let (owner, key) = line.label()?;
     let text = aside.text(line.kind, shared.live()?.at());
@@ -42,7 +42,7 @@ async fn put_aside(shared: Caller, Json(wanted): Json<PutAside>) -> Answer {
     relabel(&shared, &line, owner, set, Vec::new()).await
 }
 
-async fn take_back(shared: Caller, Json(line): Json<Line>) -> Answer {
+async fn take_back(shared: UserState, Json(line): Json<Line>) -> Answer {
     let (owner, key) = line.label()?;
     relabel(&shared, &line, owner, Labels::new(), vec![key]).await
 }

@@ -12,7 +12,7 @@ use ticketrail_views::json::route;
 use super::headers::Headers;
 use super::messages::Body;
 use crate::http::answer::{Answer, Refused};
-use crate::shared::Caller;
+use crate::shared::UserState;
 
 pub(super) fn routes() -> Router {
     Router::new().route("/api/publish", post(publish))
@@ -49,7 +49,7 @@ struct Content {
     ttl_seconds: Option<f64>,
 }
 
-async fn publish(shared: Caller, Json(new): Json<New>) -> Answer {
+async fn publish(shared: UserState, Json(new): Json<New>) -> Answer {
     let (exchange, key) = (&new.exchange, &new.routing_key);
     let publication = Publication::to_exchange(exchange, key, new.content.message()?);
     let client = shared.of(&new.namespace);

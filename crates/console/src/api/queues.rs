@@ -17,7 +17,7 @@ use ticketrail_views::topology::plan;
 
 use super::{DRAWN_MAX, done, losses, settings};
 use crate::http::answer::{Answer, Refused};
-use crate::shared::{Caller, QueueName};
+use crate::shared::{QueueName, UserState};
 
 pub(super) fn routes() -> Router {
     Router::new()
@@ -30,7 +30,7 @@ pub(super) fn routes() -> Router {
         .route("/api/queue/delete", post(delete))
 }
 
-async fn show(shared: Caller, Query(of): Query<QueueName>) -> Answer {
+async fn show(shared: UserState, Query(of): Query<QueueName>) -> Answer {
     let client = shared.of(&of.namespace);
     let key = format!("queue {of:?}");
     shared.cache.answer(key, look(&client, &of)).await
@@ -83,7 +83,7 @@ struct New {
     settings: Map<String, Value>,
 }
 
-async fn create(shared: Caller, Json(new): Json<New>) -> Answer {
+async fn create(shared: UserState, Json(new): Json<New>) -> Answer {
     let mut wanted = QueueSettings::default();
     if new.stream {
         wanted.set_kind(QueueKind::Stream);
@@ -96,7 +96,7 @@ async fn create(shared: Caller, Json(new): Json<New>) -> Answer {
     ))
 }
 
-async fn change_settings(shared: Caller, Json(mut wanted): Json<Change>) -> Answer {
+async fn change_settings(shared: UserState, Json(mut wanted): Json<Change>) -> Answer {
     let (client, name) = (shared.of(&wanted.of.namespace), &wanted.of.queue);
     let group = (!wanted.of.group.is_empty()).then(|| shared.group(&wanted.of));
     let of_queue = client.get_queue(name).await?.settings.unwrap_or_default();
@@ -174,12 +174,12 @@ async fn difference(
     }))
 }
 
-async fn pause(shared: Caller, Json(of): Json<QueueName>) -> Answer {
+async fn pause(shared: UserState, Json(of): Json<QueueName>) -> Answer {
     shared.group(&of).pause().await?;
     done()
 }
 
-async fn resume(shared: Caller, Json(of): Json<QueueName>) -> Answer {
+async fn resume(shared: UserState, Json(of): Json<QueueName>) -> Answer {
     shared.group(&of).resume().await?;
     done()
 }
@@ -192,7 +192,7 @@ struct Purge {
     include_delayed: bool,
 }
 
-async fn purge(shared: Caller, Json(purge): Json<Purge>) -> Answer {
+async fn purge(shared: UserState, Json(purge): Json<Purge>) -> Answer {
     let client = shared.of(&purge.of.namespace);
     let purged = client.purge_queue(purge.of.queue, purge.include_delayed);
     Ok(Json(json!({ "purged": purged.await?.purged })))
@@ -207,7 +207,7 @@ struct Delete {
     only_if_empty: bool,
 }
 
-async fn delete(shared: Caller, Json(delete): Json<Delete>) -> Answer {
+async fn delete(shared: UserState, Json(delete): Json<Delete>) -> Answer {
     let client = shared.of(&delete.of.namespace);
     let deleted = match delete.only_if_empty {
         true => client.delete_empty_queue(delete.of.queue).await?,

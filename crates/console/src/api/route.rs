@@ -10,7 +10,7 @@ use ticketrail_views::json::{binding, route};
 
 use super::headers::Headers;
 use crate::http::answer::Answer;
-use crate::shared::Caller;
+use crate::shared::UserState;
 
 pub(super) fn routes() -> Router {
     Router::new().route("/api/route", post(explain))
@@ -29,7 +29,7 @@ struct TrialMessage {
     headers: Headers,
 }
 
-async fn explain(shared: Caller, Json(trial): Json<TrialMessage>) -> Answer {
+async fn explain(shared: UserState, Json(trial): Json<TrialMessage>) -> Answer {
     let message = trial.headers.on(Message::default())?;
     let (exchange, key) = (&trial.exchange, &trial.routing_key);
     let client = shared.of(&trial.namespace);

@@ -19,7 +19,7 @@ use super::messages::events::event_json;
 use super::messages::exact::{Exact, with_exact_ids};
 use crate::http::answer::{Answer, Refused};
 use crate::live::playground_label::is_played;
-use crate::shared::{Caller, Shared};
+use crate::shared::{Shared, UserState};
 
 /// The longest text that the cluster looks for.
 const TEXT_BYTES_MAX: usize = 1_024;
@@ -55,7 +55,7 @@ impl Search {
 }
 
 /// One step of a search, of about a second. The page asks for each step, so a search ends with its page.
-async fn messages(shared: Caller, Query(search): Query<Search>) -> Answer {
+async fn messages(shared: UserState, Query(search): Query<Search>) -> Answer {
     let request = SearchMessagesRequest {
         all_namespaces: true,
         text: search.text()?.to_owned(),
@@ -87,7 +87,7 @@ async fn outside_playgrounds(client: &Client, all: &[MessageMatch]) -> Result<Ve
 }
 
 /// The exchanges whose name contains the text, in any case.
-async fn exchanges(shared: Caller, Query(search): Query<Search>) -> Answer {
+async fn exchanges(shared: UserState, Query(search): Query<Search>) -> Answer {
     let text = search.text()?.to_lowercase();
     let mut found = Vec::new();
     let look = async {
@@ -114,7 +114,7 @@ struct ById {
 }
 
 /// The namespace and the last event of the message with this id; null if the node remembers none.
-async fn last_event(shared: Caller, Query(one): Query<ById>) -> Answer {
+async fn last_event(shared: UserState, Query(one): Query<ById>) -> Answer {
     let look = async {
         for client in namespaces(&shared).await? {
             let past = if_still_there(client.message_events(one.id.0).await)?;

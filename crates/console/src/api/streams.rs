@@ -16,7 +16,7 @@ use super::messages::beginning;
 use super::messages::exact::Exact;
 use super::{done, settings};
 use crate::http::answer::{Answer, Refused};
-use crate::shared::{Caller, QueueName};
+use crate::shared::{QueueName, UserState};
 
 const PAGE_SIZE: u32 = 50;
 
@@ -64,7 +64,7 @@ struct ReadQuery {
     start: String,
 }
 
-async fn messages(shared: Caller, Query(query): Query<ReadQuery>) -> Answer {
+async fn messages(shared: UserState, Query(query): Query<ReadQuery>) -> Answer {
     let start: Position = serde_json::from_str(&query.start)
         .map_err(|error| Refused::field("start", &format!("`start`: {error}")))?;
     let (client, stream) = (shared.of(&query.of.namespace), &query.of.queue);
@@ -100,7 +100,7 @@ async fn read(client: &Client, stream: &str, start: StreamPosition) -> Result<Re
     client.read_stream_page(request).await
 }
 
-async fn show(shared: Caller, Query(of): Query<QueueName>) -> Answer {
+async fn show(shared: UserState, Query(of): Query<QueueName>) -> Answer {
     let fetch = async { Ok(Json(group::json(&shared.group(&of).get().await?))) };
     shared.cache.answer(format!("group {of:?}"), fetch).await
 }
@@ -115,7 +115,7 @@ struct New {
     settings: Map<String, Value>,
 }
 
-async fn create(shared: Caller, Json(new): Json<New>) -> Answer {
+async fn create(shared: UserState, Json(new): Json<New>) -> Answer {
     let mut wanted = QueueSettings::default();
     settings::change(&mut wanted, &new.settings)?;
     let (client, start) = (shared.of(&new.of.namespace), new.start.read("start")?);
@@ -138,7 +138,7 @@ struct Seek {
     preview: bool,
 }
 
-async fn seek(shared: Caller, Json(wanted): Json<Seek>) -> Answer {
+async fn seek(shared: UserState, Json(wanted): Json<Seek>) -> Answer {
     let (named, to) = (shared.group(&wanted.of), wanted.to.read("to")?);
     let sought = match wanted.preview {
         true => named.preview_seek(to).await?,
@@ -147,7 +147,7 @@ async fn seek(shared: Caller, Json(wanted): Json<Seek>) -> Answer {
     Ok(Json(group::seek_json(&sought)))
 }
 
-async fn delete(shared: Caller, Json(of): Json<QueueName>) -> Answer {
+async fn delete(shared: UserState, Json(of): Json<QueueName>) -> Answer {
     shared.group(&of).delete().await?;
     done()
 }

@@ -20,7 +20,7 @@ use ticketrail_views::topology::{Declared, Document, plan};
 
 use super::{DRAWN_MAX, NamespaceName, losses};
 use crate::http::answer::{Answer, Refused};
-use crate::shared::Caller;
+use crate::shared::UserState;
 
 /// The maximum number of pages of bindings that are searched for bindings between exchanges.
 const BINDING_PAGES_MAX: usize = 4;
@@ -33,7 +33,7 @@ pub(super) fn routes() -> Router {
         .route("/api/topology/import", post(import))
 }
 
-async fn show(shared: Caller, Query(of): Query<NamespaceName>) -> Answer {
+async fn show(shared: UserState, Query(of): Query<NamespaceName>) -> Answer {
     let client = shared.of(&of.namespace);
     let key = format!("topology {of:?}");
     shared.cache.answer(key, look(&client)).await
@@ -66,7 +66,7 @@ async fn look(client: &Client) -> Answer {
 }
 
 /// The names of all namespaces, and the one to show with its labels and its quota.
-async fn namespaces(shared: Caller, Query(shown): Query<Shown>) -> Answer {
+async fn namespaces(shared: UserState, Query(shown): Query<Shown>) -> Answer {
     let all = shared.client.list_namespaces().await?;
     let name = match shown.namespace {
         Some(name) => name,
@@ -97,7 +97,7 @@ struct Shown {
     namespace: Option<String>,
 }
 
-async fn export(shared: Caller, Query(of): Query<NamespaceName>) -> Answer {
+async fn export(shared: UserState, Query(of): Query<NamespaceName>) -> Answer {
     let topology = shared.of(&of.namespace).export_topology().await?;
     Ok(Json(json!({
         "queues": topology.queues.len(),
@@ -119,7 +119,7 @@ struct Import {
     agreed: Option<String>,
 }
 
-async fn import(shared: Caller, Json(import): Json<Import>) -> Answer {
+async fn import(shared: UserState, Json(import): Json<Import>) -> Answer {
     let declared = read(&import.file).await?;
     let topology = &declared.topology;
     if import.delete_others && declared.is_empty() {

@@ -20,7 +20,7 @@ use ticketrail_views::json::{text, time};
 use tokio::time::Instant;
 
 use crate::http::answer::{Answer, Refused};
-use crate::shared::Caller;
+use crate::shared::UserState;
 
 /// The maximum number of users, and of refusals, on a page.
 const SHOWN_MAX: usize = 200;
@@ -42,7 +42,7 @@ struct Named {
     user: String,
 }
 
-async fn users(shared: Caller, Query(of): Query<Named>) -> Answer {
+async fn users(shared: UserState, Query(of): Query<Named>) -> Answer {
     let client = &shared.client;
     let fetch = async {
         let (mut all, activity) = try_join!(client.users(), client.login_activity(""))?;
@@ -95,7 +95,7 @@ fn secret(secret: &Secret, used: Option<&SecretUse>) -> Value {
     })
 }
 
-async fn refusals(shared: Caller, Query(of): Query<Named>) -> Answer {
+async fn refusals(shared: UserState, Query(of): Query<Named>) -> Answer {
     let fetch = async {
         let activity = shared.client.login_activity(&of.user).await?;
         Ok(Json(json!({
@@ -154,7 +154,7 @@ struct Filter {
     page_token: String,
 }
 
-async fn audit(shared: Caller, Query(filter): Query<Filter>) -> Answer {
+async fn audit(shared: UserState, Query(filter): Query<Filter>) -> Answer {
     let mut request = ListAuditEntriesRequest {
         user: filter.user,
         namespace: filter.namespace,

@@ -29,7 +29,7 @@ use ticketrail_client::StreamPosition;
 
 use crate::http::answer::{Answer, Refused};
 use crate::mutex::lock;
-use crate::shared::{Caller, Shared};
+use crate::shared::{Shared, UserState};
 use session::Session;
 use settings::Settings;
 
@@ -124,7 +124,7 @@ impl SettingsQuery {
 
 async fn play(
     all: State<Playgrounds>,
-    shared: Caller,
+    shared: UserState,
     Query(wanted): Query<SettingsQuery>,
 ) -> Result<Response, Refused> {
     shared.require_admin("create the namespace of a playground")?;
@@ -151,7 +151,7 @@ struct SettingsChange {
 
 async fn change_settings(
     all: State<Playgrounds>,
-    shared: Caller,
+    shared: UserState,
     Json(change): Json<SettingsChange>,
 ) -> Answer {
     change.settings.check()?;
@@ -165,13 +165,17 @@ struct SessionId {
     id: u64,
 }
 
-async fn send_urgent(all: State<Playgrounds>, shared: Caller, Json(of): Json<SessionId>) -> Answer {
+async fn send_urgent(
+    all: State<Playgrounds>,
+    shared: UserState,
+    Json(of): Json<SessionId>,
+) -> Answer {
     all.session_of(&shared, of.id)?.send_urgent();
     Ok(Json(json!({})))
 }
 
 /// Moves the first group of the playground's stream back to the start.
-async fn replay(all: State<Playgrounds>, shared: Caller, Json(of): Json<SessionId>) -> Answer {
+async fn replay(all: State<Playgrounds>, shared: UserState, Json(of): Json<SessionId>) -> Answer {
     let play = all.session_of(&shared, of.id)?.play();
     let group = play.and_then(|play| {
         let stream = play.plan.stream.as_ref()?;
@@ -197,7 +201,7 @@ struct ManualMessage {
 /// Sends one message through the playground's exchange, and returns the indexes of the queues that it reached.
 async fn send_own(
     all: State<Playgrounds>,
-    shared: Caller,
+    shared: UserState,
     Json(own): Json<ManualMessage>,
 ) -> Answer {
     let headers = own.headers.iter();
@@ -216,7 +220,7 @@ async fn send_own(
     Ok(Json(json!({ "queues": queues })))
 }
 
-async fn show_code(shared: Caller, Query(wanted): Query<SettingsQuery>) -> Answer {
+async fn show_code(shared: UserState, Query(wanted): Query<SettingsQuery>) -> Answer {
     let settings = wanted.read()?;
     let top = code::how_to_connect(&shared.client);
     Ok(Json(json!({

@@ -262,7 +262,7 @@ mod tests {
 }
 
 #[cfg(test)]
-mod forgotten {
+mod completeness {
     use ticketrail_core::settings::{QueueSettings, Setting};
 
     use super::queue_full;

@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod arbitrary;
-mod forgotten;
+mod completeness;
 mod garbage;
 mod golden;
 mod message;

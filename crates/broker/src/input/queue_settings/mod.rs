@@ -4,7 +4,7 @@
 
 mod backoff;
 #[cfg(test)]
-mod forgotten;
+mod completeness;
 mod rate;
 mod roles;
 mod target;

@@ -12,7 +12,7 @@ use ticketrail_views::json::{message, text, time};
 
 use super::LettersQuery;
 use crate::http::answer::{Answer, Refused};
-use crate::shared::{Caller, Shared};
+use crate::shared::{Shared, UserState};
 
 /// How many of the largest groups are returned.
 const GROUPS_MAX: usize = 50;
@@ -20,7 +20,7 @@ const GROUPS_MAX: usize = 50;
 const SOURCES_MAX: usize = 100;
 
 /// The groups, and the sums over all of them.
-pub(super) async fn whole(shared: Caller, Query(query): Query<LettersQuery>) -> Answer {
+pub(super) async fn whole(shared: UserState, Query(query): Query<LettersQuery>) -> Answer {
     let summary = summarize(&shared, &query).await?;
     let all = &summary.groups;
     let groups = all.iter().take(GROUPS_MAX).map(|one| group_json(one, all));
@@ -37,7 +37,7 @@ pub(super) async fn whole(shared: Caller, Query(query): Query<LettersQuery>) -> 
 }
 
 /// The number of letters and their largest group, for pages that ask again and again.
-pub(super) async fn brief(shared: Caller, Query(query): Query<LettersQuery>) -> Answer {
+pub(super) async fn brief(shared: UserState, Query(query): Query<LettersQuery>) -> Answer {
     let asked = (&query.of, &query.which);
     let key = format!("letters/brief {asked:?}");
     let fetch = async {

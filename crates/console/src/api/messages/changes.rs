@@ -14,7 +14,7 @@ use super::correction::Correction;
 use super::exact::{Exact, with_exact_ids};
 use crate::api::done;
 use crate::http::answer::{Answer, Refused};
-use crate::shared::{Caller, QueueName};
+use crate::shared::{QueueName, UserState};
 
 pub(super) fn routes() -> Router {
     Router::new()
@@ -70,7 +70,7 @@ impl MessageRef {
     }
 }
 
-async fn replace(shared: Caller, Json(wanted): Json<Correction>) -> Answer {
+async fn replace(shared: UserState, Json(wanted): Json<Correction>) -> Answer {
     let of = wanted.of.clone();
     let client = shared.of(&of.namespace);
     let (old, new) = wanted.old_and_new(&client).await?;
@@ -96,7 +96,7 @@ struct Move {
     to: String,
 }
 
-async fn move_to(shared: Caller, Json(wanted): Json<Move>) -> Answer {
+async fn move_to(shared: UserState, Json(wanted): Json<Move>) -> Answer {
     let Move { message, to } = wanted;
     let request = MoveMessagesRequest {
         queue: message.of.queue.clone(),
@@ -110,7 +110,7 @@ async fn move_to(shared: Caller, Json(wanted): Json<Move>) -> Answer {
     message.answer(moved.outcomes().next())
 }
 
-async fn delete(shared: Caller, Json(message): Json<MessageRef>) -> Answer {
+async fn delete(shared: UserState, Json(message): Json<MessageRef>) -> Answer {
     let request = DeleteMessagesRequest {
         queue: message.of.queue.clone(),
         group: message.of.group.clone(),

@@ -15,7 +15,7 @@ use tokio::time::timeout;
 use super::exact::{Exact, with_exact_ids};
 use super::{COPIES_MAX, beginning, by_id};
 use crate::http::answer::Answer;
-use crate::shared::Caller;
+use crate::shared::UserState;
 
 /// How long the queues of a namespace are looked through for an id.
 const LOOK_MAX: Duration = Duration::from_secs(5);
@@ -32,7 +32,7 @@ struct ById {
     id: Exact,
 }
 
-async fn events(shared: Caller, Query(one): Query<ById>) -> Answer {
+async fn events(shared: UserState, Query(one): Query<ById>) -> Answer {
     let past = shared.of(&one.namespace).message_events(one.id.0).await?;
     Ok(Json(json!({
         "events": past.events.iter().map(event_json).collect::<Vec<_>>(),
@@ -47,7 +47,7 @@ pub(in crate::api) fn event_json(event: &MessageEvent) -> Value {
 }
 
 /// The copies of the message in all queues. Events do not show them, since a publish leaves no event.
-async fn places(shared: Caller, Query(one): Query<ById>) -> Answer {
+async fn places(shared: UserState, Query(one): Query<ById>) -> Answer {
     let (client, mut copies) = (shared.of(&one.namespace), Vec::new());
     let looked = timeout(LOOK_MAX, look_everywhere(&client, one.id.0, &mut copies)).await;
     let is_all = looked.unwrap_or(Ok(false))?;

@@ -11,7 +11,7 @@ use ticketrail_client::{Client, LeasesOf, MessageState};
 use super::changes::MessageRef;
 use super::find;
 use crate::http::answer::{Answer, Refused};
-use crate::shared::{Caller, QueueName};
+use crate::shared::{QueueName, UserState};
 
 pub(super) fn routes() -> Router {
     Router::new().route("/api/message/end-lease", post(end))
@@ -97,7 +97,7 @@ struct End {
     client: Option<String>,
 }
 
-async fn end(shared: Caller, Json(wanted): Json<End>) -> Answer {
+async fn end(shared: UserState, Json(wanted): Json<End>) -> Answer {
     let MessageRef { of, id, offset } = wanted.message;
     let client = shared.of(&of.namespace);
     let found = find(&client, &of, id.0, Some(offset.0)).await?;

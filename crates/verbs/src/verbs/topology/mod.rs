@@ -1,7 +1,7 @@
 //! `ticketrail topology ...`: queues, exchanges and bindings as a file declares them.
 
 #[cfg(test)]
-mod forgotten;
+mod completeness;
 
 use std::path::Path;
 

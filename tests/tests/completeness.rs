@@ -1,6 +1,6 @@
 //! Finds pages and generators that lack a type of exchange, a command, a call or an error. These tests only read files.
 //!
-//! The modules named `forgotten` in the crates do the same for the settings of a queue.
+//! The modules named `completeness` in the crates do the same for the settings of a queue.
 #![allow(clippy::unwrap_used)]
 
 use std::fs;
@@ -49,7 +49,7 @@ fn text_at(path: &Path, beginning: &str) -> String {
     entries.map(|entry| text_at(&entry.path(), "")).collect()
 }
 
-mod forgotten {
+mod completeness {
     use super::*;
 
     #[test]
@@ -135,7 +135,7 @@ mod forgotten {
                 .map(|reason| reason.as_str())
                 .filter(|reason| !words.contains(reason)),
             "Name it in the comment of each call that gives it, in proto/ticketrail/v1. \
-             If any call may give it, add it to `NOT_IN_THE_PROTOS` in tests/tests/forgotten.rs.",
+             If any call may give it, add it to `NOT_IN_THE_PROTOS` in tests/tests/completeness.rs.",
         );
     }
 }
