@@ -381,9 +381,8 @@ impl From<io::Error> for Failure {
 }
 
 impl From<BackoffConflict> for Failure {
-    fn from(_: BackoffConflict) -> Self {
-        let text = "--retry-backoff none cannot be combined with other backoff options";
-        Self::Usage(text.to_owned())
+    fn from(conflict: BackoffConflict) -> Self {
+        Self::Usage(conflict.to_string())
     }
 }
 

@@ -19,7 +19,8 @@ const IS_FIRST_AT_ONCE: bool = true;
 const BACKOFF: &str = "retry_backoff";
 
 /// The options turn the retry backoff off, and also set a part of it.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("--retry-backoff none cannot be combined with other backoff options")]
 pub struct BackoffConflict;
 
 /// The settings for a new queue. Those that the options do not name stay unset, so the cluster uses its defaults.

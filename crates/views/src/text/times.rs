@@ -110,7 +110,10 @@ fn clock(text: &str) -> Option<Time> {
 
 /// The zone of `TZ` or of this machine; UTC if that cannot be found.
 fn system_zone() -> TimeZone {
-    TimeZone::try_system().unwrap_or(TimeZone::UTC)
+    // The C library takes a `TZ` such as `CET-1CEST`, without dates for daylight saving time, and assumes these.
+    let with_dates = || TimeZone::posix(&(std::env::var("TZ").ok()? + ",M3.2.0,M11.1.0")).ok();
+    let zone = TimeZone::try_system().ok().or_else(with_dates);
+    zone.unwrap_or(TimeZone::UTC)
 }
 
 /// The first time after `now` at which the clocks of a zone show this time of day.
