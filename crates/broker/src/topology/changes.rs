@@ -5,8 +5,9 @@ use ticketrail_proto::v1::{ChangeKind, SettingChange};
 
 use crate::log::visibility::name_of;
 
-/// The maximum overhead of a change in an answer, apart from its texts. Below: that of each of its headers and settings.
+/// The maximum overhead of a change in an answer, apart from its texts.
 const CHANGE_BYTES: usize = 32;
+/// The maximum overhead of each header and setting of a change.
 const PART_BYTES: usize = 12;
 
 /// One change.
