@@ -118,7 +118,7 @@ impl Session {
             ..Default::default()
         };
         let (limits, trace) = (&self.gateway.limits, Trace::default());
-        let batch = PublishBatch::new("", None, &[], limits.messages(vec![item], &trace), limits)?;
+        let batch = PublishBatch::new("", None, "", limits.messages(vec![item], &trace), limits)?;
         let published = admitted.broker.publish(batch, deadline).await?;
         match published.refused.first() {
             Some(refused) => Err(admitted.broker.refusal_for("", &refused.rejection)),

@@ -306,7 +306,7 @@ fn fates(script: &mut Script, ranges: Vec<SettleRange>) -> Vec<(u32, u64, u32, F
 fn only_a_nack_or_a_reject_that_takes_effect_has_a_fate() {
     let mut script = leased(8);
     let version = STATE_VERSION;
-    script.run(Command::SetVersion(SetVersion { version }));
+    script.run(Command::SetVersion(command::SetVersion { version }));
     let ranges = vec![
         range(0, 1, 1, ACK),
         range(1, 2, 2, SettleKind::Nack { delay_ms: Some(7) }),
