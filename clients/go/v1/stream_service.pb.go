@@ -224,9 +224,8 @@ type CreateGroupRequest struct {
 	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	// Where a new group begins. Required.
 	Start *StreamPosition `protobuf:"bytes,4,opt,name=start,proto3" json:"start,omitempty"`
-	// If absent, all settings have their defaults. A group may have `lease_duration`, `max_deliveries`, `retry_backoff`,
-	// `dead_letter`, `on_reject`, `on_key_failure`, `messages_per_second`, `single_active_consumer` and `idle_expiry`. Other settings
-	// are refused.
+	// If absent, all settings have their defaults. A group may have the settings about deliveries, such as `lease_duration`,
+	// and `idle_expiry`; docs/queues.md lists them. Other settings are refused.
 	Settings *QueueSettings `protobuf:"bytes,5,opt,name=settings,proto3" json:"settings,omitempty"`
 }
 

@@ -12395,9 +12395,8 @@ pub struct CreateGroupRequest {
     /// Where a new group begins. Required.
     #[prost(message, optional, tag = "4")]
     pub start: ::core::option::Option<StreamPosition>,
-    /// If absent, all settings have their defaults. A group may have `lease_duration`, `max_deliveries`, `retry_backoff`,
-    /// `dead_letter`, `on_reject`, `on_key_failure`, `messages_per_second`, `single_active_consumer` and `idle_expiry`. Other settings
-    /// are refused.
+    /// If absent, all settings have their defaults. A group may have the settings about deliveries, such as `lease_duration`,
+    /// and `idle_expiry`; docs/queues.md lists them. Other settings are refused.
     #[prost(message, optional, tag = "5")]
     pub settings: ::core::option::Option<QueueSettings>,
 }

@@ -30,7 +30,7 @@ impl Client {
     /// Creates a consumer group at `start`, unless it exists with the same settings. An existing group is not moved. So a program can
     /// declare its group each time it starts. A setting that an operator has changed stays, and is logged once.
     ///
-    /// A group takes the options about deliveries: lease, retries, dead letters, `on_key_failure`, rate, a single active consumer, and `idle_expiry`.
+    /// A group takes the options about deliveries, such as the lease, retries and dead letters, and also `idle_expiry`.
     ///
     /// # Errors
     ///

@@ -140,9 +140,8 @@ class CreateGroupRequest(google.protobuf.message.Message):
 
     @property
     def settings(self) -> ticketrail.v1.topology_service_pb2.QueueSettings:
-        """If absent, all settings have their defaults. A group may have `lease_duration`, `max_deliveries`, `retry_backoff`,
-        `dead_letter`, `on_reject`, `on_key_failure`, `messages_per_second`, `single_active_consumer` and `idle_expiry`. Other settings
-        are refused.
+        """If absent, all settings have their defaults. A group may have the settings about deliveries, such as `lease_duration`,
+        and `idle_expiry`; docs/queues.md lists them. Other settings are refused.
         """
 
     def __init__(
