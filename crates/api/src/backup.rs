@@ -1,4 +1,4 @@
-//! The checksums of a backup's frames, on both ends of `ClusterService.Backup`.
+//! The checksums of backup frames, for both the sender and the receiver of `ClusterService.Backup`.
 
 use bytes::Bytes;
 
@@ -12,7 +12,7 @@ impl v1::BackupState {
         Self { data, crc32c }
     }
 
-    /// Whether the bytes are those that were sent.
+    /// Whether the data matches its checksum.
     #[must_use]
     pub fn is_intact(&self) -> bool {
         self.crc32c == crc32c::crc32c(&self.data)
@@ -27,7 +27,7 @@ impl v1::BackupBodies {
         Self { bodies, crc32c }
     }
 
-    /// Whether the bodies are those that were sent.
+    /// Whether the bodies match their checksum.
     #[must_use]
     pub fn is_intact(&self) -> bool {
         self.crc32c == crc_of(&self.bodies)

@@ -36,5 +36,5 @@ pub mod v1 {
     include!("generated/ticketrail.v1.rs");
 }
 
-/// How many bytes the cluster keeps of the reason that comes with a nack or a reject.
+/// The maximum stored size of the failure reason that a consumer sends with a nack or a reject.
 pub const REASON_BYTES_MAX: usize = 256;

@@ -1,4 +1,4 @@
-//! What the generated types of a message lack. `Debug` shows no payload, because its output ends up in logs.
+//! Hand-written additions to the generated message types. `Debug` shows no payload, because its output ends up in logs.
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ impl From<v1::header_value::Value> for v1::HeaderValue {
     }
 }
 
-/// Shows the size of the body and the keys of the headers. The value of a header may be a token.
+/// Shows only the body's size and the headers' keys. Header values are hidden because they may contain tokens.
 impl fmt::Debug for v1::Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let keys: Vec<_> = self.headers.iter().map(|header| &header.key).collect();

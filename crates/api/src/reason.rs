@@ -2,12 +2,12 @@ use std::fmt;
 
 use tonic::Code;
 
-/// The domain of every `google.rpc.ErrorInfo` of ours.
+/// The `domain` of every `google.rpc.ErrorInfo` that Ticketrail sends.
 pub const DOMAIN: &str = "ticketrail";
 
 macro_rules! reasons {
     ($($(#[$doc:meta])* $name:ident = $text:literal => $code:ident,)*) => {
-        /// A stable word for each way to be refused. Clients match on it: a reason is never renamed,
+        /// A stable identifier for each kind of error. Clients match on it, so a reason is never renamed
         /// and never moves to another gRPC code.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Reason {
@@ -18,19 +18,19 @@ macro_rules! reasons {
             /// All reasons.
             pub const ALL: &[Reason] = &[$(Reason::$name,)*];
 
-            /// The word, as in `ErrorInfo.reason`.
+            /// The reason's name, as sent in `ErrorInfo.reason`.
             #[must_use]
             pub const fn as_str(self) -> &'static str {
                 match self { $(Reason::$name => $text,)* }
             }
 
-            /// The reason of a word; none for a word that this release does not know.
+            /// Parses a reason's name; `None` if this release does not know the name.
             #[must_use]
             pub fn parse(text: &str) -> Option<Self> {
                 match text { $($text => Some(Reason::$name),)* _ => None }
             }
 
-            /// The gRPC code that it is sent with.
+            /// The gRPC status code that is sent with this reason.
             #[must_use]
             pub const fn code(self) -> Code {
                 match self { $(Reason::$name => Code::$code,)* }
@@ -52,7 +52,7 @@ reasons! {
     QueueNotFound = "QUEUE_NOT_FOUND" => NotFound,
     /// The stream has no such consumer group; metadata `nearest_group` where one has a similar name.
     GroupNotFound = "GROUP_NOT_FOUND" => NotFound,
-    /// Messages were expected under a producer's name, and none was ever stored.
+    /// The call expects an existing producer, but no message was ever stored under that producer name.
     ProducerNotFound = "PRODUCER_NOT_FOUND" => NotFound,
     /// No such exchange.
     ExchangeNotFound = "EXCHANGE_NOT_FOUND" => NotFound,
@@ -64,21 +64,21 @@ reasons! {
     DeadLetterNotFound = "DEAD_LETTER_NOT_FOUND" => NotFound,
     /// The message is not in its queue any more, or a consumer holds it.
     MessageNotFound = "MESSAGE_NOT_FOUND" => NotFound,
-    /// No such job, or it is forgotten.
+    /// The job never existed, or its record is no longer kept.
     JobNotFound = "JOB_NOT_FOUND" => NotFound,
     /// The resource exists with other settings; `PreconditionFailure` names them.
     AlreadyExists = "ALREADY_EXISTS" => AlreadyExists,
-    /// A producer's name was expected to be new, and messages were stored under it; metadata `last_sequence`.
+    /// The call expects a new producer name, but messages were already stored under it; metadata `last_sequence`.
     ProducerExists = "PRODUCER_EXISTS" => AlreadyExists,
     /// A namespace that still has queues or exchanges cannot be deleted.
     NamespaceNotEmpty = "NAMESPACE_NOT_EMPTY" => FailedPrecondition,
-    /// A queue that still has messages was to be deleted only if it has none.
+    /// The call asked to delete the queue only if it is empty, but it still has messages.
     QueueNotEmpty = "QUEUE_NOT_EMPTY" => FailedPrecondition,
     /// The queue is a stream, and the call names none of its consumer groups.
     GroupRequired = "GROUP_REQUIRED" => FailedPrecondition,
     /// The call is for a stream or one of its groups, and the queue is a work queue.
     NotAStream = "NOT_A_STREAM" => FailedPrecondition,
-    /// The position was cut from the stream, or lies beyond its end; metadata `first_offset` and `end_offset`.
+    /// The position was removed by retention, or lies beyond the stream's end; metadata `first_offset` and `end_offset`.
     PositionOutOfRange = "POSITION_OUT_OF_RANGE" => OutOfRange,
     /// Other exchanges route to this exchange (metadata `exchanges`), or it has bindings.
     ExchangeInUse = "EXCHANGE_IN_USE" => FailedPrecondition,
@@ -98,7 +98,7 @@ reasons! {
     ProducerFenced = "PRODUCER_FENCED" => FailedPrecondition,
     /// The producer was never opened, or is forgotten.
     UnknownProducer = "UNKNOWN_PRODUCER" => FailedPrecondition,
-    /// The sequence was stored with another content.
+    /// A different message was already stored under this sequence number.
     SequenceReused = "SEQUENCE_REUSED" => FailedPrecondition,
     /// The `request_id` was used for a batch with another content.
     RequestIdReused = "REQUEST_ID_REUSED" => FailedPrecondition,
@@ -118,9 +118,9 @@ reasons! {
     QueueIsExclusive = "QUEUE_IS_EXCLUSIVE" => FailedPrecondition,
     /// The queue is at its limit of messages or bytes; it takes more when consumers have acknowledged some.
     QueueFull = "QUEUE_FULL" => ResourceExhausted,
-    /// What was published at once is more than the queue may ever hold.
+    /// A single publish exceeds the queue's total capacity, so it can never fit.
     QueueTooSmall = "QUEUE_TOO_SMALL" => FailedPrecondition,
-    /// The queue is at its limit of keys; it accepts a new one when the last message of another has left.
+    /// The queue is at its limit of distinct keys; it accepts a new key once an existing key has no messages left.
     TooManyKeys = "TOO_MANY_KEYS" => ResourceExhausted,
     /// The cluster or the namespace is at its limit of deduplication ids; it accepts more when some are forgotten.
     TooManyDeduplicationIds = "TOO_MANY_DEDUPLICATION_IDS" => ResourceExhausted,
@@ -154,7 +154,7 @@ reasons! {
     NotProposed = "NOT_PROPOSED" => DeadlineExceeded,
     /// The deadline passed; the outcome is not known.
     DeadlinePassed = "DEADLINE_PASSED" => DeadlineExceeded,
-    /// A peer message of another cluster, or for another node.
+    /// A node-to-node message came from another cluster, or was addressed to another node.
     WrongCluster = "WRONG_CLUSTER" => FailedPrecondition,
     /// The cluster was not bootstrapped yet.
     NotBootstrapped = "NOT_BOOTSTRAPPED" => FailedPrecondition,
@@ -196,19 +196,19 @@ reasons! {
     UserExists = "USER_EXISTS" => AlreadyExists,
     /// The user has no such secret.
     SecretNotFound = "SECRET_NOT_FOUND" => NotFound,
-    /// Afterwards nobody could log in as an administrator.
+    /// The change would leave nobody able to log in as an administrator.
     LastAdmin = "LAST_ADMIN" => FailedPrecondition,
-    /// `anonymous` would take `admin` from itself, before anybody has shown that an administrator's login works.
+    /// `anonymous` tried to revoke its own `admin` right. A logged-in administrator must do that, which proves that the login works.
     WouldLockOut = "WOULD_LOCK_OUT" => FailedPrecondition,
     /// The cluster is at its limit of users.
     TooManyUsers = "TOO_MANY_USERS" => ResourceExhausted,
     /// A namespace or a user has as much as its quota allows; metadata `quota`.
     QuotaExceeded = "QUOTA_EXCEEDED" => ResourceExhausted,
-    /// A backup was read so slowly that what it refers to is not kept any more.
+    /// The client read a backup so slowly that the node no longer keeps the data for it.
     BackupTooSlow = "BACKUP_TOO_SLOW" => Aborted,
     /// Stored or sent bytes do not decode.
     Corrupt = "CORRUPT" => DataLoss,
-    /// A broken invariant of ours.
+    /// An internal invariant is broken: a bug in Ticketrail.
     Internal = "INTERNAL" => Internal,
 }
 

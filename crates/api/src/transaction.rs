@@ -24,7 +24,7 @@ impl TransactionRefusal {
         Self::decode(&*own.value).ok()
     }
 
-    /// The bytes that add this refusal to an encoded `google.rpc.Status`, if they are appended to it.
+    /// Encodes this refusal as a status detail. Append the bytes to an encoded `google.rpc.Status`.
     #[must_use]
     pub fn to_detail(&self) -> Vec<u8> {
         let own = Any {

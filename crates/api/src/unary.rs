@@ -1,7 +1,7 @@
-//! Unary calls without a copy of tonic for each of them.
+//! Unary calls that share one instantiation of tonic's generic code.
 //!
-//! The stubs in [`v1`](crate::v1) compile tonic's way of a call again for each pair of messages, in each crate that uses them. Here tonic sees
-//! only one pair: an [`Outgoing`] message, and bytes that come in. Both ways send the same bytes.
+//! The stubs in [`v1`](crate::v1) instantiate that code for each request and response type, in each crate that uses them. Here tonic
+//! sees only two types: an [`Outgoing`] message and raw incoming bytes. The bytes on the wire are the same as with the stubs.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -49,7 +49,7 @@ fn internal(error: impl ToString) -> Status {
     Status::internal(error.to_string())
 }
 
-/// Sends any message, and leaves what it receives to [`decode`].
+/// A codec that encodes any message type, and returns received bytes undecoded. Pass those to [`decode`].
 #[derive(Clone, Copy, Debug)]
 pub struct AnyCodec;
 
@@ -86,7 +86,7 @@ impl Decoder for AnyCodec {
     }
 }
 
-/// A server's work on one call.
+/// The future that produces a server's response to one call.
 pub type Answering = Pin<Box<dyn Future<Output = Result<Response<Outgoing>, Status>> + Send>>;
 
 /// One method of the service `S`.
@@ -94,7 +94,7 @@ pub type Method<S> = fn(Arc<S>, Request<Bytes>) -> Answering;
 
 /// Implemented by the generated server of each service that has only unary calls.
 pub trait Methods {
-    /// What implements the service.
+    /// The type that implements the service.
     type Service: Send + Sync + 'static;
 
     /// The method that a path names.

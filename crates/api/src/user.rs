@@ -39,13 +39,13 @@ impl Right {
         Self::all().find(|right| right.word() == word)
     }
 
-    /// Whether it holds for the whole cluster, and so takes no pattern.
+    /// Whether this right applies to the whole cluster, and therefore takes no name pattern.
     #[must_use]
     pub const fn is_cluster_wide(self) -> bool {
         matches!(self, Self::Admin | Self::Backup | Self::Audit)
     }
 
-    /// Whether it can be limited to some consumer groups.
+    /// Whether this right can be restricted to particular consumer groups.
     #[must_use]
     pub const fn takes_groups(self) -> bool {
         matches!(

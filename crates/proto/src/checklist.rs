@@ -1,7 +1,7 @@
-//! Support for the tests named `completeness`, which find a place that lacks a setting of a queue or a type of exchange. It is here since the
-//! tests of several crates need it, and it is no part of the API.
+//! Support for the `completeness` tests, which find code that fails to handle a queue setting or an exchange type. This module is not
+//! part of the API; it is here because the tests of several crates need it.
 //!
-//! The names come from the proto file, so no list here can lack one.
+//! The names are read from the proto file, so the lists here are always complete.
 
 use prost::Message;
 use prost::encoding::{DecodeContext, decode_key, skip_field};
@@ -19,7 +19,7 @@ use crate::v1::{self, ExchangeType, QueueSettings};
 pub struct Setting {
     /// Its name in the proto file.
     pub name: String,
-    /// Settings in which only this one is set, as in [`example_settings`]. A setting of streams comes with their `kind`.
+    /// Queue settings with only this setting set, to its value in [`example_settings`]. For a stream-only setting, `kind` is set too.
     pub alone: QueueSettings,
 }
 
@@ -51,7 +51,7 @@ pub fn settings() -> Vec<Setting> {
     settings.collect()
 }
 
-/// For each scalar that was added after release 0.3.0, a named command that declares it and one that changes it.
+/// Sample commands, as (name, command): a `CreateQueue` and an `UpdateQueue` for each scalar setting added after release 0.3.0.
 /// The older settings have hand-written samples.
 #[must_use]
 pub fn commands_with_newer_scalars() -> Vec<(String, Command)> {
@@ -81,7 +81,7 @@ pub fn commands_with_newer_scalars() -> Vec<(String, Command)> {
     newer.flat_map(commands).collect()
 }
 
-/// The fields of a well-formed encoded message: the number of each, and its bytes with their key.
+/// Splits a well-formed protobuf message into its fields, as (field number, encoded bytes including the tag).
 pub fn fields(mut rest: &[u8]) -> impl Iterator<Item = (i32, &[u8])> {
     std::iter::from_fn(move || {
         let all = rest;

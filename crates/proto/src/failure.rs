@@ -1,11 +1,11 @@
-//! The reasons of failed deliveries: how much of one is kept, and which ones count as alike.
+//! The reason texts of failed deliveries: how much of a text is kept, and which texts are grouped as similar.
 
 pub use ticketrail_core::failure::shortened;
 pub use ticketrail_core::limits::REASON_BYTES_MAX;
 
 /// The reason with `*` in place of each word that contains a digit. A word is a run of letters, digits and hyphens, of any script.
 ///
-/// A job's filter may name a pattern, and a leader of any release goes on with that job. So this rule does not change.
+/// This rule must never change: a job's filter may contain such a pattern, and a leader of any release may continue that job.
 #[must_use]
 pub fn pattern(reason: &str) -> String {
     let is_in_word = |letter: char| letter.is_alphanumeric() || letter == '-';

@@ -29,8 +29,8 @@ pub fn exchange_type(kind: core::ExchangeType) -> v1::ExchangeType {
     }
 }
 
-/// The settings of a work queue or a stream, with the defaults filled in. A client may declare them again as they are. So a
-/// `deduplication_window` that was left open stays absent: a cluster with older nodes refuses any window.
+/// The public settings of a work queue or a stream, with the defaults filled in. An unset `deduplication_window` stays unset, because
+/// a client may declare these settings again unchanged, and a cluster with older nodes refuses any window.
 #[must_use]
 pub fn queue_settings(settings: &core::QueueSettings) -> v1::QueueSettings {
     match settings.kind {
@@ -54,7 +54,7 @@ pub fn group_settings(settings: &core::QueueSettings) -> v1::QueueSettings {
     delivery_settings(settings, Role::Group)
 }
 
-/// The scalars of a role, and the other settings that work queues and groups share.
+/// Converts the scalar settings that apply to `role`, and the non-scalar settings that work queues and groups share.
 fn delivery_settings(settings: &core::QueueSettings, role: Role) -> v1::QueueSettings {
     let on_reject = match settings.on_reject {
         core::OnReject::Drop => v1::RejectPolicy::Drop,
@@ -181,7 +181,7 @@ pub fn user(user: &core::UserRow) -> v1::User {
     }
 }
 
-/// A right on some names.
+/// Converts a permission to its public form.
 #[must_use]
 pub fn permission(permission: &core::Permission) -> v1::Permission {
     v1::Permission {
@@ -192,7 +192,7 @@ pub fn permission(permission: &core::Permission) -> v1::Permission {
     }
 }
 
-/// A kind of access.
+/// Converts a right to its public form.
 #[must_use]
 pub fn right(right: core::Right) -> v1::Right {
     match right {
@@ -236,7 +236,7 @@ fn secret(secret: &core::Secret) -> v1::Secret {
     }
 }
 
-/// A replicated time.
+/// Converts a wall time to a protobuf timestamp.
 #[must_use]
 #[inline]
 pub fn timestamp(time: core::WallTime) -> prost_types::Timestamp {
@@ -256,7 +256,7 @@ pub fn duration_to_proto(span: Duration) -> prost_types::Duration {
     }
 }
 
-/// A place in the log.
+/// Converts a log position to its public form.
 #[must_use]
 #[inline]
 pub fn commit_position(position: core::Position) -> v1::CommitPosition {
@@ -266,7 +266,7 @@ pub fn commit_position(position: core::Position) -> v1::CommitPosition {
     }
 }
 
-/// Why a queue gave a message up.
+/// Converts the reason why a message became a dead letter to its public form.
 #[must_use]
 #[inline]
 pub fn death_reason(reason: core::DeathReason) -> v1::DeathReason {
@@ -278,7 +278,7 @@ pub fn death_reason(reason: core::DeathReason) -> v1::DeathReason {
     }
 }
 
-/// What a settlement that was not OK did.
+/// Converts the status of a settlement that did not succeed normally to its public form.
 #[must_use]
 #[inline]
 pub fn settle_outcome(status: core::SettleStatus) -> v1::SettleOutcome {
@@ -290,7 +290,7 @@ pub fn settle_outcome(status: core::SettleStatus) -> v1::SettleOutcome {
     }
 }
 
-/// An id of ours on the wire.
+/// Encodes a 128-bit id as 16 big-endian bytes.
 #[must_use]
 pub fn id(id: u128) -> Bytes {
     Bytes::copy_from_slice(&id.to_be_bytes())
@@ -311,7 +311,7 @@ pub fn labels(labels: &core::Labels, prefix: &str) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// A binding as a client sees it, but for its labels.
+/// Converts a binding to its public form, without its labels.
 #[must_use]
 pub fn binding(binding: &core::Binding) -> v1::Binding {
     let rule = &binding.rule;

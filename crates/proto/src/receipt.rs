@@ -1,10 +1,10 @@
-//! The receipt of a delivery: what a client holds and gives back to settle it, on any node.
+//! The receipt of a delivery: the token with which a client settles it, on any node.
 //!
-//! Clients see opaque bytes. Inside: the queue's incarnation, the message's offset, the lease's fencing
-//! number, a tag of the queue's name, and a check that ties it to this cluster.
+//! To clients it is opaque bytes. It contains the queue's id, the message's offset, the lease's fencing
+//! number, a hash of the queue's name, and a checksum that ties it to this cluster.
 //!
-//! A client without a login gets a *plain* receipt. Its check finds garbage and mix-ups, and anybody can make it. A user who is logged in
-//! gets a *signed* one. Offsets and fences are easy to guess, so its check needs that user's key, which never leaves the nodes.
+//! A client without a login gets a *plain* receipt, whose checksum detects garbage and mix-ups but can be forged. A logged-in user gets a
+//! *signed* receipt: since offsets and fences are easy to guess, its checksum depends on that user's key, which never leaves the nodes.
 
 use std::fmt;
 
@@ -15,23 +15,23 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The length of a plain receipt, in bytes.
 pub const RECEIPT_BYTES: usize = BODY_BYTES + 4;
-/// The length of a signed receipt, in bytes. A stream could try all values of a shorter check within a long lease.
+/// The length of a signed receipt, in bytes. With a shorter signature, a client could try all values on a stream during one long lease.
 pub const SIGNED_RECEIPT_BYTES: usize = BODY_BYTES + 8;
 const BODY_BYTES: usize = 1 + 3 * 8 + 4;
-/// The first byte of each form.
+/// The first byte of a receipt says whether it is plain or signed.
 const PLAIN: u8 = 1;
 const SIGNED: u8 = 2;
 
 /// The contents of a receipt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Receipt {
-    /// The queue's incarnation.
+    /// The queue's id, which changes if the queue is deleted and created again.
     pub queue: QueueId,
-    /// The message.
+    /// The message's offset in the queue.
     pub offset: Offset,
-    /// The lease.
+    /// The lease's fencing number.
     pub fence: Fence,
-    /// [`queue_tag`] of the queue: tells another queue's receipt from one of an earlier incarnation.
+    /// The [`queue_tag`] of the queue. Distinguishes a receipt for another queue from one for a deleted queue of the same name.
     pub queue_tag: u32,
 }
 
@@ -44,7 +44,7 @@ pub struct ReceiptKey(u128);
 #[error("not a receipt of this cluster")]
 pub struct BadReceipt;
 
-/// A tag of a queue's name, equal for all incarnations of the name.
+/// A hash of a queue's namespace and name. It stays the same if the queue is deleted and created again.
 #[must_use]
 pub fn queue_tag(namespace: &str, queue: &str) -> u32 {
     let mut text = Vec::with_capacity(namespace.len() + 1 + queue.len());
@@ -55,7 +55,7 @@ pub fn queue_tag(namespace: &str, queue: &str) -> u32 {
 }
 
 impl ReceiptKey {
-    /// Derives the key from the user's key. A restored cluster has the same users, but accepts no receipt of the old one.
+    /// Derives the key from the user's key and the cluster id, so that a restored cluster with the same users refuses the old receipts.
     #[must_use]
     pub fn new(cluster_id: u128, user_key: u128) -> Self {
         Self(cluster_id ^ user_key)

@@ -1,4 +1,4 @@
-//! The table that joins the public, the stored and the core's form of each setting of a queue. It is at the end of this file.
+//! Maps each queue setting between its public, stored and core forms, using the table at the end of this file.
 //!
 //! The table converts the scalars. Other settings have their own code in `stored/settings.rs`, in `public.rs` and in the broker's `input`.
 
@@ -79,13 +79,13 @@ pub fn seconds(seconds: i64) -> Option<Duration> {
     Some(Duration { seconds, nanos: 0 })
 }
 
-/// Declares the functions that name every field. The conversions leave all but the scalars at their defaults.
+/// Generates the functions that must list every queue setting. The conversions handle only scalars, and leave other fields at their defaults.
 macro_rules! conversions {
     ($($public:ident = $example:expr $(=> $setting:ident($field:ident))?;)*) => {
-        /// Each setting with a value that is not its default, and that is valid without the others in a queue of its kind.
+        /// Example settings, in which every field has a non-default value. Each value is valid on its own, in the kind of queue it applies to.
         #[must_use]
         pub fn example_settings() -> v1::QueueSettings {
-            // Without `..`, so that a new public field does not compile until it has a row.
+            // No `..Default::default()` here, so that a new public field fails to compile until it has a row in the table.
             v1::QueueSettings { kind: v1::QueueKind::Unspecified.into(), $($public: $example,)* }
         }
 
@@ -127,8 +127,8 @@ macro_rules! conversions {
     };
 }
 
-// A row is `public field = example for tests`. A scalar goes on with `=> Setting(field)`, whose name is the same in the core and in the
-// stored proto. Add a new row at the end: of several misplaced settings, an error names the first.
+// Each row is `public field = example for tests`. A scalar adds `=> Setting(field)`, where `field` is its name in both the core and the
+// stored proto. Add new rows at the end: if several given settings do not apply to a queue, the error names the first in this order.
 conversions! {
     lease_duration = seconds(60) => LeaseDuration(lease_ms);
     max_deliveries = Some(3);

@@ -1,12 +1,9 @@
-//! The stored form of what the core works with: between `ticketrail-core` types and
-//! `ticketrail.store.v1` bytes, without copying a message body.
+//! Converts between `ticketrail-core` types and their stored form, `ticketrail.store.v1` bytes, without copying a message body.
 //!
-//! A node encodes a command once ([`encode_command`]); the leader puts encoded commands into an entry
-//! as they came ([`encode_entry`]); every node decodes the entry for its state machine
-//! ([`decode_entry`]) and finds message bodies in it again ([`Bodies`]), also when only some of them were kept
-//! ([`keep_bodies`]). Checkpoints and snapshot files
-//! hold rows ([`encode_row_key`], [`encode_row`]). What does not decode is an
-//! error and never a panic: the caller stops and says so.
+//! A node encodes a command once ([`encode_command`]), and the leader copies encoded commands into an entry unchanged ([`encode_entry`]).
+//! Every node decodes the entry for its state machine ([`decode_entry`]), and later looks up message bodies in it ([`Bodies`]),
+//! even after compaction has kept only some of them ([`keep_bodies`]). Checkpoints and snapshot files hold rows
+//! ([`encode_row_key`], [`encode_row`]). Bytes that do not decode cause an error, never a panic: the caller stops and reports it.
 
 mod bodies;
 mod command;

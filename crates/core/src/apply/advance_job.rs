@@ -17,7 +17,7 @@ use crate::dead_letters::letters::LetterState;
 use crate::exchanges::{LazyHeaders, route};
 use crate::state::State;
 
-/// What a step needs to know of its job.
+/// The details of a dead-letter job that one `AdvanceJob` command needs.
 struct Step {
     job: JobId,
     namespace: String,
@@ -28,22 +28,22 @@ struct Step {
     routes: RouteHops,
 }
 
-/// Exchanges and queues that the letters of one command may still pass.
+/// The remaining routing budget of one command: how many more exchanges and queues its dead letters may pass through.
 pub(super) struct RouteHops(usize);
 
-/// What became of a letter.
+/// The result of trying to move one dead letter.
 enum LetterOutcome {
     Moved,
-    /// The letter is missing, is leased, or has nowhere to go.
+    /// The dead letter is skipped: it is missing, is leased, or has no destination.
     Left,
-    /// A queue of this name has no capacity.
+    /// The dead letter must wait because the named queue is full. The name is empty if it waits for a group's seek instead.
     Waits(String),
 }
 
-/// Where a letter goes.
+/// The result of routing a dead letter.
 pub(super) enum Route {
     To(Vec<QueueId>),
-    /// Too many letters have been routed through exchanges, so this one waits for the next command.
+    /// The command's routing budget is used up, so this dead letter waits for the next command.
     Later,
 }
 
@@ -161,7 +161,7 @@ impl State {
         LetterOutcome::Moved
     }
 
-    /// The offset that a letter gets in the queue that it is sent back to, or why it cannot go to that group.
+    /// The offset that a dead letter gets when it is sent back to queue or group `to`. The error says whether it waits or is skipped.
     fn way_back(&self, at: MessageAt, to: QueueId) -> Result<Offset, LetterOutcome> {
         let store = &self.context.messages;
         let (Some(from), Some(to)) = (self.queues.get(&at.queue), self.queues.get(&to)) else {
@@ -177,7 +177,7 @@ impl State {
             .ok_or(LetterOutcome::Left)
     }
 
-    /// Takes a letter out of its queue and puts it into others.
+    /// Moves a dead letter from its queue to the `targets`.
     pub(super) fn send_letter(
         &mut self,
         at: MessageAt,
@@ -198,7 +198,7 @@ impl State {
         full.next().map(|queue| (*queue.name).into())
     }
 
-    /// The queues that a letter reaches.
+    /// Resolves the target `to` into the queues that a dead letter goes to, and charges the routing work to `hops`.
     pub(super) fn letter_route(
         &self,
         namespace: &str,
@@ -234,7 +234,7 @@ impl State {
         }
     }
 
-    /// Makes a parked message ready at its old place, as if it had never been granted. Its history tells that it was given up.
+    /// Makes a parked message ready at its old offset, as if it had never been delivered. Its history still records the dead-lettering.
     fn retry_parked(&mut self, at: MessageAt, row: ParkedRow, job: JobId) {
         let Some((queue, context)) = self.change(at.queue) else {
             return;
@@ -244,7 +244,7 @@ impl State {
         group.parked.remove(offset);
         group.returned.remove(offset, end);
         group.left.remove(offset, end);
-        // Version 1 remembered what it parked as settled.
+        // Clear the offset from `settled`, where state version 1 also recorded parked messages.
         for settled in group.settled.values_mut() {
             settled.remove(offset, end);
         }
@@ -260,7 +260,7 @@ impl State {
         self.note_move_in_place(at, Move::Redrive(job));
     }
 
-    /// A message is redriven, or taken back, and keeps its place.
+    /// Updates the failure record and the trace for a redrive or undo that leaves the message at its offset.
     fn note_move_in_place(&mut self, at: MessageAt, by: Move) {
         let MessageAt {
             queue: id,
@@ -276,7 +276,7 @@ impl State {
         }
     }
 
-    /// Takes back a message that a job sent, unless it has been delivered since.
+    /// Undoes `job`'s redrive of one message, unless the message has been delivered since.
     fn take_back(&mut self, step: &Step, job: JobId, at: MessageAt) -> LetterOutcome {
         let queue = self.queues.get(&at.queue);
         let sent = queue.filter(|queue| {
@@ -303,7 +303,7 @@ impl State {
                 Err(done) => return done,
             };
             self.send_letter(at, &[step.queue], None, Move::Undo);
-            // The message may have been parked in the queue that it has just left.
+            // Recheck the parked messages of the queue that this message has just left, since it may have been one of them.
             self.recheck_parked(at.queue);
         } else {
             self.note_move_in_place(at, Move::Undo);
@@ -313,7 +313,7 @@ impl State {
         };
         let mut history = queue.take_history(&mut context.messages, offset);
         history.redriven_by = None;
-        // A message that was parked there is parked again.
+        // If the message was parked in the job's queue before the redrive, park it again.
         let was_parked = history.deaths.last();
         let was_parked = was_parked.is_some_and(|death| death.queue == step.queue_name);
         let parked = was_parked.then(|| history.undo_last()).flatten();

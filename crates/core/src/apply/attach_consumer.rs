@@ -143,7 +143,7 @@ impl State {
         let (id, priority) = (command.session, command.priority);
         if let Some((queue, context)) = self.change(queue) {
             if priority != there.priority {
-                // The consumer's place in line changes.
+                // Remove the consumer from the delivery rotation, since its position there depends on its priority.
                 queue.group.leave_line(id, context);
             }
             if let Some(session) = context.sessions.get_mut(&id) {
@@ -179,7 +179,7 @@ pub(super) fn check_key_prefetch(key_prefetch: u32) -> Result<(), Rejection> {
     )
 }
 
-/// The command as version 1 understood it.
+/// The command without the fields that state version 1 does not support.
 fn without_priorities(command: &AttachConsumer) -> AttachConsumer {
     AttachConsumer {
         prefetch_bytes: None,
@@ -189,7 +189,7 @@ fn without_priorities(command: &AttachConsumer) -> AttachConsumer {
     }
 }
 
-/// Is this a connection that the same process had before the other one?
+/// Whether `owner` is an earlier connection of the same process as `than`.
 fn is_older(owner: Owner, than: Owner) -> bool {
     (owner.node, owner.boot) == (than.node, than.boot) && owner.connection < than.connection
 }
@@ -282,7 +282,7 @@ mod tests {
         );
         let session = script.state.session(SessionId(1)).unwrap();
         assert_eq!((session.owner, session.held), (owner(2), 3));
-        // A repeated attach is not a move, and a late command from the older connection changes nothing.
+        // Repeating the attach on the same connection emits no event, and late commands from the older connection are refused.
         assert!(held(script.run(on(2, 3))).0);
         assert_eq!(script.events, vec![""; 0]);
         assert_eq!(script.refused(on(1, 3)), Rejection::SessionNotFound);

@@ -1,4 +1,4 @@
-//! The acts of an entry become rows of the audit log. Their tests are in `stories/audit.rs`.
+//! Records the user actions ("acts") of an entry in the audit log. The tests are in `stories/audit.rs`.
 
 use alloc::format;
 use alloc::string::String;
@@ -13,10 +13,10 @@ use crate::data::settings::QueueSettings;
 use crate::data::version::{QUIET_AUDIT, USERS};
 use crate::state::State;
 
-/// The longest `idle_expiry` of a reply queue, 1 hour in ms.
+/// A queue counts as a temporary reply queue for the audit log only if its `idle_expiry` is at most this (1 hour).
 const REPLY_QUEUE_IDLE_MS_MAX: u64 = 3_600_000;
 
-/// What a command is about, where the audit log needs that and the outcome does not show it.
+/// A snapshot of what a command targets, used to decide whether to audit the command when its outcome alone does not tell.
 #[derive(PartialEq)]
 pub(super) enum Subject {
     Revision(u64),
@@ -29,7 +29,7 @@ pub(super) enum Subject {
 }
 
 impl State {
-    /// `None` for a command whose outcome alone decides whether it is recorded.
+    /// The current state of the command's target. `None` if the command's outcome alone decides whether it is audited.
     pub(super) fn subject_of(&self, command: &Command) -> Option<Subject> {
         let reply_queue = |settings: &QueueSettings| {
             let is_brief = settings.idle_expiry_ms? <= REPLY_QUEUE_IDLE_MS_MAX;
@@ -67,7 +67,7 @@ impl State {
         })
     }
 
-    /// Whether the command that was just applied is routine, which would push all else out of the audit log.
+    /// Whether the command just applied changed nothing, or only concerned a reply queue. Auditing those would flood the audit log.
     pub(super) fn is_routine(
         &self,
         command: &Command,
@@ -81,7 +81,7 @@ impl State {
             }
     }
 
-    /// `outcomes` are those of the entry's commands, and `routine` has the ascending places of those that get no row.
+    /// Adds the entry's actions to the audit log. `outcomes` has one item per command; `routine` has the sorted indexes of commands to skip.
     pub(super) fn record_acts(&mut self, entry: &Entry, outcomes: &[Outcome], routine: &[u32]) {
         if !self.has(USERS) {
             return;
@@ -114,7 +114,7 @@ impl State {
 }
 
 impl Command {
-    /// Whether this outcome says that the command has changed something, so that its act is recorded.
+    /// Whether `outcome` shows that this command changed something, and so belongs in the audit log.
     #[must_use]
     pub fn took_effect(&self, outcome: &Outcome) -> bool {
         match outcome {

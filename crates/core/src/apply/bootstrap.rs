@@ -1,4 +1,4 @@
-//! `Bootstrap`: fixes what a cluster can never change.
+//! Applies the `Bootstrap` command, which sets a cluster's permanent values.
 
 use super::Answer;
 use crate::command::Bootstrap;

@@ -40,7 +40,7 @@ impl State {
         Ok(Outcome::Cancelled { missing })
     }
 
-    /// The queues of a namespace in which messages wait for their time.
+    /// The queues of a namespace that contain delayed messages.
     fn queues_with_delays(&self, namespace: &str) -> Result<Vec<QueueId>, Rejection> {
         let space = self.find_namespace(namespace)?;
         let has_delays = |id: &QueueId| {
@@ -67,7 +67,7 @@ impl State {
         Ok(here)
     }
 
-    /// Removes a message that waits for its time. False if there is none.
+    /// Removes the delayed message with this id. Returns false if the queue has none.
     fn cancel(&mut self, id: QueueId, message: MessageId) -> bool {
         let queue = self.queues.get(&id);
         let Some(offset) =

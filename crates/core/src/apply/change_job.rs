@@ -27,7 +27,7 @@ impl State {
         Ok(Outcome::Done)
     }
 
-    /// Lets a job run or wait, or ends it, unless it has ended.
+    /// Sets a job's state. Does nothing if the job has already ended.
     pub(crate) fn set_job_state(&mut self, id: JobId, state: JobState) {
         let now = self.context.wall_now;
         let job = self.jobs.get_mut(&id);

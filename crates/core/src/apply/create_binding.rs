@@ -37,13 +37,13 @@ impl State {
         Ok(Outcome::Declared { created: true })
     }
 
-    /// Whether a binding is there.
+    /// Whether this binding exists in the namespace.
     #[must_use]
     pub fn has_binding(&self, namespace: &str, binding: &Binding) -> bool {
         self.find_binding(namespace, binding).is_ok()
     }
 
-    /// A message that an exchange sends to another one must not come back to it.
+    /// Fails if a route from exchange `from` to exchange `to` would create a cycle.
     pub(super) fn check_no_cycle(&self, from: ExchangeId, to: ExchangeId) -> Result<(), Rejection> {
         let Some(way_back) = self.edges.way(to, from) else {
             return Ok(());

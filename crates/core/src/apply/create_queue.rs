@@ -59,7 +59,7 @@ impl State {
         })
     }
 
-    /// Whether there may be one queue more, in the cluster and in this namespace.
+    /// Fails if one more queue would exceed the cluster's limit or the namespace's quota.
     pub(super) fn check_queue_count(&self, namespace: &str) -> Result<(), Rejection> {
         check_cap("queues", self.queues.len(), limits::QUEUES_MAX)?;
         self.check_queue_quota(namespace)

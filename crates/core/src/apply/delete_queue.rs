@@ -122,7 +122,7 @@ mod tests {
         let all = deleted(1_000_000);
         assert_eq!(script.run(delete("q", false)), all);
         assert!(!script.state.body_is_live(0, u64::MAX));
-        // The cluster, its namespace, and nothing else.
+        // Only the cluster's metadata row and the namespace's row remain.
         assert_eq!(script.state.rows().len(), 2);
     }
 }

@@ -1,5 +1,5 @@
-//! How much work a command is, so that a leader does not put many expensive ones into one entry. It is an estimate from a state
-//! that may be a few entries old, and no answer depends on it.
+//! Estimates the cost of applying a command, so that a leader does not batch many expensive commands into one entry. The estimate may
+//! use a state that is a few entries old, and never affects a command's outcome.
 
 use alloc::collections::BTreeSet;
 
@@ -13,18 +13,18 @@ use crate::exchanges::{LazyHeaders, route};
 use crate::queue::Queue;
 use crate::state::State;
 
-/// Counting stops at the effort of a whole entry.
+/// The cap on items counted for an estimate. That many already use up the effort budget of a whole entry.
 const COUNTED_MAX: usize = ENTRY_EFFORT_MAX as usize;
-/// A delayed message is found by binary search in its queue.
+/// The effort to find a delayed message, which takes a binary search in its queue.
 const SEARCH: u64 = 5;
-/// All labels of a thing are packed anew when one of them changes.
+/// The effort to change a label, which re-encodes all labels of its resource.
 const LABELS: u64 = 100;
-/// A user is copied with all its permissions and secrets when anything of it changes.
+/// The effort to change a user, which copies the user with all its permissions and secrets.
 const USER: u64 = 100;
 
 impl State {
-    /// About how many messages, bindings or leases a command touches one by one, if it is applied at `now`. Each takes some microseconds.
-    /// `headers` are those of its messages, as if it were the first of an entry.
+    /// Estimates how many messages, bindings or leases the command would touch individually if applied at `now`. Each takes a few microseconds.
+    /// `headers` supplies the headers of the command's messages, indexed as if the command were the first of its entry.
     #[must_use]
     pub fn effort(&self, command: &Command, headers: &dyn MessageHeaders, now: LeaseTime) -> u64 {
         let named =
@@ -35,7 +35,7 @@ impl State {
         let effort = match command {
             Command::Publish(c) => self.effort_to_publish(c, headers),
             Command::Settle(c) => self.effort_to_settle(c, now),
-            // Each settlement is judged before it is done.
+            // Add one unit per range, because a transaction validates each settlement before applying it.
             Command::Transact(c) => {
                 self.effort_to_settle(&c.settle, now)
                     + c.settle.ranges.len() as u64
@@ -161,7 +161,8 @@ impl State {
         each.sum()
     }
 
-    /// Counts the settled messages, the leases that their failures may recall, and all leases of holders whose renewal is rebuilt.
+    /// The effort of a `Settle`: the settled messages, the same-key leases that a failure may also end, and all leases of any consumer
+    /// whose lease renewal must be rebuilt.
     fn effort_to_settle(&self, settle: &Settle, now: LeaseTime) -> u64 {
         let mut seen = BTreeSet::new();
         let renewed = settle.ranges.iter().filter_map(|range| {
@@ -192,7 +193,7 @@ impl State {
             return queue.effort_to_remove();
         }
         if queue.is_stream() {
-            // Its groups are not looked at, and each of them may be large.
+            // Assume the maximum for a stream instead of inspecting its groups, each of which may be large.
             return ENTRY_EFFORT_MAX;
         }
         let group = &queue.group;
@@ -217,7 +218,7 @@ impl State {
     }
 }
 
-/// Each message leaves a queue, and mostly comes to one other.
+/// The effort to move messages: one unit to remove each from its queue, and one to add it to its (usually single) target.
 fn effort_to_move(messages: usize) -> u64 {
     2 * messages as u64
 }

@@ -23,14 +23,14 @@ impl State {
             let end = first.plus(left.min(count.into()));
             messages += self.take_from_holder(id, first, end, left) as u64;
         }
-        // Check again: recalls may have ended all listed leases, and others may remain.
+        // List the leases afresh to see if any remain. `held` cannot tell, since ending a lease also ends the later leases of its key.
         let has_more = |queue: &Queue| !queue.held_by(holder, &self.context).is_empty();
         let more = self.queues.get(&id).is_some_and(|queue| has_more(queue));
         Ok(Outcome::LeasesEnded { messages, more })
     }
 
-    /// Ends the remaining leases of `first..end` and recalls their followers, until `enough` have ended. Returns how many ended.
-    /// The messages go back, and their deliveries are not counted.
+    /// Ends the leases in `first..end`, and the later leases of their keys, until `enough` have ended. Returns how many ended.
+    /// The messages return to the queue, and these deliveries are not counted.
     fn take_from_holder(&mut self, id: QueueId, first: Offset, end: Offset, enough: u64) -> usize {
         let (mut at, mut ended) = (first, 0);
         while (ended as u64) < enough
@@ -52,7 +52,7 @@ impl State {
 }
 
 impl Queue {
-    /// The lease ranges of one holder or of all, in queue order. The list stops once it has more than one command can end.
+    /// The leases of `holder` (or of everyone) as (first offset, count), in queue order. Cut off just above what one command can end.
     fn held_by(&self, holder: Option<&Holder>, context: &ApplyContext) -> Vec<(Offset, u32)> {
         let group = &self.group;
         let most = limits::LEASES_ENDED_MAX + 1;

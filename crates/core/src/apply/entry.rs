@@ -1,4 +1,4 @@
-//! The frame of an entry: clocks, commands, timers, and the checks at its end.
+//! Applies one log entry: advances the clocks, runs the commands and timers, and checks the invariants at the end.
 
 use alloc::format;
 use alloc::string::String;
@@ -18,11 +18,11 @@ use crate::state::State;
 /// What an entry did.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EntryEffects {
-    /// One per command, in order.
+    /// The outcome of each command, in order.
     pub outcomes: Vec<Outcome>,
     /// The events, in the order in which they happened.
     pub events: Vec<Event>,
-    /// What happened to messages, in that order. The digest does not cover it.
+    /// What happened to individual messages, in chronological order. The state's digest does not cover the trace.
     pub trace: Vec<Traced>,
 }
 
@@ -186,7 +186,7 @@ impl State {
         }
     }
 
-    /// Checks a queue that the entry changed, and reports if something is left over in it.
+    /// Finishes a queue that the entry changed: checks its counts, and emits `Event::Ready` if newly ready messages remain undelivered.
     fn end_queue(&mut self, id: QueueId) {
         self.context.dirty.insert(id);
         let Some(queue) = self.queues.get_mut(&id) else {

@@ -24,7 +24,7 @@ impl State {
         Ok(Outcome::Moved { moved, left })
     }
 
-    /// Sends a parked dead letter to the queues that its exchange leads to. False if it stays.
+    /// Routes a parked dead letter through its queue's dead-letter exchange. Returns false if the letter stays parked.
     fn forward(&mut self, letter: &Letter, hops: &mut RouteHops) -> bool {
         let at = letter.at;
         let Some(queue) = self.queues.get(&at.queue) else {

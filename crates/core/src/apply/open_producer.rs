@@ -40,7 +40,8 @@ impl State {
         Ok(opened(command.fresh_id, 1, 0))
     }
 
-    /// Whether the caller may have the name. Programs keep their names when they begin to log in, so those of `anonymous` are free.
+    /// Checks that the caller may use this producer name. Anyone may take a name owned by `anonymous`, so that programs keep their
+    /// names when they start using a login.
     fn check_owner(
         &self,
         command: &OpenProducer,
@@ -56,7 +57,7 @@ impl State {
         Err(Rejection::ProducerOfOtherUser { name })
     }
 
-    /// Checks what the caller claims about the past of this producer name.
+    /// Checks `command.expected`: whether the caller expects this producer name to be new or already used.
     fn check_past(
         &self,
         command: &OpenProducer,
@@ -73,7 +74,7 @@ impl State {
         let producer = named.and_then(|id| self.producers.get(&id));
         let was_opened = |producer: &Producer| producer.opened_by(command.fresh_id).is_some();
         if named == Some(command.fresh_id) || producer.is_some_and(was_opened) {
-            // The claim was true when the same call first arrived.
+            // This is a retry, and the expectation already held when the original call was applied.
             return Ok(());
         }
         let last_sequence = producer.map_or(0, |producer| producer.row.last_sequence);
@@ -87,7 +88,7 @@ impl State {
         }
     }
 
-    /// Producers that remember what they stored.
+    /// The number of producers that still keep their full deduplication state, that is, all except the long-idle ones.
     pub(super) fn working_producers(&self) -> usize {
         self.producers.len().saturating_sub(self.resting_producers)
     }

@@ -86,7 +86,7 @@ mod tests {
         assert_eq!(script.run(purge(true, None)), purged(0));
     }
 
-    /// Purges as far as it goes, with one message more each time; how many each command removed.
+    /// Repeats the purge until it is complete, publishing one message after each command. Returns how many messages each command removed.
     fn purge_on(script: &mut Script, include_delayed: bool) -> vec::Vec<u64> {
         let (mut each, mut rest) = (vec![], None);
         loop {
@@ -119,7 +119,7 @@ mod tests {
                 0 => crate::command::SettleKind::Ack,
                 _ => crate::command::SettleKind::Nack { delay_ms },
             };
-            // The first fence is 1.
+            // Fences start at 1, so the lease of offset `k` has fence `k + 1`.
             script.settle((0..3_000).map(|k| range(k, 1, k + 1, of(k))).collect());
             assert_eq!(purge_on(&mut script, true), [1_000, 500]);
             assert_eq!(script.counts("q"), [2, 0, 0, 0]);

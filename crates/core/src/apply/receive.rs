@@ -17,7 +17,7 @@ use crate::queue::credit::Credit;
 use crate::state::State;
 
 impl State {
-    /// `place` is the command's index in its entry.
+    /// Applies a `Receive`. `place` is the command's index in its log entry.
     pub(super) fn receive(&mut self, place: u32, command: &Receive) -> Answer {
         check_receive(command)?;
         let id = self.find_consumed(&command.namespace, &command.queue)?;
@@ -96,7 +96,7 @@ fn check_receive(command: &Receive) -> Result<(), crate::data::outcome::Rejectio
     )
 }
 
-/// Up to `max` ready messages, leased to nobody.
+/// Returns up to `max` ready messages without leasing them.
 fn show(queue: &Queue, max: u64, context: &ApplyContext) -> Vec<Grant> {
     let mut grants = Vec::new();
     let mut left = max;
@@ -184,14 +184,14 @@ mod tests {
         script.run(publish_of_size(3, 5 << 20));
         script.run(publish_of_size(1_000, 20_000));
         let mut received = |n: &str| in_words(&script.receive("q", 1_000, n));
-        // A message that is larger than an answer is returned alone.
+        // A message that exceeds the response's size limit is still returned, by itself.
         for n in 0..3 {
             let told = std::format!("{n}@{} x1", n + 1);
             assert_eq!(received(&std::format!("{n}")), vec![told]);
         }
         assert_eq!(received("a"), vec!["3-209@4 x1"]);
         assert_eq!(script.counts("q"), [793, 0, 210, 0]);
-        // Version 1 leased all that was asked for.
+        // Version 1 has no size limit, so it leases all requested messages.
         let mut script = Script::with_queues(&["q"]);
         script.run(publish_of_size(9, 1 << 20));
         assert_eq!(in_words(&script.receive("q", 9, "a")), vec!["0-8@1 x1"]);

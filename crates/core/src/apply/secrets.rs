@@ -60,7 +60,8 @@ impl State {
         self.put_user(user)
     }
 
-    /// A thief can fill the list with a stolen password, so a full list must not stop a login or a replacement.
+    /// Enforces the limit on a user's secrets. Logins and replacements are exempt, so that someone with a stolen password cannot block
+    /// them by filling the list.
     fn make_room(&self, user: &mut UserRow, new: &Secret, replaces: bool) -> Result<(), Rejection> {
         let is_session = |secret: &Secret| secret.session_of.is_some();
         let is_exempt = self.has(CREDENTIAL_CHANGES) && (replaces || is_session(new));
@@ -77,7 +78,7 @@ impl State {
         Ok(())
     }
 
-    /// Ends each session no later than its password.
+    /// Caps the expiry of each login session at the expiry of the password that opened it.
     fn limit_sessions(&self, user: &mut UserRow) {
         let ends: BTreeMap<_, _> = user.secrets.iter().map(|it| (it.id, it.ends_at)).collect();
         let now = Some(self.context.wall_now);
@@ -102,7 +103,7 @@ impl State {
             let must = "not be the name of a certificate that a user has already";
             check(!is_taken, "secret.certificate_name", must)?;
         }
-        // The node has checked the password, but a replacement may have been committed since.
+        // Check that the password still exists: it may have been replaced after the node verified it.
         if let Some(secret) = new.made_with {
             let is_it = |it: &Secret| (it.id, it.kind) == (secret, SecretKind::PASSWORD);
             if !user.secrets.iter().any(is_it) {

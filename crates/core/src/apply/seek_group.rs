@@ -1,4 +1,4 @@
-//! `SeekGroup`. The hand-out after the command does the work: see `queue/seek.rs`.
+//! Applies the `SeekGroup` command. The seek itself is carried out in the delivery pass that follows: see `queue/seek.rs`.
 
 use super::Answer;
 use crate::command::SeekGroup;

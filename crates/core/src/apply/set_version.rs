@@ -1,5 +1,5 @@
-//! `SetVersion`: raises the state machine's version. One that this program does not know was
-//! stopped before its entry was applied.
+//! Applies the `SetVersion` command, which raises the state machine's version. An unsupported version never reaches this code,
+//! because the node halts before it applies the entry.
 
 use super::Answer;
 use crate::command::SetVersion;

@@ -1,6 +1,6 @@
 //! Checks the settings of a work queue, a stream or a consumer group against the table of settings.
 //!
-//! The first error is the answer, and enters the digest. So the order of the checks never changes.
+//! The order of the checks must never change, because the first error becomes the command's outcome and enters the state's digest.
 
 use super::{check, check_target};
 use crate::data::limits;
@@ -11,13 +11,13 @@ use crate::data::settings::{
 use crate::data::version::STREAMS;
 use crate::state::State;
 
-/// The settings whose roles are all checked before any of their values.
+/// The settings that are validated first, in two passes: whether each applies to this kind of queue, and then their values.
 const EARLIER: &[Setting] = Setting::ALL.split_at(Setting::OnKeyFailure as usize).0;
-/// The settings that are checked afterwards, one by one. New ones belong to these.
+/// The settings that are validated after `EARLIER`, one at a time. Newly added settings belong here.
 const LATER: &[Setting] = Setting::ALL.split_at(EARLIER.len()).1;
 
 impl State {
-    /// Whether a work queue or a stream may have these settings, whichever they say it is.
+    /// Validates the settings of a work queue or a stream, according to `settings.kind`.
     pub(super) fn check_queue_settings(&self, settings: &QueueSettings) -> Result<(), Rejection> {
         let role = Role::from(settings.kind);
         let is_known = role == Role::WorkQueue || self.has(STREAMS);
@@ -39,7 +39,7 @@ impl State {
         let target = settings.dead_letter.as_ref().and_then(DeadLetter::to_queue);
         let must = "not be the group's own stream";
         check(target != Some(stream), "settings.dead_letter", must)?;
-        // Before there are streams, the command is refused for its missing stream.
+        // Assume a version with streams. On an older version the command is refused anyway, because its stream cannot exist.
         check_later(settings, Role::Group, self.context.version.max(STREAMS))
     }
 }

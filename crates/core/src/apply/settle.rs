@@ -20,7 +20,7 @@ use crate::queue::retry::LastLease;
 use crate::state::State;
 
 impl State {
-    /// `place` is the command's index in its entry.
+    /// Applies a `Settle`. `place` is the command's index in its log entry.
     pub(super) fn settle(&mut self, place: u32, command: &Settle) -> Answer {
         check(
             (1..=limits::SETTLE_RANGES_MAX).contains(&command.ranges.len()),
@@ -40,7 +40,7 @@ impl State {
             self.context.fates.begin_range(place);
             self.settle_range(place, range, &mut by, &mut exceptions);
         }
-        // This comes last, because the sessions' lapses identify who sent the late settlements.
+        // Do this last: it clears each session's record of expired leases, which the loop above needs to attribute late settlements.
         for id in by.session.into_iter().chain(by.heard_of) {
             self.note_alive(id);
         }
@@ -117,7 +117,8 @@ impl State {
         }
     }
 
-    /// Settles up to `max` neighbours from `at` on whose lease is not current. Returns how many, or the error and where it ends.
+    /// Handles a late settlement of up to `max` consecutive messages from `at`, whose leases are no longer current.
+    /// Returns how many were settled, or else (the failure status, the end of the offsets that it applies to).
     fn settle_stale(
         &mut self,
         range: &SettleRange,
@@ -134,7 +135,7 @@ impl State {
         {
             let fence = Fence(claimed.wrapping_add(at.0));
             let (had_it, together) = queue.group.who_let_lapse(fence);
-            // No lease ever had fence 0, so its result does not apply to its neighbours.
+            // Handle fence 0 by itself: no lease ever has it, so its result does not apply to the following messages.
             max = if fence == Fence(0) {
                 1
             } else {
@@ -238,7 +239,7 @@ impl State {
     }
 }
 
-/// Who settles, as far as it is known, and by which command.
+/// The context of a `Settle` command: the command itself, and the consumers known to be behind it.
 struct Settler<'a> {
     /// The session on whose stream the command arrived.
     session: Option<SessionId>,
@@ -263,7 +264,7 @@ impl<'a> Settler<'a> {
 }
 
 impl Queue {
-    /// The session that holds the lease at an offset, in the range that begins at `start`, and its fence.
+    /// The session and fence of the lease at offset `at`, which lies in the lease range that begins at `start`.
     fn holder(&self, start: Offset, at: Offset) -> Option<(SessionId, Fence)> {
         let lease = self.group.leases.get(&start)?;
         let skipped = at.0.saturating_sub(start.0);
@@ -271,7 +272,7 @@ impl Queue {
         Some((lease.session?, fence))
     }
 
-    /// The holder of a lease settled or extended it, and has not begun what it got later.
+    /// Renews the session's leases that are newer than `fence`. It has just settled or extended that lease, so it has not started on them yet.
     fn renew_after(&mut self, id: SessionId, fence: Fence, context: &mut ApplyContext) {
         let session = context.sessions.get(&id);
         let lease_ms = session.and_then(|session| session.row.lease_ms);
@@ -293,7 +294,7 @@ pub(super) fn is_in_bounds(range: &SettleRange) -> bool {
         && range.first_fence.0.checked_add(count).is_some()
 }
 
-/// Adds an exception, together with its neighbour of the same range and status.
+/// Appends a failed settlement, merging it into the previous one if both are contiguous and have the same range and status.
 fn add_exception(exceptions: &mut Vec<SettleException>, next: SettleException) {
     if let Some(last) = exceptions.last_mut()
         && (last.range, last.status) == (next.range, next.status)

@@ -39,7 +39,7 @@ impl State {
         }
         self.forget_a_job_if_too_many()?;
         if let JobTask::Undo { job } = command.task {
-            // Otherwise the job would keep sending letters while they are being taken back.
+            // Cancel the redrive that is being undone, or it would keep sending dead letters while the undo takes them back.
             self.set_job_state(job, JobState::Cancelled);
         }
         let id = self.next_job;
@@ -72,7 +72,7 @@ impl State {
         Ok(Outcome::Job { id })
     }
 
-    /// A mistyped target is refused before anything moves.
+    /// Checks that a redrive's target exists and is not the source queue, so that a typo fails before any message moves.
     fn check_redrive(
         &self,
         queue: QueueId,
@@ -88,7 +88,7 @@ impl State {
         check(target != queue, "to.routing_key", "be another queue")
     }
 
-    /// Only what was redriven from this queue can be taken back to it.
+    /// Checks that job `id` is a redrive from `queue`. No other job can be undone into that queue.
     fn check_undo(&self, queue: QueueId, id: JobId, command: &StartJob) -> Result<(), Rejection> {
         let job = self.jobs.get(&id);
         let job = job.filter(|job| job.namespace == command.namespace && job.queue == queue);

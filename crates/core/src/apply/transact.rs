@@ -1,7 +1,7 @@
-//! `Transact`.
+//! Applies the `Transact` command.
 //!
-//! The state has no undo. So the settlements are foreseen (`delivery/preview.rs`), the messages are judged against what these will leave,
-//! and only then anything is done.
+//! The state has no rollback. So the effects of the settlements are first predicted (`delivery/preview.rs`), and the messages are checked
+//! against that prediction. Only then is anything changed.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -88,7 +88,7 @@ impl State {
         (pending, wrong)
     }
 
-    /// An ack in a group frees nothing: the stream keeps the message.
+    /// The quota bytes that an ack frees. An ack in a consumer group frees none, because the stream keeps the message.
     fn bytes_freed_by(&self, ack: &SettleRange) -> u128 {
         let queue = self.queues.get(&ack.queue);
         let queue = queue.filter(|queue| queue.is_work_queue());
@@ -100,7 +100,7 @@ impl State {
         if settle.ranges.is_empty() {
             return;
         }
-        // A nack or release may fail because an earlier settlement recalled its lease. The message is back in the queue either way.
+        // Tolerate a failed nack or release: an earlier settlement of the same key may have ended its lease, which also requeued the message.
         let is_harmless = |exception: &SettleException| {
             let range = settle.ranges.get(exception.range as usize);
             !range.is_some_and(|range| matches!(range.kind, SettleKind::Ack | SettleKind::Reject))

@@ -15,7 +15,7 @@ impl State {
         if alternate == before {
             return Ok(Outcome::Done);
         }
-        // The edge to its current alternate exchange must not count.
+        // Remove the edge to the current alternate exchange first, so that the cycle check ignores it.
         self.edges.remove_alternate(id, before);
         let checked = alternate.map_or(Ok(()), |alternate| self.check_no_cycle(id, alternate));
         if checked.is_err() {

@@ -17,7 +17,7 @@ impl State {
         Ok(Outcome::Done)
     }
 
-    /// Whether something may have the labels `after` in the place of those `before`.
+    /// Checks that replacing a resource's labels `before` with `after` stays within the per-resource and cluster-wide limits.
     pub(super) fn check_labels(
         &self,
         field: &'static str,

@@ -120,7 +120,7 @@ pub(super) fn is_line(text: &str, bytes_max: usize) -> bool {
     (1..=bytes_max).contains(&text.len()) && !text.chars().any(char::is_control)
 }
 
-/// A login by password has a `:` between name and password.
+/// Validates a user name. `:` is forbidden, because it separates name and password in a password login.
 fn check_user_name(name: &str) -> Result<(), Rejection> {
     if is_line(name, limits::USER_NAME_BYTES_MAX) && !name.contains(':') {
         return Ok(());

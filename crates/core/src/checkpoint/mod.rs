@@ -1,4 +1,4 @@
-//! The state as rows and back: for checkpoints, snapshots and backups.
+//! Converts the state to and from storage rows, for checkpoints, snapshots and backups.
 //!
 //! `save` writes the rows and `restore` reads them. `take_over` and `overdue` turn a backup into a new cluster.
 

@@ -1,4 +1,4 @@
-//! Messages of a backup whose time to live has ended since it was taken. They would expire with the first entry of the new cluster.
+//! Handles messages whose time to live ran out after a backup was taken. They would expire as soon as the restored cluster starts.
 
 use alloc::sync::Arc;
 
@@ -12,9 +12,9 @@ use crate::state::State;
 pub struct Overdue {
     /// Overdue messages in all queues.
     pub messages: u64,
-    /// Of these, those in queues without a dead-letter target: they are dropped when they expire.
+    /// How many of `messages` are in queues without a dead-letter target, and so are dropped when they expire.
     pub without_target: u64,
-    /// Besides, kept messages that are past the `max_age_ms` of their stream: they are cut.
+    /// Stream messages older than their stream's `max_age_ms`, which retention will remove. Not included in `messages`.
     pub cut: u64,
 }
 
@@ -39,8 +39,8 @@ impl State {
         overdue
     }
 
-    /// Takes the time to live from the messages whose time is over at `now`: they stay until somebody takes them. A stream with messages
-    /// that are past its `max_age_ms` loses that setting. This is no command. It is for a state that no replica has yet, before [`State::take_over`].
+    /// Clears the time to live of the messages that are overdue at `now`, so that they stay until consumed. Also clears `max_age_ms` on each
+    /// stream with older messages. This bypasses the log, so call it only on a state that is not replicated yet, before [`State::take_over`].
     pub fn keep_overdue(&mut self, now: WallTime) {
         let now = now.max(self.wall_now());
         for (id, queue) in &mut self.queues {
@@ -63,7 +63,7 @@ impl State {
 }
 
 impl Queue {
-    /// How many messages a stream would cut at that time.
+    /// How many messages the stream's retention would remove at `now`.
     fn past_age(&self, store: &MessageStore, now: WallTime) -> u64 {
         let kept = self.kept.map(|kept| &store[kept]);
         kept.map_or(0, |kept| {
@@ -71,7 +71,7 @@ impl Queue {
         })
     }
 
-    /// The first neighbours at or after an offset whose time is over, in whatever state.
+    /// The first range of overdue messages at or after `from`, in any state, as (first offset, count).
     fn next_overdue(
         &self,
         store: &MessageStore,
@@ -117,7 +117,7 @@ mod tests {
         Command::Publish(publish)
     }
 
-    /// In `q` a parked, a leased, a ready and a delayed message that are overdue later, and two that are not; in `moves` two that are.
+    /// Fills `q` with four messages that become overdue (parked, leased, ready, delayed) and two that do not. `moves` gets two that do.
     fn script() -> Script {
         let mut script = Script::newest();
         let parks = QueueSettings {

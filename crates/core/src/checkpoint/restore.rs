@@ -1,4 +1,4 @@
-//! The state from its rows.
+//! Rebuilds the state from its stored rows.
 
 use alloc::boxed::Box;
 use alloc::format;
@@ -38,11 +38,11 @@ impl fmt::Display for RestoreError {
 impl core::error::Error for RestoreError {}
 
 impl State {
-    /// The state that gave these rows: same digest, same answers from now on. They may come in any
-    /// order. Its first [`State::drain_changes`] reports only later changes.
+    /// Rebuilds the state from its rows, which may come in any order. The result has the same digest and behaviour as the original.
+    /// Its first [`State::drain_changes`] reports only changes made after the restore.
     ///
     /// # Errors
-    /// [`RestoreError`] if they are not the rows of one state.
+    /// [`RestoreError`] if the rows do not form one consistent state.
     pub fn restore(rows: impl IntoIterator<Item = (RowKey, Row)>) -> Result<Self, RestoreError> {
         let mut restoring = Restoring::default();
         for (key, row) in rows {
@@ -75,7 +75,7 @@ impl fmt::Debug for Restoring {
     }
 }
 
-/// A state in the making, row by row: see [`State::restore`].
+/// A builder that restores a state row by row: see [`State::restore`].
 #[derive(Default)]
 pub struct Restoring {
     meta: Option<MetaRow>,
@@ -84,14 +84,14 @@ pub struct Restoring {
     sessions: Vec<(SessionId, Session)>,
     messages: Vec<(QueueId, Part)>,
     bindings: Vec<(ExchangeId, u64, BindingRow)>,
-    /// Groups that came before their streams.
+    /// Consumer groups whose rows arrived before their stream's row, and are added later.
     groups: Vec<(QueueId, Box<QueueRow>)>,
 }
 
 /// A row of a queue's messages.
 enum Part {
     Runs(Offset, Vec<RunSeries>),
-    /// The flag says whether the messages are granted alone.
+    /// Ready messages. The `bool` is true for messages that are delivered in isolation, because they may have crashed a consumer.
     Ready(Offset, Vec<StoredSpan>, bool),
     Level(u64, Offset, Vec<StoredSpan>),
     Priorities(Offset, Vec<StoredSpan>),
@@ -102,7 +102,7 @@ enum Part {
     Scheduled(Offset, Vec<StoredSpan>),
     Expiries(Offset, Vec<StoredSpan>),
     Failures(Offset, Vec<StoredSpan>),
-    /// The flag says whether the message is held.
+    /// A parked message. The `bool` is true if it blocks the later messages of its key.
     Parked(Offset, ParkedRow, bool),
     Keys(Offset, Vec<StoredSpan>),
     KeptKeys(Offset, Vec<StoredSpan>),
@@ -119,10 +119,10 @@ enum Part {
 }
 
 impl Restoring {
-    /// Takes a row.
+    /// Adds a row to the state that is being restored.
     ///
     /// # Errors
-    /// If it does not fit its key or was there before; then there is no state.
+    /// If the row does not match its key, or is a duplicate. The restore has then failed.
     pub fn row(&mut self, key: RowKey, row: Row) -> Result<(), RestoreError> {
         let told = key.clone();
         if self.add_row(key, row) {
@@ -223,7 +223,7 @@ impl Restoring {
             }
             _ => return false,
         };
-        // Insert the row now, since there may be many and their queue usually came first. Only a lease needs its session.
+        // Insert the row at once if its queue is already restored, to avoid buffering many rows. Leases must wait, since they need their session.
         if !matches!(part, Part::Lease(..)) && self.state.queues.contains_key(&queue) {
             return put_part(&mut self.state, queue, part);
         }
@@ -234,7 +234,7 @@ impl Restoring {
     /// Builds the state from all rows added.
     ///
     /// # Errors
-    /// If they are not the rows of one state.
+    /// If the rows do not form one consistent state.
     pub fn finish(mut self) -> Result<State, RestoreError> {
         let error = |what: &str| RestoreError {
             reason: format!("the rows are no state: {what}"),

@@ -85,7 +85,7 @@ impl State {
         rows_max: usize,
         mut tell: impl FnMut(RowKey, Option<Row>),
     ) -> bool {
-        // A deleted row may have been created again, so all these deletions are reported first.
+        // Handle the deleted rows before any other change, because a deleted row may since have been recreated.
         let all_gone = &mut self.context.gone;
         let gone = match all_gone.len().saturating_sub(rows_max) {
             0 => core::mem::take(all_gone),
@@ -158,7 +158,7 @@ impl State {
         is_all
     }
 
-    /// Chunks are found through their producer, so it stays marked as changed until they are reported.
+    /// Reports changed producers. Each stays dirty until all its chunks are reported, because chunks are found only through their producer.
     fn drain_producers(
         &mut self,
         rows_left: &mut usize,
@@ -182,7 +182,7 @@ impl State {
         }
     }
 
-    /// Bindings are found through their exchange, so it stays marked as changed until they are reported.
+    /// Reports changed exchanges. Each stays dirty until all its bindings are reported, because bindings are found only through their exchange.
     fn drain_exchanges(
         &mut self,
         rows_left: &mut usize,

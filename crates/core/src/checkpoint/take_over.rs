@@ -1,4 +1,4 @@
-//! A new cluster that begins with the state of another one, out of a backup.
+//! Turns the state from another cluster's backup into the initial state of a new cluster.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -53,14 +53,14 @@ impl State {
             self.end_session(session, SessionEnd::GraceOver, false);
         }
         let ended = self.end_entry();
-        // There is nobody to be told.
+        // Discard the events and the trace: the new cluster has no clients to notify yet.
         self.context.events.clear();
         self.context.trace.clear();
         ended
     }
 
     fn end_all_leases(&mut self) {
-        // A consumer that is still in line must not be granted the messages that another one loses.
+        // Disconnect all consumers first, so that none is given the messages whose leases end below.
         self.disconnect_all(|_| true);
         let timers = self.context.timers.iter();
         let leases: Vec<(QueueId, Offset, u32)> = timers
@@ -74,7 +74,7 @@ impl State {
             .collect();
         for (id, first, count) in leases {
             for at in (0..count).map(|k| first.plus(k.into())) {
-                // It may have come back with an earlier message of its key.
+                // The lease may already have ended together with that of an earlier message of the same key.
                 let queue = self.queues.get(&id);
                 if queue.is_some_and(|queue| queue.group.lease_of(at).is_some()) {
                     self.expire_one(id, at);
@@ -94,7 +94,7 @@ mod tests {
 
     const NEW: u128 = 77;
 
-    /// The rows of a state after it was taken over; what a restored cluster begins with.
+    /// Takes the state over for a new cluster, and rebuilds it from its rows, as a restored cluster does.
     fn taken_over(script: &mut Script) -> State {
         script.state.take_over(NEW, SEED).unwrap();
         State::restore(script.state.rows()).unwrap()
@@ -180,7 +180,7 @@ mod tests {
         script.state = taken_over(&mut script);
         assert_eq!(script.counts("q"), before);
         assert_eq!(script.state.next_deadline(), deadline);
-        // The target comes, and the parked one moves.
+        // Once the dead-letter queue is created, the parked message moves there.
         script.run(create("dead", QueueSettings::default()));
         assert_eq!(script.counts("dead"), [1, 0, 0, 0]);
     }

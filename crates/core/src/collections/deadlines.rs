@@ -1,8 +1,8 @@
-//! Wall times of messages: when they are ready, or when they expire.
+//! Wall-clock deadlines of messages: when they become ready, or when they expire.
 //!
-//! There may be millions of times, all different, so they are not sorted individually. Each chunk of neighbours has a lower
-//! bound of its times, and a search for due messages scans that chunk. Among
-//! all queues the first time of each is sorted ([`QueueTimes`]).
+//! There may be millions of distinct deadlines, so they are not sorted individually. Each chunk of consecutive messages has a lower
+//! bound for its deadlines, and is scanned for due messages once that time is reached.
+//! [`QueueTimes`] orders all queues by their earliest such time.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -12,7 +12,7 @@ use crate::collections::spans::{Spans, chunk_of};
 use crate::data::id::{Offset, QueueId, WallTime};
 use crate::data::row::StoredSpan;
 
-/// The latest time at which each queue must be checked. A time is removed with its cause, so none is stale.
+/// When each queue must next be checked for due messages, earliest first. Entries are removed with their deadlines, so none is stale.
 pub(crate) type QueueTimes = BTreeSet<(WallTime, QueueId)>;
 
 /// The deadlines of one queue's messages. Boxed, since most queues have none.
@@ -22,7 +22,7 @@ pub(crate) struct Deadlines(Option<Box<Inner>>);
 #[derive(Default)]
 struct Inner {
     spans: Spans<WallTime>,
-    /// Chunks that are to be looked at, and when.
+    /// When each chunk must next be scanned for due messages, keyed by the chunk's first offset.
     chunks: BTreeMap<Offset, WallTime>,
     /// `chunks`, ordered by time.
     by_time: BTreeSet<(WallTime, Offset)>,
@@ -34,25 +34,25 @@ impl Deadlines {
         self.0.as_ref().map_or(0, |inner| inner.spans.len())
     }
 
-    /// The time of a message.
+    /// The deadline of the message at offset `at`.
     pub(crate) fn get(&self, at: Offset) -> Option<WallTime> {
         self.0.as_ref()?.spans.get(at)
     }
 
-    /// The first neighbours of equal time at or after an offset, and that time.
+    /// The first range of messages with equal deadlines at or after `at`, as (first offset, count, deadline).
     pub(crate) fn at_or_after(&self, at: Offset) -> Option<(Offset, u64, WallTime)> {
         let (first, span) = self.0.as_ref()?.spans.at_or_after(at)?;
         Some((first, span.count, span.value))
     }
 
-    /// All ranges of neighbours with equal deadlines.
+    /// All ranges of consecutive messages with equal deadlines, as (first offset, count).
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Offset, u64)> {
         let inner = self.0.iter();
         let spans = inner.flat_map(|inner| inner.spans.iter());
         spans.map(|(first, span)| (first, span.count))
     }
 
-    /// Gives a time to neighbours that have none.
+    /// Sets the deadline of `count` consecutive messages, which must not have one yet.
     pub(crate) fn insert(
         &mut self,
         first: Offset,
@@ -67,7 +67,7 @@ impl Deadlines {
         });
     }
 
-    /// Forgets the times of `first..end`.
+    /// Removes the deadlines of the messages in `first..end`.
     pub(crate) fn remove(
         &mut self,
         first: Offset,
@@ -153,13 +153,13 @@ impl Deadlines {
         inner.flat_map(|inner| inner.spans.chunks.rows())
     }
 
-    /// Keys of rows that were there at the last drain.
+    /// The keys of the rows that existed at the last `drain_dirty`.
     pub(crate) fn stored_keys(&self) -> Vec<Offset> {
         let inner = self.0.as_ref();
         inner.map_or_else(Vec::new, |inner| inner.spans.chunks.stored_keys())
     }
 
-    /// Calls `each` with every row that changed since the last time, and what it is now.
+    /// Calls `each` with the key and current value (`None` if deleted) of each row that changed since the last call, up to `rows_left` rows.
     pub(crate) fn drain_dirty(
         &mut self,
         rows_left: &mut usize,
@@ -232,7 +232,7 @@ impl Inner {
             self.by_time.clear();
             return;
         }
-        // What is left of a span behind the end may begin in another chunk now.
+        // The removal may have split a span. Its remainder now starts at `end`, possibly in another chunk, which must then be scheduled.
         if let Some(rest) = self.spans.begins(end) {
             self.watch_chunk(chunk_of(end), rest.value);
         }
@@ -263,7 +263,7 @@ impl Inner {
                     later = Some(later.map_or(time, |later| later.min(time)));
                     continue;
                 }
-                // `find` is expensive. Messages that are due before the chunk's time were skipped by an earlier scan.
+                // Avoid the expensive `find` where possible. Messages due before the chunk's time `at` were found ineligible by an earlier scan.
                 if time < at || end <= counts_from || due.is_some_and(|due| due <= time) {
                     continue;
                 }
@@ -275,7 +275,7 @@ impl Inner {
                     due = Some(time);
                 }
             }
-            // The chunk was scanned too early. Due messages that were not found are only checked again on request.
+            // No eligible message is due at `at`, so reschedule the chunk. Due but ineligible messages are rechecked only after `look_again`.
             self.set_time(chunk, due.or(later));
         }
         None
@@ -325,7 +325,7 @@ mod tests {
     #[test]
     fn what_is_not_found_is_looked_at_again_when_somebody_says_so() {
         let (mut deadlines, mut times) = (Deadlines::default(), QueueTimes::new());
-        // Neighbours of equal time reach into the next chunk.
+        // This span of equal deadlines crosses the chunk boundary at offset 256.
         deadlines.insert(Offset(250), 10, WallTime(5), Q, &mut times);
         let nobody = |_: Offset| None;
         let now = WallTime(9);

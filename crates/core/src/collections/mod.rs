@@ -1,4 +1,4 @@
-//! Maps and ranges that know nothing of queues. Most of them track their changes, so that a checkpoint writes only these.
+//! Generic maps and range sets, independent of queues. Most track their changes, so that a checkpoint writes only what changed.
 
 pub(crate) mod deadlines;
 pub(crate) mod on_demand;

@@ -1,10 +1,10 @@
-//! A collection that takes only a pointer until it is first changed. A queue has several, and there may be a million queues.
+//! A lazily allocated collection, pointer-sized until its first change. A queue has several, and there may be a million queues.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::ops::{Deref, DerefMut};
 
-/// A collection of which one empty value serves all readers.
+/// A collection type with a shared static empty value, which readers get while nothing is allocated.
 pub(crate) trait Empty: Default + 'static {
     const EMPTY: &'static Self;
 }

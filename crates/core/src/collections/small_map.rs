@@ -1,5 +1,5 @@
-//! An ordered map that mostly has one entry, which then takes no node of a tree: a queue has several such
-//! maps, and there may be many queues.
+//! An ordered map that stores a single entry without allocating a tree node. This saves memory: each queue has several maps
+//! that usually hold one entry, and there may be many queues.
 
 use alloc::collections::{BTreeMap, btree_map};
 use core::borrow::Borrow;
@@ -15,7 +15,7 @@ pub(crate) enum SmallMap<K, V> {
     Many(BTreeMap<K, V>),
 }
 
-/// One entry or those of a tree.
+/// An iterator over either the single inline entry or the entries of the tree.
 type Entries<One, Tree> = iter::Chain<option::IntoIter<One>, iter::Flatten<option::IntoIter<Tree>>>;
 
 fn entries<One, Tree: IntoIterator<Item = One>>(
@@ -118,7 +118,7 @@ impl<K: Ord, V> SmallMap<K, V> {
         }
     }
 
-    /// Gives the key this value if it has none.
+    /// Inserts the value only if the key is absent.
     pub(crate) fn insert_new(&mut self, key: K, value: V) {
         match self {
             Self::One(own, _) if *own == key => {}
@@ -154,7 +154,7 @@ mod tests {
     use super::*;
     use std::vec::Vec;
 
-    /// Compares it with a tree under inserts and removals.
+    /// Checks that `SmallMap` behaves like a `BTreeMap` under random inserts and removals.
     #[test]
     fn it_is_an_ordered_map() {
         let (mut map, mut tree) = (SmallMap::default(), BTreeMap::new());

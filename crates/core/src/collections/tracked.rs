@@ -1,4 +1,4 @@
-//! A map that knows which of its keys changed since it was last asked.
+//! A map that tracks which of its keys have changed since the changes were last drained.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -7,9 +7,9 @@ use core::ops::RangeBounds;
 
 use crate::collections::small_map::SmallMap;
 
-/// An ordered map with the net difference since the last [`Tracked::drain_dirty`]: a key that came
-/// and went in between leaves no trace. An empty one is a pointer: a queue has many, and there may
-/// be many queues.
+/// An ordered map that tracks its net changes since the last [`Tracked::drain_dirty`]: a key that was inserted
+/// and removed in between is not reported. An empty map is pointer-sized, because a queue has many of these maps
+/// and there may be many queues.
 pub(crate) struct Tracked<K, V>(Option<Box<Inner<K, V>>>);
 
 struct Inner<K, V> {
@@ -83,12 +83,12 @@ impl<K: Ord + Clone, V> Tracked<K, V> {
         self.map_mut()?.get_mut(key)
     }
 
-    /// Last entry of the range, for changes to what is not part of the row.
+    /// The last entry in `range`, without marking it as changed. Use this only to change fields that are not stored.
     pub(crate) fn last_unmarked(&mut self, range: impl RangeBounds<K>) -> Option<(&K, &mut V)> {
         self.map_mut()?.range_mut(range).next_back()
     }
 
-    /// Notes that a value that is there was changed.
+    /// Marks an existing key as changed.
     pub(crate) fn mark(&mut self, key: &K) {
         self.inner().dirty.insert_new(key.clone(), true);
     }
@@ -143,12 +143,12 @@ impl<K: Ord + Clone, V> Tracked<K, V> {
             .is_some_and(|inner| inner.dirty.remove(key).is_some())
     }
 
-    /// Loads an entry that is already stored. Returns false if the key was taken.
+    /// Inserts an entry read from storage, without marking it as changed. Returns false if the key was already present.
     pub(crate) fn load(&mut self, key: K, value: V) -> bool {
         self.inner().map.insert(key, value).is_none()
     }
 
-    /// Keys that were there at the last drain.
+    /// The keys that existed at the last `drain_dirty`.
     pub(crate) fn stored_keys(&self) -> Vec<K> {
         let Some(inner) = &self.0 else {
             return Vec::new();

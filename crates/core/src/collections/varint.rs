@@ -1,4 +1,4 @@
-//! Numbers in as few bytes as they need: seven bits in each, the lowest first.
+//! Variable-length integers: seven bits per byte, least significant first.
 
 use alloc::vec::Vec;
 

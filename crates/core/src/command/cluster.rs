@@ -3,8 +3,8 @@
 use crate::data::id::{BootId, DiskId, NodeId};
 use crate::data::tls::TlsPolicy;
 
-/// Sets the values that a cluster can never change. It is done once: a repeat with the same values is
-/// [`crate::Outcome::Done`], with others `AlreadyBootstrapped`. Until it is done, every other
+/// Sets a cluster's permanent values, once. Repeating it with the same values returns [`crate::Outcome::Done`];
+/// different values are rejected with `AlreadyBootstrapped`. Before this command, every other
 /// command is rejected with `NotBootstrapped`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bootstrap {
@@ -14,59 +14,59 @@ pub struct Bootstrap {
     pub hash_seed: u64,
 }
 
-/// Sets the state machine's version. A lower one is `VersionTooLow`, the current one is `Done`; a version that
-/// this program does not know stops the node before it is applied (see `State::apply`).
+/// Sets the state machine's version. A lower version is rejected with `VersionTooLow`, and the current one returns `Done`.
+/// A version that this program does not support stops the node before the command is applied (see `State::apply`).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SetVersion {
     /// The new version, from 1.
     pub version: u32,
 }
 
-/// A node's process started: sessions of that node's other boots lose their connection (grace
-/// starts, as in [`super::DetachConsumer`]). Answer: `Done`.
+/// Reports that a node's process has started. Sessions from that node's other runs are disconnected, and their grace period
+/// starts, as in [`super::DetachConsumer`]. Answer: `Done`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeBooted {
     /// The node.
     pub node: NodeId,
-    /// Its new boot.
+    /// The id of this new run of the node's process.
     pub boot: BootId,
 }
 
-/// The leader lost sight of a node's process: its sessions lose their connection (grace starts).
-/// Answer: `Done`.
+/// Reports that the leader has lost contact with a node's process. That process's sessions are disconnected, and their grace period
+/// starts. Answer: `Done`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionsLost {
     /// The node.
     pub node: NodeId,
-    /// The boot that is gone.
+    /// The id of the lost run of the node's process.
     pub boot: BootId,
 }
 
-/// Binds a node id to a disk, before the node has any part in the cluster: a node's votes and acknowledgements are on its disk,
-/// so the same id on another disk would break both promises. Id known with this disk: `Done`. Known with another disk, or
-/// retired: `NodeIdUsed`. Id 0: `InvalidField`. At the maximum number of ids: `TooMany`.
+/// Binds a node id to a disk before the node takes part in the cluster. A node's Raft votes and acknowledged entries are on its disk,
+/// so the same id on another disk would forget both. Returns `Done` if the id is already bound to this disk. Fails with `NodeIdUsed` if the
+/// id is bound to another disk or is retired, with `InvalidField` for id 0, and with `TooMany` at the maximum number of ids.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AdmitNode {
-    /// The id.
+    /// The node id to admit.
     pub node: NodeId,
-    /// The disk.
+    /// The disk that the node id is bound to.
     pub disk: DiskId,
 }
 
-/// Ends the use of a node id, known before or not: all its sessions lose their connection (grace
-/// starts), and it is never admitted again. Answer: `Done`. Id 0: `InvalidField`.
+/// Permanently retires a node id, whether or not it was ever admitted. The node's sessions are disconnected, and their grace period
+/// starts. Answer: `Done`. Id 0 is rejected with `InvalidField`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RetireNode {
-    /// The id.
+    /// The node id to retire.
     pub node: NodeId,
 }
 
-/// Gives a cluster its TLS policy. If the state's [`crate::TlsRule`] has this cluster id and this policy, nothing changes. Otherwise they
-/// become the rule, with a revision that is one higher than before. The first rule has revision 1, also if it allows plain connections.
-/// Answer: `TlsPolicySet`. It is never rejected: the id need not be that of the state.
+/// Sets a cluster's TLS policy. Nothing changes if the state's [`crate::TlsRule`] already has this cluster id and policy. Otherwise the
+/// rule is replaced and its revision is incremented. The first rule has revision 1, even if it allows plain connections.
+/// Answer: `TlsPolicySet`. The command is never rejected, not even if `cluster_id` differs from the state's own.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SetTlsPolicy {
-    /// The cluster that the policy binds.
+    /// The cluster that the policy applies to.
     pub cluster_id: u128,
     /// The policy.
     pub policy: TlsPolicy,

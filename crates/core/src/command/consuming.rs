@@ -9,36 +9,36 @@ use crate::data::id::{Fence, Offset, Owner, QueueId, SessionId, UserId};
 
 /// Leases up to `max_messages` ready messages, in order, without a session. Answer: `Received`.
 ///
-/// * From version 2 on they have at most [`crate::limits::RECEIVE_BYTES_MAX`]. The messages of a run share its bytes evenly.
-/// * An `attempt` that got messages is remembered for [`crate::limits::ATTEMPT_MEMORY_MS`]. A repeat leases nothing new: it returns the
-///   leases that still have the same fence, with their present deadlines.
-/// * `lease_ms` 0 only shows messages, by priority and offset, including those that are granted alone. They have fence 0 and the delivery
-///   count of a real grant. The attempt is not remembered.
-/// * A paused queue returns nothing. Nor does a queue with a single active consumer while others have its messages.
+/// * From version 2 on, the messages total at most [`crate::limits::RECEIVE_BYTES_MAX`]. Each counts as an equal share of its run's bytes.
+/// * An `attempt` that got messages is remembered for [`crate::limits::ATTEMPT_MEMORY_MS`]. A retry leases nothing new: it returns the
+///   leases that still have the same fence, with their current deadlines.
+/// * `lease_ms` 0 only peeks at messages, by priority and offset, including those that must be delivered in isolation. They are returned
+///   with fence 0 and the delivery count that a real delivery would have. The attempt is not remembered.
+/// * A paused queue returns nothing. Nor does a queue with a single active consumer while other consumers hold its messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Receive {
     /// The queue's namespace.
     pub namespace: String,
     /// The queue's name.
     pub queue: String,
-    /// 1..=[`crate::data::limits::RECEIVE_MESSAGES_MAX`].
+    /// The maximum number of messages to lease, 1..=[`crate::data::limits::RECEIVE_MESSAGES_MAX`].
     pub max_messages: u32,
-    /// The length of the lease; `None` = the queue's.
+    /// The lease duration; `None` uses the queue's setting.
     pub lease_ms: Option<u64>,
-    /// 1..=[`crate::data::limits::ATTEMPT_ID_BYTES_MAX`] bytes, made by the client.
+    /// A client-generated id by which a retry is recognised, 1..=[`crate::data::limits::ATTEMPT_ID_BYTES_MAX`] bytes.
     pub attempt: Vec<u8>,
-    /// The client's address, for operators. It is remembered with the attempt, at least as long as any of its messages is leased.
-    /// Not known to version 1.
+    /// The client's address, for operators. It is remembered with the attempt, at least while any of the attempt's messages is leased.
+    /// Requires state version 2.
     pub client: Option<SocketAddr>,
     /// What the caller calls itself; may be empty. It is in the log for operators: the state machine does not look at it.
     pub consumer_name: String,
-    /// Maximum number of messages of one key, 1..=[`crate::data::limits::KEY_PREFETCH_MAX`]. Not known before version 3.
+    /// The maximum number of messages per key, 1..=[`crate::data::limits::KEY_PREFETCH_MAX`]. Requires state version 3.
     pub key_prefetch: u32,
 }
 
-/// Attaches a consumer to a queue, which from now on hands it messages in turn while it holds fewer than `prefetch`. A known session moves
-/// to `owner` with its leases, and gets this command's values. Answer: `Attached` with the session's leases, and
-/// [`crate::Event::SessionMoved`] if the owner changed. Bounds are checked first, in the order of the fields. Then:
+/// Attaches a consumer to a queue, which then delivers to it round-robin while it holds fewer than `prefetch` messages. An existing session
+/// moves to `owner` with its leases, and takes this command's values. Answer: `Attached` with the session's leases, and
+/// [`crate::Event::SessionMoved`] if the owner changed. Bounds are checked first, in field order. The other rejections are:
 ///
 /// * `SessionNotFound` if the session belongs to another user. The queue is looked up after this check.
 /// * `QueueIsExclusive` if the queue belongs to another session, even an ended one.
@@ -56,81 +56,81 @@ pub struct AttachConsumer {
     pub owner: Owner,
     /// Maximum number of unsettled deliveries, 1..=[`crate::data::limits::PREFETCH_MAX`].
     pub prefetch: u32,
-    /// Maximum bytes of unsettled deliveries, at least 1; `None` = no limit. One message may always be held.
-    /// Version 1 knows neither this nor `priority`.
+    /// Maximum bytes of unsettled deliveries, at least 1; `None` = no limit. A consumer may always hold one message, however large.
+    /// State version 1 ignores this field and `priority`.
     pub prefetch_bytes: Option<u64>,
-    /// 1..=[`crate::data::limits::LEASE_MS_MAX`]; `None` = the queue's.
+    /// The lease duration, 1..=[`crate::data::limits::LEASE_MS_MAX`]; `None` uses the queue's setting.
     pub lease_ms: Option<u64>,
-    /// A consumer with a higher priority is served first while it has credit: up to [`crate::data::limits::CONSUMER_PRIORITY_MAX`] above
-    /// and below 0. A known session whose priority changes goes behind the others of its new priority in line.
+    /// The consumer's priority, within ±[`crate::data::limits::CONSUMER_PRIORITY_MAX`]. Higher priorities are served first while they have room.
+    /// An existing session whose priority changes is queued behind the other consumers of its new priority.
     pub priority: i32,
-    /// The client's address, for operators. Not known to version 1.
+    /// The client's address, for operators. Ignored in state version 1.
     pub client: Option<SocketAddr>,
-    /// The queue is made for this session, with default settings: nobody else gets messages from it (`QueueIsExclusive`), and it is deleted when the
-    /// session ends. If it is there already: `QueueExists`. Here a name may begin with [`crate::data::limits::EXCLUSIVE_PREFIX`], with another one behind it. It does not
-    /// matter for a session that is known. Not known to version 1.
+    /// Whether to create the queue for this session alone, with default settings. Other consumers get `QueueIsExclusive`, and the queue is
+    /// deleted when the session ends. Fails with `QueueExists` if the queue exists. The queue's name may also be
+    /// [`crate::data::limits::EXCLUSIVE_PREFIX`] followed by an ordinary name. Ignored for an existing session. Requires state version 2.
     pub exclusive: bool,
-    /// As in [`Receive`].
+    /// The consumer's display name, for operators only, as in [`Receive`].
     pub consumer_name: String,
-    /// Maximum number of messages of one key held at once, 1..=[`crate::data::limits::KEY_PREFETCH_MAX`]. Not known before version 3.
+    /// The maximum number of messages held at once per key, 1..=[`crate::data::limits::KEY_PREFETCH_MAX`]. Ignored before state version 3.
     pub key_prefetch: u32,
     /// The calling user, who owns a new session. The state machine does not look it up. Before version 3 nodes send only `anonymous`.
     pub user: UserId,
 }
 
-/// Changes a consumer's prefetch. A consumer that holds more gets nothing until it has settled enough; 0
-/// stops deliveries (used to drain). Not attached with this owner, or in its grace:
-/// `SessionNotFound`. Answer: `Done`.
+/// Changes a consumer's prefetch. A consumer above the new limit gets nothing until it has settled enough; 0 stops deliveries,
+/// which is used to drain. Fails with `SessionNotFound` if the session is not attached with this `owner`, or is disconnected
+/// and in its grace period. Answer: `Done`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SetPrefetch {
     /// The session.
     pub session: SessionId,
     /// The process and connection that serve the session.
     pub owner: Owner,
-    /// 0..=[`crate::data::limits::PREFETCH_MAX`].
+    /// The new maximum number of unsettled deliveries, 0..=[`crate::data::limits::PREFETCH_MAX`].
     pub prefetch: u32,
-    /// As in [`AttachConsumer`].
+    /// The new maximum bytes of unsettled deliveries, as in [`AttachConsumer`].
     pub prefetch_bytes: Option<u64>,
 }
 
-/// A consumer's connection ended. `release`: the session ends, what it held goes back at once and
-/// without penalty. Otherwise it gets nothing more and has [`crate::data::limits::SESSION_GRACE_MS`] to
-/// attach again, after which the session ends and its messages go back as failed; a single active consumer gets no grace if
-/// another one is in line. Owner does not match: `SessionNotFound`, nothing changes. A grace that has begun continues unchanged,
-/// unless `release` ends it. Answer: `Done`.
+/// Reports that a consumer's connection ended. With `release`, the session ends, and its messages are requeued at once without counting as
+/// failed. Otherwise the session gets no more messages, and has a grace period of [`crate::data::limits::SESSION_GRACE_MS`] to reattach.
+/// After that it ends, and its messages are requeued as failed. A single active consumer gets no grace period if another consumer is waiting.
+/// A grace period that has already begun continues unchanged, unless `release` ends it.
+/// Fails with `SessionNotFound`, and changes nothing, if `owner` does not match. Answer: `Done`.
 ///
-/// From version 3 on a session that holds more than [`crate::data::limits::DELETED_PER_COMMAND_MAX`] messages releases only that many,
-/// in offset order, and stays with a prefetch of 0: `PartlyDeleted`. The same happens in each entry once its grace after a goodbye
-/// is over; the message that it got first goes back last.
+/// From version 3 on, a session that holds more than [`crate::data::limits::DELETED_PER_COMMAND_MAX`] messages releases only that many,
+/// in offset order, and remains with a prefetch of 0; the answer is `PartlyDeleted`. When the grace period after a clean close is over,
+/// each entry likewise releases that many, and the message that was delivered first is requeued last.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DetachConsumer {
     /// The session.
     pub session: SessionId,
     /// The process and connection that served the session.
     pub owner: Owner,
-    /// Whether its messages go back without penalty.
+    /// Whether to end the session now, and requeue its messages without counting their deliveries as failed.
     pub release: bool,
-    /// The client said goodbye. If the session ends by its grace, only the message that it got first counts as failed: the others were
-    /// not begun, and go back without penalty. Not known to version 1.
+    /// Whether the client closed its stream cleanly. If the grace period then expires, only the earliest delivered message counts as failed:
+    /// the client had not started on the others, so they are requeued without penalty. Requires state version 2.
     pub in_order: bool,
 }
 
-/// Settles leases, each range on its own. Answer: `Settled` with what was not OK. No range or too
-/// many: `InvalidField`.
+/// Settles leases, each range independently. Answer: `Settled`, which lists the settlements that failed. Zero ranges or too many
+/// are rejected with `InvalidField`.
 ///
-/// A settle is a sign of life from a consumer that let leases lapse, whatever becomes of the ranges: it gets its full share
-/// again once all of them are settled. `session` names that consumer. Without `session`, it is the holder of a current lease,
-/// or for any other fence the consumer that let it lapse. Only a consumer's last lapsed leases with consecutive fences are
+/// Any `Settle`, even a failed one, shows that a consumer that was throttled for letting leases expire is alive. That consumer gets its full
+/// share of messages again after all ranges are processed. `session` identifies the consumer. Without `session`, it is the lease's current
+/// holder, or else the consumer that let the lease expire. Only a consumer's latest expired leases with consecutive fences are
 /// remembered, so it may go unrecognised.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settle {
     /// The consumer on whose stream the settlement came; an unknown one is ignored. None for a settlement
     /// by receipt, and before version 2.
     pub session: Option<SessionId>,
-    /// The ranges, in this order.
+    /// The ranges of leases to settle, applied in order.
     pub ranges: Vec<SettleRange>,
-    /// Why the work failed: texts that the ranges name by their index. No answer depends on them. From version 3 on the state keeps them: see
-    /// [`crate::Failures`].
+    /// The consumers' failure reasons, which the ranges refer to by index. They never affect an outcome. From version 3 on, the state stores
+    /// them: see [`crate::Failures`].
     pub reasons: Vec<String>,
 }
 
@@ -143,61 +143,62 @@ impl Settle {
     }
 }
 
-/// Consecutive leases that are settled alike: the `k`-th has `first_offset + k` and `first_fence + k`.
+/// Consecutive leases that are settled in the same way: the `k`-th has `first_offset + k` and `first_fence + k`.
 ///
-/// * A current lease is settled, and the leases that its session got later are renewed.
-/// * If the lease is over and the message was not granted again, an ack or reject still counts. A nack or release is OK and changes
-///   nothing, and an extension is `LeaseLost`. In version 1 all are `LeaseLost`.
-/// * If the message was last granted to the same consumer again, an ack or reject under the older fence counts, and ends the newer lease.
-/// * `AlreadySettled`: this fence was acked, rejected, or nacked so that the message was given up. A parked message was settled by what
-///   parked it. This is remembered for [`crate::limits::SETTLED_MEMORY_MS`] from the end of its [`crate::limits::SETTLED_BUCKET_MS`].
+/// * A current lease is settled, and the newer leases of its session are renewed.
+/// * If the lease has ended and the message was not redelivered, an ack or reject still counts. A nack or release is OK and changes
+///   nothing, and an extension gets `LeaseLost`. In version 1 all of these get `LeaseLost`.
+/// * If the latest redelivery went to the same consumer, an ack or reject with the older fence counts, and ends the newer lease.
+/// * `AlreadySettled`: this fence was acked, rejected, or nacked on the last allowed delivery. A settlement that parked the message counts,
+///   too. Settlements are remembered for [`crate::limits::SETTLED_MEMORY_MS`] after their [`crate::limits::SETTLED_BUCKET_MS`] bucket ends.
 /// * `LeaseLost`: any other fence of a message that exists or is remembered.
 /// * `NotFound`: the queue is gone, the offset was never used, or the message is forgotten. A message that expired or was purged is
 ///   forgotten at once.
 /// * `Invalid`: the range or the kind is out of bounds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SettleRange {
-    /// The queue's incarnation.
+    /// The queue's id. A recreated queue has a different one.
     pub queue: QueueId,
     /// The first offset.
     pub first_offset: Offset,
-    /// How many, at least 1; a range of 0 or past the largest offset or fence is `Invalid`.
+    /// The number of leases. The range is `Invalid` if this is 0, or if it overflows the offset or the fence.
     pub count: u32,
-    /// The first fence.
+    /// The fencing token of the first lease.
     pub first_fence: Fence,
-    /// What happens to them.
+    /// How the leases are settled.
     pub kind: SettleKind,
-    /// Why the work failed: an index into [`Settle::reasons`]. It matters only for a nack and a reject. An index without a text is no reason.
+    /// Why the work failed: an index into [`Settle::reasons`]. Used only for a nack or reject. An index without a text means no reason.
     pub reason: Option<u16>,
 }
 
-/// How a lease ends or goes on.
+/// How a lease is ended or extended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SettleKind {
     /// Done: the message is removed.
     Ack,
-    /// Failed: ready again at its old place after `delay_ms` (`None` = the queue's backoff, else
-    /// at once), or given up if that was the last delivery allowed.
+    /// The work failed. The message becomes ready again at its old position after `delay_ms` (`None` uses the queue's backoff, if any).
+    /// If this was its last allowed delivery, it is dead-lettered or parked instead.
     Nack {
-        /// 0..=[`crate::data::limits::DELAY_MS_MAX`].
+        /// The delay before the retry, 0..=[`crate::data::limits::DELAY_MS_MAX`].
         delay_ms: Option<u64>,
     },
-    /// Given up now.
+    /// The work failed permanently. The message is dead-lettered, parked or dropped now, according to the queue's settings.
     Reject,
-    /// Back to its old place; this delivery does not count.
+    /// Requeues the message at its old position, without counting this delivery.
     Release {
         /// The delay until the message is ready, 0..=[`crate::data::limits::DELAY_MS_MAX`]; in version 1 it is ready at once.
         delay_ms: u64,
     },
     /// Sets the lease to end `lease_ms` from now, which may be sooner than before. It does not shorten a [`crate::row::Renewal`].
     Extend {
-        /// 1..=[`crate::data::limits::LEASE_MS_MAX`].
+        /// The new lease duration from now, 1..=[`crate::data::limits::LEASE_MS_MAX`].
         lease_ms: u64,
     },
 }
 
-/// Takes messages back from whoever holds them: they are ready again at their old places, and this delivery does not count. A consumer is treated as if
-/// it had let its leases lapse. One command takes back up to [`crate::data::limits::LEASES_ENDED_MAX`] of them, in the order of the queue. Answer: `LeasesEnded`.
+/// Revokes leases: the messages become ready again at their old positions, and these deliveries are not counted. An affected consumer is
+/// treated as if its leases had expired. One command ends up to [`crate::data::limits::LEASES_ENDED_MAX`] leases, in queue order.
+/// Answer: `LeasesEnded`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EndLeases {
     /// The queue's namespace.

@@ -8,44 +8,45 @@ use crate::data::id::{JobId, MessageId, Offset, QueueId};
 use crate::data::job::{JobPlace, JobTask};
 use crate::data::settings::Rate;
 
-/// Forwards dead letters that are parked because their target is an exchange: the state has neither their key nor their headers, so
-/// the proposer supplies both. Each letter that is parked, and whose queue still has such a target, goes to all queues that the
-/// exchange leads to, with one more line of history. It stays if there is no such queue, or if one has no capacity. It skips the
-/// queues that it has left since a consumer last gave it up; if none remains, it is dropped: see [`crate::History::round`].
-/// Up to [`crate::data::limits::MOVED_PER_COMMAND_MAX`] letters, else `InvalidField`. Answer: `Moved`. From version 2 on, like the
-/// other commands here.
+/// Forwards dead letters that were parked because their dead-letter target is an exchange. Routing needs their routing key and headers,
+/// which the state does not store, so the proposer supplies both. If a letter is still parked and its queue still targets an exchange, it
+/// goes to all queues that the exchange routes to, with a new history entry. It stays parked if there are no such queues, or one is full.
+/// To prevent loops, it skips the queues that it has left since a consumer last failed it, and is dropped if none remains: see
+/// [`crate::History::round`]. More than [`crate::data::limits::MOVED_PER_COMMAND_MAX`] letters are rejected with `InvalidField`.
+/// Answer: `Moved`. Requires state version 2, like the other commands in this module.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ForwardDeadLetters {
     /// The letters to forward.
     pub letters: Vec<Letter>,
 }
 
-/// A message that somebody chose to be moved.
+/// A dead letter selected for moving, with the data needed to route it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Letter {
-    /// Where it is.
+    /// The message's queue, offset and id.
     pub at: MessageAt,
-    /// The key that it was published with; empty where that does not matter.
+    /// The routing key that the message was published with; empty if routing does not need it.
     pub routing_key: String,
-    /// Its headers, where an exchange may look at them.
+    /// The message's headers, if an exchange may need them for routing.
     pub headers: Headers,
 }
 
-/// Identifies a message by its place. If the id does not match, the message is gone or the place holds another one.
+/// Identifies a message by queue, offset and id. The id detects that the message is gone, or that its offset now holds another one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MessageAt {
-    /// The incarnation of its queue.
+    /// The id of the message's queue. A recreated queue has a different one.
     pub queue: QueueId,
-    /// Its offset there.
+    /// The message's offset in that queue.
     pub offset: Offset,
-    /// Its id.
+    /// The message's id.
     pub message: MessageId,
 }
 
-/// Starts a job on the dead letters of a queue: those that another queue gave up last, or this one if they were not redriven, and
-/// those parked in it. A node that can read the letters selects them step by step: `AdvanceJob`. Later arrivals are not touched.
-/// A missing queue or target: `QueueNotFound` or `ExchangeNotFound`. The queue itself as target: `InvalidField`. An undo of anything
-/// but a redrive: `JobNotFound`; a redrive that still runs or is paused is cancelled. Too many jobs: `TooMany`. Answer: `Job`.
+/// Starts a job on a queue's dead letters: its parked messages, those last dead-lettered by another queue, and those last dead-lettered by
+/// this queue and not redriven since. A node that can read the letters selects them in steps (`AdvanceJob`). Later arrivals are not touched.
+/// Fails with `QueueNotFound` or `ExchangeNotFound` if the queue or target is missing, `InvalidField` if the target is the queue itself,
+/// `JobNotFound` for an undo of anything but a redrive, and `TooMany` if there are too many jobs.
+/// Undoing a running or paused redrive also cancels it. Answer: `Job`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StartJob {
     /// The queue's namespace.
@@ -56,37 +57,37 @@ pub struct StartJob {
     pub task: JobTask,
     /// Selects the letters; opaque to the state machine. Up to [`crate::data::limits::JOB_FILTER_BYTES_MAX`] bytes.
     pub filter: Vec<u8>,
-    /// The job's rate, for the node that proposes its steps.
+    /// The job's rate limit, which is enforced by the node that proposes the job's steps.
     pub rate: Option<Rate>,
 }
 
-/// Does one step of a job: `letters`, in order, up to [`crate::data::limits::MOVED_PER_COMMAND_MAX`]. The job must be running and at
-/// `from`, else `JobElsewhere`: this step was already done. A letter is skipped if it is gone, is leased, or has nowhere to go.
-/// A letter whose target has no capacity ends the step, and the job resumes at that letter. Answer: `Moved`.
+/// Performs one step of a job: processes `letters` in order, up to [`crate::data::limits::MOVED_PER_COMMAND_MAX`]. The job must be running
+/// and at `from`; otherwise the step was already done, and fails with `JobElsewhere`. A letter is skipped if it is gone, is leased, or has
+/// no destination. A letter whose target is full ends the step, and the job resumes at that letter. Answer: `Moved`.
 ///
-/// * Redriven letters keep their history, and otherwise count as new. They go to the end of the job's target, or else of the queue that
-///   gave them up last. A parked letter without a target becomes ready in its old place. If its queue evicts the oldest messages to keep a
-///   limit, the letter waits for capacity, since it would be evicted first.
-/// * Deleted ones are gone.
-/// * An undo takes those back that the other job moved and that were never granted since: to the end of its queue, or parked as they were. They have their
-///   [`crate::Failures`] again, which a redrive takes away.
+/// * Redriven letters keep their history, and otherwise count as new. They go to the end of the job's target, or else of the queue that last
+///   dead-lettered them. A parked letter without a target becomes ready at its old position. If its queue evicts the oldest messages when
+///   full, the letter waits for capacity, since it would be evicted first.
+/// * A delete job removes the letters.
+/// * An undo takes back the letters that the redrive moved, unless they were delivered since. They go to the end of the job's queue, or are
+///   parked as before. They regain their [`crate::Failures`], which a redrive clears.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AdvanceJob {
     /// The job.
     pub job: JobId,
-    /// The job's place before this step.
+    /// The job's scan position before this step.
     pub from: JobPlace,
-    /// The job's place after this step; none if this is the last step.
+    /// The job's scan position after this step; `None` if this is the last step.
     pub to: Option<JobPlace>,
-    /// The letters in between that were chosen.
+    /// The selected dead letters between `from` and `to`.
     pub letters: Vec<Letter>,
 }
 
-/// Pauses, resumes or cancels a job. `JobNotFound`; `JobEnded` if it can no longer change. Its work so far is not undone.
+/// Pauses, resumes or cancels a job, without undoing its work so far. Fails with `JobNotFound`, or with `JobEnded` if the job has ended.
 /// Answer: `Done`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeJob {
-    /// Its namespace.
+    /// The job's namespace.
     pub namespace: String,
     /// The job.
     pub job: JobId,
@@ -94,7 +95,7 @@ pub struct ChangeJob {
     pub change: JobChange,
 }
 
-/// What becomes of a job that has not ended.
+/// A change to the state of a job that has not ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JobChange {
     /// Pauses the job.

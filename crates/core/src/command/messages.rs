@@ -5,21 +5,21 @@ use alloc::vec::Vec;
 
 use crate::data::id::{MessageId, Offset};
 
-/// Deletes messages that are ready, delayed or parked, or moves them to another queue. Each one stands alone, in their order. Answer:
-/// `Removed`. From version 3 on.
+/// Deletes ready, delayed or parked messages, or moves them to another queue. The messages are handled independently, in order.
+/// Answer: `Removed`. Requires state version 3.
 ///
-/// None or over [`crate::data::limits::MOVED_PER_COMMAND_MAX`] messages: `InvalidField`. Then `QueueNotFound`, first for the queue and then
-/// for the target. A target that is the queue itself: `InvalidField`.
+/// Zero messages, or more than [`crate::data::limits::MOVED_PER_COMMAND_MAX`], are rejected with `InvalidField`. `QueueNotFound` is checked
+/// next, first for the queue and then for the target. A target that is the queue itself is rejected with `InvalidField`.
 ///
-/// From version 4 on the queue may be a consumer group, which is then done with the messages. Its stream keeps them. These are `InvalidField`,
-/// in this order: its own stream as `to_queue`, `messages` at or beyond its position, a `group` whose seek is not finished.
+/// From version 4 on, the queue may be a consumer group. The messages then leave only the group, and its stream keeps them. `InvalidField`
+/// is returned, in this order, for the group's own stream as `to_queue`, `messages` at or past its position, and a `group` that is mid-seek.
 ///
-/// * A moved message goes to the end of the target, and is ready there at once, as if it had never been granted. It lasts as long as the
-///   target's messages do from now on. It keeps its id, its priority and its history, and has no [`crate::Failures`] any more.
-/// * A dead letter is moved as by a redrive, but of [`crate::JobId::NONE`]: a parked one gets its line of history, and in the queue that gave it up
-///   last it is no dead letter any more.
-/// * A target takes a message only if it keeps its limits with it. It gives nothing up for it, whatever its overflow. Parked messages count
-///   only where it rejects publishes.
+/// * A moved message goes to the end of the target, and is ready there at once, as if it had never been delivered. It gets the target's
+///   time to live, counted from now. It keeps its id, priority and history, but loses its [`crate::Failures`].
+/// * A dead letter is moved as if by a redrive with the job id [`crate::JobId::NONE`]. A parked one gets its history entry. A message moved
+///   to the queue that last dead-lettered it is no longer a dead letter.
+/// * The target accepts a message only if that stays within its limits. It never evicts messages to make room, whatever its overflow policy.
+///   Parked messages count towards the limits only if that policy rejects publishes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RemoveMessages {
     /// The namespace of both queues.
@@ -28,15 +28,15 @@ pub struct RemoveMessages {
     pub queue: String,
     /// The messages to delete or move.
     pub messages: Vec<MessageRef>,
-    /// The name of the target; none: they are deleted.
+    /// The queue to move the messages to; `None` deletes them.
     pub to_queue: Option<String>,
 }
 
-/// A message of a queue that is named separately. If the id does not match, the message is gone or the offset holds another one.
+/// Identifies a message within a given queue. The id detects that the message is gone, or that its offset now holds another one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MessageRef {
-    /// Its offset.
+    /// The message's offset in the queue.
     pub offset: Offset,
-    /// Its id.
+    /// The message's id.
     pub message: MessageId,
 }

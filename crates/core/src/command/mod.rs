@@ -1,42 +1,42 @@
 //! The commands of the state machine. The log holds nothing else.
 //!
-//! An [`Entry`] is applied in this order: clocks move by its stamps, then each command in order, then what
-//! fell due (at most [`crate::data::limits::EXPIRIES_PER_ENTRY_MAX`] timers, oldest first). So an ack in
-//! the same entry as the end of its lease wins. An entry without commands is a tick. A queue hands out what
-//! is ready after every command and every timer that touched it.
+//! An [`Entry`] is applied in this order: the clocks advance to its stamps, each command runs in order, and then the expired timers fire
+//! (at most [`crate::data::limits::EXPIRIES_PER_ENTRY_MAX`] timers, oldest first). So an ack in the same entry as the end of its lease
+//! wins. An entry without commands is a tick. A queue *hands out* (delivers) its ready messages after every command and every timer that
+//! touched it.
 //!
-//! Precisely:
+//! The exact rules follow. To *grant* a message is to lease it to a consumer, and a lease *lapses* when it expires.
 //!
-//! * Each of these has a timer: a leased message, a delayed message, a session in its grace, and a consumer that is kept free. Timers that
-//!   are due together fire in that order: messages by queue and offset, consumers that are kept free by queue.
+//! * Each of these has a timer: a leased message, a delayed message, a session in its grace period, and a consumer that is kept free (see
+//!   below). Timers that are due together fire in that order: messages by queue and offset, consumers that are kept free by queue.
 //! * A session's timer counts against the entry's limit once for each message that it takes back, and at least once. If the limit is
-//!   reached, the next entry continues. A session that said goodbye is counted in the same way, but returns all messages at once.
-//! * What the timers leave of that limit goes first to messages whose publish delay is over, by time, queue and offset. Then parked dead
+//!   reached, the next entry continues. A session that was closed cleanly is counted in the same way, but returns all messages at once.
+//! * The remainder of that limit is spent first on messages whose publish delay is over, by time, queue and offset. Then parked dead
 //!   letters move if their target exists and accepts them, by source queue and offset. Version 1 drops them if no target is set.
-//! * From version 2 on, a ready message whose time is over *expires* before anybody is granted anything: at the beginning of an entry, and
-//!   each time before queues hand out. The oldest time comes first, then queue and offset, up to
-//!   [`crate::data::limits::EXPIRED_PER_ENTRY_MAX`] in an entry; a queue that has more of them grants nothing until they are gone. A message
-//!   that is not ready expires once it is ready again. Its time to live is fixed when it enters a queue: see [`Timing::ttl_ms`].
-//!   A message that somebody moves there or makes ready again gets the queue's time to live, counted from then.
-//! * From version 2 on, after queues handed out, those that hold more than their limit give up what has waited for the longest time: see
-//!   [`crate::data::settings::Overflow`]. In id order, while a queue holds too much and more than one message is ready, it gives up
-//!   its first message of the lowest priority; all queues together up to [`crate::data::limits::SHED_PER_ENTRY_MAX`] in an entry.
-//!   Then queues hand out again, and so on until none holds too much. All messages count except parked ones.
+//! * From version 2 on, a ready message whose time to live is over *expires* before anybody is granted anything: at the beginning of an
+//!   entry, and each time before queues hand out. The oldest time comes first, then queue and offset, up to
+//!   [`crate::data::limits::EXPIRED_PER_ENTRY_MAX`] in an entry; a queue that has more of them grants nothing until they are gone. A
+//!   message that is not ready expires once it is ready again. Its time to live is fixed when it enters a queue: see [`Timing::ttl_ms`]. A
+//!   message that somebody moves there or makes ready again gets the queue's time to live, counted from then.
+//! * From version 2 on, after the hand-out, queues that are over their limit evict their longest-waiting messages: see
+//!   [`crate::data::settings::Overflow`]. In id order, while a queue holds too much and more than one message is ready, it evicts its first
+//!   message of the lowest priority; all queues together evict up to [`crate::data::limits::SHED_PER_ENTRY_MAX`] in an entry. Then queues
+//!   hand out again, and so on until none holds too much. All messages count except parked ones.
 //! * A queue that is below its limit accepts a dead letter of any size, also a redriven one. So a large letter never blocks smaller ones.
 //! * A queue with a `rate` has a token bucket, and each granted message takes a token. The bucket refills at that rate in lease time. It
 //!   holds the tokens of [`crate::limits::RATE_BURST_MS`], but at least one. It starts full, also after a change of the rate. If it is
 //!   empty while messages are ready, a timer fires when the next token is there. Among timers that are due together these fire last, by
 //!   queue.
-//! * Touched queues hand out in the order of their ids. A queue has its consumers in a line:
-//!   those that are connected and hold less than their prefetch. Whoever becomes able to take
-//!   messages goes to its end. The first in line gets up to [`crate::data::limits::ROUND_ROBIN_QUANTUM`]
-//!   messages, and goes to the end if it can take more; a consumer that is alone in line gets all in one go.
+//! * Touched queues hand out in the order of their ids. Each queue keeps a waiting *line* of the consumers that are connected and hold less
+//!   than their prefetch. A consumer that becomes able to take messages joins the end of the line. The first in line gets up to
+//!   [`crate::data::limits::ROUND_ROBIN_QUANTUM`] messages, and goes to the end if it can take more; a consumer that is alone in line gets
+//!   all in one go.
 //! * From version 4 on, turns come in rounds, which end with the hand-out. A round has one turn for each consumer in line, but no more
 //!   turns than the entry can grant messages. A turn gets at most the grantable messages divided by the turns left, rounded up. Grantable
 //!   messages are ready, wait for no key, and are within the rate. In a group, a turn whose first message has a key gets only that message,
 //!   and is not part of a round.
-//! * From version 2 on, a consumer that let leases lapse has credit for one message, and gets it only while nobody else is
-//!   connected and holds less than its prefetch. To the others it is as if it were not in line.
+//! * From version 2 on, a consumer that let leases lapse has credit for one message, and gets it only while nobody else is connected and
+//!   holds less than its prefetch. The other consumers are served as if it were not in line.
 //! * From version 2 on, a message that may have crashed its consumers is *granted alone*: to the first consumer in line that holds nothing.
 //!   That consumer is out of the line until it settles or extends the lease. These messages and ordinary ones take alternate turns.
 //! * If every consumer holds something, the first in line is *kept free*: it keeps its place and gets nothing. This ends when it holds
@@ -53,31 +53,31 @@
 //!   becomes next. It does not if that message was next already when the turn began, and no consumer could take it.
 //! * A consumer that is kept free still gets ordinary messages if they outrank those that are granted alone, and no other consumer in line
 //!   can take them. It then stops being kept free, as after the timeout.
-//! * From version 2 on, the line is ordered by consumer priority, the highest first, and a consumer that goes to its end stands
-//!   behind its equals. Consumers that let leases lapse are ordered likewise among themselves. A consumer gets all in one go if no
-//!   other in line has the same or a higher priority.
+//! * From version 2 on, the line is ordered by consumer priority, the highest first, and a consumer that rejoins the line goes behind those
+//!   of equal priority. Consumers that let leases lapse are ordered likewise among themselves. A consumer gets all in one go if no other in
+//!   line has the same or a higher priority.
 //! * A consumer's turn ends before a message that would exceed its `prefetch_bytes`, unless the consumer holds nothing. If not even the
 //!   first message fits, the consumer leaves the line and counts as full. It rejoins at the end when one of its leases ends or its prefetch
 //!   is set. The messages of a [`PublishRun`] share its bytes evenly.
-//! * A queue with `single_active_consumer` grants to one consumer at a time, the *active* one, as if nobody else were in line. Where
-//!   there is none, the first in line becomes active at once, also while the queue is paused; consumers that let leases lapse come
-//!   last. It stays active until its session ends, the setting is switched off, or one of its leases lapses while others are in line:
-//!   then the first of these takes over. While it has no connection and another one is in line, its grace is over: it ends in this
-//!   entry, or goes on as above if it holds too much. While anybody else than the active one holds a message nobody is granted anything,
-//!   nor kept free. A `Receive` gets nothing while there is an active one or anything is in flight.
+//! * A queue with `single_active_consumer` grants to one consumer at a time, the *active* one, as if nobody else were in line. If none is
+//!   active, the first in line becomes active at once, also while the queue is paused; consumers that let leases lapse come last. It stays
+//!   active until its session ends, the setting is switched off, or one of its leases lapses while others are in line: then the first of
+//!   these takes over. While it has no connection and another consumer is in line, it gets no grace period: its session ends in this entry,
+//!   or over several entries as above if it holds too many messages. While any other consumer holds a message, nothing is granted and no
+//!   consumer is kept free. A `Receive` gets nothing while there is an active consumer or anything is in flight.
 //! * From version 3 on, a queue hands its consumers up to [`crate::data::limits::HANDED_OUT_PER_ENTRY_MAX`] messages in an entry: the turn ends
 //!   there, and no other begins. The next entry is due at once, and the queue hands out when that begins.
 //! * From version 3 on, up to [`crate::limits::EXPIRED_BESIDES_MAX`] more messages expire in an entry, in queues that have had fewer than
-//!   [`crate::limits::EXPIRED_SHARE`] expiries in it. Queues over their limits give up at most [`crate::limits::SHED_BEYOND_PUBLISHED_MAX`]
+//!   [`crate::limits::EXPIRED_SHARE`] expiries in it. Queues over their limits evict at most [`crate::limits::SHED_BEYOND_PUBLISHED_MAX`]
 //!   messages, plus one for each copy of a message that the entry has accepted so far.
-//! * A grant holds neighbours from one publish (or one dead letter) with equal delivery counts.
+//! * A grant holds consecutive messages from one publish (or one dead letter) with equal delivery counts.
 //! * A queue with an `idle_expiry_ms` is deleted when it has been unused for that long. These are *uses*: a `CreateQueue` that finds it, an
 //!   `UpdateQueue` that changes that time, a `Receive`, an `AttachConsumer`, the end of a session or lease, and a publish to it on the
 //!   default exchange. So is having a session or a lease when the time runs out. An exclusive queue ([`AttachConsumer::exclusive`]) is
 //!   deleted when its session ends, regardless of use.
 //! * These deletions are the last timers of an entry, ordered by time and id. Each counts against the entry's limit once per removed
-//!   message, and at least once. An entry removes at most as much as one `PurgeQueue`, and the next entry continues; a use in between saves
-//!   the rest. From version 3 on bindings count like messages. They are removed last, in parts as by `DeleteQueue`.
+//!   message, and at least once. An entry removes at most as much as one `PurgeQueue`, and the next entry continues; a use in between
+//!   cancels the rest of the deletion. From version 3 on bindings count like messages. They are removed last, in parts as by `DeleteQueue`.
 //! * Last comes [`crate::Event::Ready`], by queue id, for each queue from which a `Receive` would get messages and which had a cause in
 //!   this entry. The causes: a message became ready or expired; a pause ended; the timer of the `rate` fired, or the rate changed;
 //!   `single_active_consumer` was switched off, or is on and a lease or the active consumer ended. A stream has the event, in the same
@@ -88,18 +88,19 @@
 //! From version 3 on. The rules of their consumer groups are at [`CreateGroup`].
 //!
 //! * A stream takes messages as any queue does, and is never full. Each gets the stream's end as its offset, and the wall time as its
-//!   `published_at`, also if it comes from another queue. It has no priority there and no [`crate::Failures`]. It keeps its deaths, and
-//!   groups deliver them, but it is no dead letter for any job, and no undo takes it back. It has its own time to live as in a work queue.
-//!   The stream keeps it beyond that time.
-//! * A delayed message waits apart, with a number that counts the stream's delayed messages from 0. That number is its offset in
-//!   [`crate::State::peek`] for `Delayed`, in the trace of `CancelDelayed`, and in the order of those that are due at once. It is counted as
-//!   published and as delayed, and not against the retention. When it would be ready in a work queue, it gets its offset, without a trace.
+//!   `published_at`, also if it comes from another queue. It has no priority there and no [`crate::Failures`]. It keeps its dead-letter
+//!   history, which groups deliver with it, but no job treats it as a dead letter, and no undo takes it back. It has its own time to live
+//!   as in a work queue. The stream keeps it beyond that time.
+//! * A delayed message waits outside the stream's offsets, with a number that counts the stream's delayed messages from 0. That number is
+//!   its offset in [`crate::State::peek`] for `Delayed`, in the trace of `CancelDelayed`, and in the order of those that are due at once.
+//!   It is counted as published and as delayed, and not against the retention. When it would be ready in a work queue, it gets its offset,
+//!   without a trace.
 //! * A stream *cuts* its oldest message while one of these holds: its time plus `max_age_ms` is not after the wall time; the stream keeps
 //!   more than `max_messages`; the stream keeps more than `max_bytes`, and more than one message. The messages of a [`PublishRun`] share its
 //!   bytes evenly. A cut is counted as `cut`, and has no event and no trace.
-//! * A cut takes effect at once and whole, however large it is: when the clocks have moved, when a message gets its offset, and when
-//!   the settings change. So it comes before anybody is granted anything.
-//! * An entry is due for a stream with `max_age_ms` when its oldest message is to be cut, rounded up to a multiple of
+//! * A cut takes effect immediately and completely, however large it is: when the clocks have moved, when a message gets its offset, and
+//!   when the settings change. So it comes before anybody is granted anything.
+//! * An entry is scheduled for a stream with `max_age_ms` when its oldest message is to be cut, rounded up to a multiple of
 //!   [`crate::data::limits::AGE_TICK_MS`] of wall time.
 //! * The bodies of cut messages are *freed* at the end of the entry, by stream and offset, up to [`crate::data::limits::FREED_MESSAGES_MAX`] of
 //!   [`crate::data::limits::FREED_RUNS_MAX`] runs. While more are left, the next entry is due at once. A body that a group has leased is freed
@@ -137,26 +138,26 @@ pub use crate::data::outcome::PurgeRest;
 pub struct Entry {
     /// The proposer's clocks.
     pub stamps: Stamps,
-    /// Done in this order; each one whole or not at all, independent of its neighbours.
+    /// The commands, applied in order. Each is atomic, and succeeds or fails independently of the others.
     pub commands: Vec<Command>,
-    /// Who asked for some of the commands, each with the place of its command. After the last command, if the state has version 3 then, each
-    /// becomes an [`crate::AuditRow`], in this order. The newest [`crate::data::limits::AUDIT_ROWS_MAX`] are kept. No answer, event or digest
-    /// depends on them. An act is ignored if its place has no command, or if the answer says that nothing was done:
+    /// Audit records, as (index into `commands`, who requested what). After the last command, if the state's version is then at least 3, each
+    /// becomes an [`crate::AuditRow`], in order. The newest [`crate::data::limits::AUDIT_ROWS_MAX`] rows are kept. No outcome, event or digest
+    /// depends on them. A record is ignored if its index has no command, or if the command's outcome shows that nothing was done:
     ///
     /// * `Rejected`, `TransactionRefused`, or `Published` with nothing accepted;
     /// * `UserChanged` or `TlsPolicySet` with `changed` false;
-    /// * `created` false, to `CreateQueue`, `CreateGroup`, `CreateExchange` or `CreateBinding`.
+    /// * `created` false, for `CreateQueue`, `CreateGroup`, `CreateExchange` or `CreateBinding`.
     ///
-    /// From version 4 on, the detail of a `Publish` with `takes` ends in `, replaced by message ID`, and these are ignored, too:
+    /// From version 4 on, the detail of a `Publish` with `takes` ends in `, replaced by message ID`, and the following are ignored, too:
     ///
     /// * an `UpdateQueue`, `UpdateExchange`, `UpdateLabels`, `SetQuota`, `ChangeJob` or `DeleteUser` that changes nothing;
-    /// * the creation of a queue with an idle expiry of up to an hour and no dead-letter target, and its deletion without a message;
+    /// * the creation of a queue with an idle expiry of up to an hour and no dead-letter target, and its deletion while it is empty;
     /// * the creation and deletion of a binding to an exclusive queue.
     pub acts: Vec<(u32, Act)>,
 }
 
 impl Entry {
-    /// The text of a reason that the trace of this entry names: up to [`crate::data::limits::REASON_BYTES_MAX`] bytes.
+    /// Looks up a failure reason that this entry's trace refers to. The text has at most [`crate::data::limits::REASON_BYTES_MAX`] bytes.
     #[must_use]
     pub fn reason(&self, at: ReasonAt) -> &str {
         match self.commands.get(at.place as usize) {
@@ -167,17 +168,17 @@ impl Entry {
     }
 }
 
-/// The proposer's clocks. Apply moves each clock to the larger of its value and the stamp; lease
-/// time by at most [`crate::data::limits::LEASE_STEP_MS_MAX`] per entry.
+/// The proposer's clock readings. Applying the entry advances each of the state's clocks to its reading, but never moves it back.
+/// Lease time advances by at most [`crate::data::limits::LEASE_STEP_MS_MAX`] per entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Stamps {
-    /// Lease time.
+    /// The clock for leases and retries. It does not advance while the cluster has no leader.
     pub lease_now: LeaseTime,
     /// Wall time.
     pub wall_now: WallTime,
 }
 
-/// A command. Answers: [`crate::Outcome`].
+/// A command to the state machine. Applying it yields a [`crate::Outcome`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
     /// First command of a cluster.
@@ -198,13 +199,13 @@ pub enum Command {
     PurgeQueue(PurgeQueue),
     /// Makes a consumer group of a stream.
     CreateGroup(CreateGroup),
-    /// Moves a consumer group.
+    /// Moves a consumer group to another position in its stream.
     SeekGroup(SeekGroup),
-    /// Remembers that a program has declared a queue or a group with these settings, and creates nothing. From version 4 on. Answer: `Done`.
+    /// Records that a program has declared a queue or group with these settings, and creates nothing. Requires version 4. Answer: `Done`.
     ///
-    /// The first [`UpdateQueue`] that changes anything makes the settings before it the queue's first *declaration*. This command adds
-    /// another one, if there is a first one and no equal one. Beyond [`crate::limits::DECLARATIONS_MAX`] the second one goes. No answer of
-    /// the state machine depends on them. It finds the queue as [`UpdateQueue`] does.
+    /// The first [`UpdateQueue`] that changes anything saves the previous settings as the queue's first *declaration*. This command appends
+    /// another declaration, unless the list is empty or already has an equal one. At [`crate::limits::DECLARATIONS_MAX`] the second oldest is
+    /// dropped. Declarations never affect an outcome. The queue is looked up as in [`UpdateQueue`].
     NoteDeclaration(CreateQueue),
     /// Sends parked dead letters to an exchange.
     ForwardDeadLetters(ForwardDeadLetters),
@@ -240,9 +241,9 @@ pub enum Command {
     DeleteProducer(DeleteProducer),
     /// Stores messages.
     Publish(Publish),
-    /// Leases messages once.
+    /// Leases one batch of messages, without a consumer session.
     Receive(Receive),
-    /// Attaches a consumer, or moves it here.
+    /// Attaches a consumer to a queue, or moves its existing session to a new connection.
     AttachConsumer(AttachConsumer),
     /// Changes a consumer's prefetch.
     SetPrefetch(SetPrefetch),
@@ -256,7 +257,7 @@ pub enum Command {
     NodeBooted(NodeBooted),
     /// A node's process is gone, as the leader sees it.
     SessionsLost(SessionsLost),
-    /// A node id is taken, for one disk and for ever.
+    /// Permanently binds a node id to one disk.
     AdmitNode(AdmitNode),
     /// A node was removed; its id is never used again.
     RetireNode(RetireNode),
@@ -274,12 +275,12 @@ pub enum Command {
     DeleteUser(DeleteUser),
     /// Sets how much a namespace may hold.
     SetQuota(SetQuota),
-    /// Does nothing, and answers `Done`. It carries the [`Act`] of something that has no command, such as a backup.
+    /// Changes nothing, and answers `Done`. It carries the audit record ([`Act`]) of an action that has no command, such as a backup.
     Note,
 }
 
 impl Command {
-    /// The publish that this command contains, if it is a `Publish` or a `Transact`. The bodies of both are found in the same way.
+    /// The publish inside a `Publish` or `Transact` command. Both commands locate their message bodies in the log in the same way.
     #[must_use]
     pub fn publish(&self) -> Option<&Publish> {
         match self {

@@ -9,49 +9,49 @@ use crate::data::labels::{Labelled, Labels};
 use crate::data::outcome::PurgeRest;
 use crate::data::settings::{QueueChanges, QueueSettings};
 
-/// Creates a namespace. If it exists: `Done`. Bad name: `InvalidName`.
+/// Creates a namespace. Returns `Done` even if it already exists. A bad name is rejected with `InvalidName`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreateNamespace {
-    /// Its name.
+    /// The namespace's name.
     pub namespace: String,
 }
 
-/// Removes a namespace. `NamespaceNotFound`; `NamespaceNotEmpty` while it has queues;
-/// `InvalidField` for the default namespace. Producers of the namespace are forgotten with it.
-/// From version 3 on, a command removes up to [`crate::data::limits::DELETED_PER_COMMAND_MAX`], by id; if more remain: `PartlyDeleted`.
+/// Removes a namespace and its producers. Fails with `NamespaceNotFound`, with `NamespaceNotEmpty` while it has queues or exchanges,
+/// or with `InvalidField` for the default namespace. From version 3 on, one command removes up to
+/// [`crate::data::limits::DELETED_PER_COMMAND_MAX`] producers, in id order, and answers `PartlyDeleted` if more remain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteNamespace {
-    /// Its name.
+    /// The namespace's name.
     pub namespace: String,
 }
 
-/// Creates a queue. If it exists with the same settings: `Queue { created: false }`; with others:
-/// `QueueExists` with the names of the settings that differ. Parked dead letters that wait for
-/// this name move in at the end of the entry (and of the next ones, if there are many).
+/// Creates a queue. If it exists with the same settings, the answer is `Queue { created: false }`. If its settings differ, the command
+/// fails with `QueueExists`, which names them. Parked dead letters whose target is this queue move into it at the end of the entry
+/// (and of later entries, if there are many).
 ///
-/// After the name, and before the bounds of the settings, these are refused with `InvalidField`:
+/// After the name is checked, and before the settings' bounds, the following are rejected with `InvalidField`:
 ///
-/// * A stream before version 3: `settings.kind`, which must "be a work queue until the cluster is upgraded".
-/// * A setting that a stream does not have, the first in the order of [`QueueSettings`]: `settings.lease_ms` and so on, which must
-///   "not be set on a stream".
-/// * `settings.max_age_ms` of anything else, which must "be set only on a stream". Its bounds come last: "be 1 s to 100 years".
+/// * A stream before version 3: `settings.kind` must "be a work queue until the cluster is upgraded".
+/// * A setting that streams do not support, such as `settings.lease_ms`: it must "not be set on a stream". The first such setting in the
+///   order of [`QueueSettings`] is reported.
+/// * `settings.max_age_ms` on anything but a stream: it must "be set only on a stream". Its bounds are checked last: "be 1 s to 100 years".
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreateQueue {
-    /// Its namespace; must exist.
+    /// The queue's namespace, which must exist.
     pub namespace: String,
-    /// Its name.
+    /// The queue's name.
     pub queue: String,
-    /// Its settings.
+    /// The queue's settings.
     pub settings: QueueSettings,
 }
 
-/// Changes settings. They hold from now on: running leases and delays keep their times, messages expire when they would have, a message
-/// over a lowered `max_deliveries` is given up at its next failure. Another dead-letter target
-/// sets parked messages free: they move to it if it is there; without one they stay (in version 1 they were dropped). A limit
-/// that is set or lowered must have capacity for what is there: `LimitTooLow`. The revision grows if anything changed. Answer: `Queue`.
+/// Changes a queue's settings from now on. Existing leases, delays and expiry times are unaffected. A message that is over a lowered
+/// `max_deliveries` is dead-lettered or parked at its next failure. If the dead-letter target changes, parked messages move to the new target
+/// if it exists. If the target is removed, they stay (version 1 dropped them). A new or lowered limit must fit the queue's current content,
+/// else `LimitTooLow`. The revision is incremented if anything changed. Answer: `Queue`.
 ///
-/// The changed settings are judged as by [`CreateQueue`], or by [`crate::command::CreateGroup`] for a group. A stream takes any limit, and
-/// cuts what is over it. To pause a stream is `GroupRequired`, after the revision and before the settings.
+/// The new settings are validated as in [`CreateQueue`], or in [`crate::command::CreateGroup`] for a group. A stream accepts any limit, and
+/// removes the excess messages. Pausing a stream fails with `GroupRequired`, which is checked after the revision and before the settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UpdateQueue {
     /// The queue's namespace.
@@ -64,31 +64,33 @@ pub struct UpdateQueue {
     pub revision: Option<u64>,
 }
 
-/// Removes a queue. Consumers on it end, in the order of their ids; its messages are gone, and so are the bindings to it; answer:
-/// `Deleted`.
+/// Removes a queue, with its messages and the bindings to it. Its consumers are ended, in the order of their ids.
+/// Answer: `Deleted`.
 ///
-/// From version 3 on it removes only a part, and answers `PartlyDeleted`, while the queue has more than
-/// [`crate::data::limits::DELETED_PER_COMMAND_MAX`] of one of these kinds. It removes that many of the first such kind:
-/// messages in flight, by their offsets, which are lost to
-/// their holders and count as purged; consumers, which give back what they hold; bindings, by the age of their exchange and their own.
+/// From version 3 on, a large queue is deleted in parts. While it has more than [`crate::data::limits::DELETED_PER_COMMAND_MAX`] items of one
+/// of the following kinds, the command removes that many of the first such kind, and answers `PartlyDeleted`:
+///
+/// 1. Messages in flight, by offset. Their holders lose them, and they count as purged.
+/// 2. Consumers, which release their messages.
+/// 3. Bindings, ordered by their exchange's age and then by their own.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteQueue {
     /// The queue's namespace.
     pub namespace: String,
     /// The queue's name.
     pub queue: String,
-    /// Refuse with `QueueNotEmpty` while any message is in it, in any state.
+    /// Whether to fail with `QueueNotEmpty` if the queue has any message, in any state.
     pub if_empty: bool,
 }
 
-/// Removes ready messages, and delayed and parked ones if asked; never what is in flight. One command
-/// removes at most [`crate::data::limits::PURGE_SPANS_MAX`] spans and
-/// [`crate::data::limits::PURGE_MESSAGES_MAX`] messages, the ready ones first, then those that wait for a retry, for their time, and the parked ones,
-/// each kind by offset, so that apply never takes long. Answer: `Purged` with the count, and what is left over for another command.
+/// Removes ready messages, and optionally delayed and parked ones, but never messages in flight. To keep `apply` fast, one command removes at
+/// most [`crate::data::limits::PURGE_SPANS_MAX`] spans and [`crate::data::limits::PURGE_MESSAGES_MAX`] messages. The order is: ready, waiting
+/// for a retry, published with a delay, parked; each kind by offset.
+/// Answer: `Purged`, with the count and the remainder to pass to the next command as `rest`.
 ///
-/// A stream cuts all that it keeps, at once and however much it is, unless the command has a `rest`. It counts them as purged, and its groups
-/// as cut. Then its delayed messages go as above, if asked; the answer counts both. A group is refused: `InvalidField`, `queue` must
-/// "not be a group".
+/// On a stream, a command without `rest` removes all retained messages at once, however many there are. The stream counts them as purged, and
+/// its groups count them as cut. Delayed messages are then removed as above, if requested, and the answer counts both kinds.
+/// A group is rejected with `InvalidField`: `queue` must "not be a group".
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PurgeQueue {
     /// The queue's namespace.
@@ -97,27 +99,27 @@ pub struct PurgeQueue {
     pub queue: String,
     /// Also remove delayed messages.
     pub include_delayed: bool,
-    /// Also remove parked messages: the queue is about to be deleted. Not known to version 1.
+    /// Also remove parked messages. Used when the queue is about to be deleted. Requires state version 2.
     pub include_parked: bool,
-    /// What an earlier command left over; none: all that is there now.
+    /// The remainder that an earlier `PurgeQueue` returned. `None` starts a new purge of the queue's current messages.
     pub rest: Option<PurgeRest>,
 }
 
-/// Creates an exchange. If it exists with the same settings: `Declared { created: false }`; with others: `ExchangeExists` with the
-/// names of those that differ. Its alternate exchange must exist: `ExchangeNotFound`. At the cap on exchanges: `TooMany`.
-/// From version 2 on, like all commands on exchanges.
+/// Creates an exchange. If it exists with the same settings, the answer is `Declared { created: false }`. Fails with `ExchangeExists`,
+/// naming the settings, if they differ; with `ExchangeNotFound` if the alternate exchange is missing; and with `TooMany` at the limit on
+/// exchanges. Requires state version 2, like all commands on exchanges.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreateExchange {
-    /// Its namespace; must exist.
+    /// The exchange's namespace, which must exist.
     pub namespace: String,
-    /// Its name.
+    /// The exchange's name.
     pub exchange: String,
-    /// Its settings.
+    /// The exchange's settings.
     pub settings: ExchangeSettings,
 }
 
-/// Gives an exchange another alternate exchange, or none. That one must be there: `ExchangeNotFound`; a message must not come back
-/// to an exchange that it went through: `RoutingCycle`. Answer: `Done`.
+/// Sets or clears an exchange's alternate exchange. Fails with `ExchangeNotFound` if the alternate is missing, and with `RoutingCycle` if
+/// a message could return to an exchange that it has passed. Answer: `Done`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UpdateExchange {
     /// The exchange's namespace.
@@ -128,9 +130,9 @@ pub struct UpdateExchange {
     pub alternate_exchange: Option<String>,
 }
 
-/// Removes an exchange. `ExchangeNotFound`; `ExchangeInUse` while other exchanges lead to it, by a binding or because it is their
-/// alternate one, and unless `with_bindings` also while it has bindings of its own. Answer: `Unbound` with how many went with it.
-/// From version 3 on, only the oldest [`crate::data::limits::DELETED_PER_COMMAND_MAX`] are removed; if more remain: `PartlyDeleted`.
+/// Removes an exchange. Answer: `Unbound`, with the number of removed bindings. Fails with `ExchangeNotFound`, or with `ExchangeInUse` if
+/// another exchange routes to it (by a binding or as its alternate), or if it has bindings and `with_bindings` is false. From version 3 on,
+/// one command removes only the oldest [`crate::data::limits::DELETED_PER_COMMAND_MAX`] bindings, and answers `PartlyDeleted` if more remain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteExchange {
     /// The exchange's namespace.
@@ -141,28 +143,28 @@ pub struct DeleteExchange {
     pub with_bindings: bool,
 }
 
-/// Adds a binding. There already: `Declared { created: false }`. Missing: `ExchangeNotFound`, `QueueNotFound`. A message must not come
-/// back to an exchange that it went through: `RoutingCycle`. A rule that does not fit the exchange's type: `InvalidField`.
-/// At the cap on bindings: `TooMany`.
+/// Adds a binding. If it already exists, the answer is `Declared { created: false }`. Fails with `ExchangeNotFound` or `QueueNotFound` if
+/// either end is missing, `RoutingCycle` if a message could return to an exchange that it has passed, `InvalidField` if the rule does not
+/// fit the exchange's type, and `TooMany` at the limit on bindings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreateBinding {
-    /// The namespace of both ends.
+    /// The namespace of the binding's exchange and destination.
     pub namespace: String,
     /// The binding.
     pub binding: Binding,
 }
 
-/// Removes the binding that is equal to this one. `ExchangeNotFound`; `BindingNotFound`. Answer: `Done`.
+/// Removes the binding that equals `binding`. Fails with `ExchangeNotFound` or `BindingNotFound`. Answer: `Done`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteBinding {
-    /// The namespace of both ends.
+    /// The namespace of the binding's exchange and destination.
     pub namespace: String,
     /// The binding.
     pub binding: Binding,
 }
 
-/// Does what `creation` does, with its answer, and sets labels on what it made or found; other labels of that stay. First the labels are
-/// judged as by [`UpdateLabels`], with `labels` as the field. After any rejection nothing is made and no label is set. Only from version 3 on.
+/// Runs `creation`, returns its answer, and sets `labels` on the new or existing resource, whose other labels are kept. The labels are
+/// validated first, as in [`UpdateLabels`] but with `labels` as the field name. A rejection changes nothing. Requires state version 3.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreateLabelled {
     /// The command that creates the object.
@@ -208,15 +210,15 @@ impl From<Creation> for Command {
     }
 }
 
-/// Removes the labels with the keys of `remove`, then sets those of `set`; others stay. Nothing else changes: no revision, and it is no use of a
-/// queue. Labels end with what has them. Answer: `Done`. Only from version 3 on. Rejections, in this order:
+/// Removes the labels listed in `remove`, then sets those in `set`; other labels are kept. A queue's revision and idle expiry are unaffected.
+/// Labels are deleted with their resource. Answer: `Done`. Requires state version 3. The rejections, in order:
 ///
 /// * `NamespaceNotFound`, `QueueNotFound`, `ExchangeNotFound`, `BindingNotFound`.
-/// * `InvalidField` for `set`, where the labels would then be more than [`crate::data::limits::LABELS_MAX`], have more than
-///   [`crate::data::limits::LABELS_BYTES_MAX`] of keys and texts, or have a key that is empty, longer than [`crate::data::limits::LABEL_KEY_BYTES_MAX`] or holds
-///   a control character.
-/// * `TooMany`, where all labels of the cluster would have more than [`crate::data::limits::ALL_LABELS_BYTES_MAX`], each with
-///   [`crate::data::limits::LABEL_OVERHEAD_BYTES`].
+/// * `InvalidField` for `set`, if the resource would have more than [`crate::data::limits::LABELS_MAX`] labels, more than
+///   [`crate::data::limits::LABELS_BYTES_MAX`] of keys and values, or a key that is empty, is longer than
+///   [`crate::data::limits::LABEL_KEY_BYTES_MAX`] or contains a control character.
+/// * `TooMany`, if the cluster's labels would total more than [`crate::data::limits::ALL_LABELS_BYTES_MAX`], counting an extra
+///   [`crate::data::limits::LABEL_OVERHEAD_BYTES`] per label.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UpdateLabels {
     /// The namespace.

@@ -42,36 +42,37 @@ use crate::data::id::SecretId;
 use crate::data::permission::Permission;
 use crate::data::user::NewSecret;
 
-/// Makes a user. It gets the next id, counted from 1 and never used twice, and the wall time as its `created_at` and that of its secret.
+/// Creates a user with the next id; ids start at 1 and are never reused. The user and its secret get the wall time as `created_at`. The
+/// checks, in order:
 ///
 /// 1. `InvalidName` for `name`: it must ``be 1 to 128 bytes without `:` and control characters``.
-/// 2. If the name is taken: `UserExists`. But a user other than `anonymous` that has this `key` was made by the same call. Then nothing changes,
-///    and the answer is `UserChanged` with the user as it is, and `changed` false.
+/// 2. If the name is taken: `UserExists`. But if that user has this `key` and is not `anonymous`, the command is a retry. Then nothing
+///    changes, and the answer is `UserChanged` with the user as it is, and `changed` false.
 /// 3. `InvalidField` for `description`: it must `be up to 1,024 bytes`.
 /// 4. The checks of `permissions`. Then `InvalidField` for `permissions` if more than [`crate::data::limits::PERMISSIONS_MAX`] of them are
 ///    different: they must `be up to 100 for a user`.
 /// 5. The checks of `secret`.
-/// 6. `TooMany` `users` if there are [`crate::data::limits::USERS_MAX`] beside `anonymous`.
+/// 6. `TooMany` `users` if there are [`crate::data::limits::USERS_MAX`] users besides `anonymous`.
 ///
 /// Answer: `UserChanged`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct CreateUser {
-    /// Its name.
+    /// The user's name.
     pub name: String,
-    /// Text for people.
+    /// A human-readable description of the user.
     pub description: String,
-    /// What it may do, in any order.
+    /// The user's permissions, in any order.
     pub permissions: Vec<Permission>,
-    /// Its first secret.
+    /// The user's first secret, if any.
     pub secret: Option<NewSecret>,
     /// See [`crate::UserRow::max_connections`].
     pub max_connections: u32,
-    /// See [`crate::UserRow::key`]. Random, from the node that took the call.
+    /// A random value from the node that received the call, by which a retry is recognised. See [`crate::UserRow::key`].
     pub key: u128,
 }
 
-/// Changes a user. What is `None` stays. Of its permissions, first all are removed if `replace_permissions` says so, then those that are equal
-/// to one of `disallow`, and then `allow` is added.
+/// Changes a user. Fields that are `None` are left unchanged. The permissions are first cleared if `replace_permissions` is set; then exact
+/// matches of `disallow` are removed, and `allow` is added. The checks, in order:
 ///
 /// 1. `UserNotFound`.
 /// 2. `description`, as in [`CreateUser`].
@@ -82,15 +83,15 @@ pub struct CreateUser {
 /// Answer: `UserChanged`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UpdateUser {
-    /// Its name.
+    /// The user's name.
     pub name: String,
-    /// Text for people.
+    /// A new human-readable description of the user.
     pub description: Option<String>,
     /// See [`crate::UserRow::disabled`].
     pub disabled: Option<bool>,
     /// See [`crate::UserRow::max_connections`].
     pub max_connections: Option<u32>,
-    /// Remove all its permissions first.
+    /// Whether to remove all of the user's permissions before adding `allow`.
     pub replace_permissions: bool,
     /// Permissions to remove.
     pub disallow: Vec<Permission>,
@@ -98,18 +99,19 @@ pub struct UpdateUser {
     pub allow: Vec<Permission>,
 }
 
-/// Gives a user another secret, behind those that it has.
+/// Appends a secret to a user's secrets. The checks, in order:
 ///
 /// 1. `UserNotFound`.
 /// 2. `InvalidField` for `user`: it must ``not be `anonymous`, who has no secrets``.
-/// 3. If the user lists a secret with this id, kind and verifier, the same call has added it. Nothing changes, and `changed` is false.
+/// 3. If the user has a secret with this id, kind and verifier, the command is a retry. Nothing changes, and `changed` is false.
 /// 4. `InvalidField` for `end_others_after_ms` over [`crate::data::limits::SECRET_MS_MAX`]: it must `be up to 100 years`.
 /// 5. The checks of `secret`.
-/// 6. `TooMany` `secrets` if the user has [`crate::data::limits::SECRETS_MAX`] that have not ended. From version 4 on, sessions are not counted,
-///    and neither a session nor a command with `end_others_after_ms` is refused.
+/// 6. `TooMany` `secrets` if the user has [`crate::data::limits::SECRETS_MAX`] unexpired secrets. From version 4 on, login sessions are not
+///    counted, and neither a session nor a command with `end_others_after_ms` is refused.
 /// 7. `LastAdmin`.
 ///
-/// If the user has twice that many of the new secret's kind that have not ended, the oldest of them is dropped. Sessions are a kind of their own here.
+/// If the user has twice `SECRETS_MAX` unexpired secrets of the new secret's kind, the oldest of them is dropped. Login sessions count as a
+/// separate kind here.
 ///
 /// Answer: `UserChanged`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -118,15 +120,15 @@ pub struct AddSecret {
     pub user: String,
     /// The secret.
     pub secret: NewSecret,
-    /// The user's other secrets of the same kind expire this many ms after the wall time, unless they expire earlier.
+    /// If set, the user's other secrets of the same kind expire this many ms from now (wall time), unless they already expire earlier.
     pub end_others_after_ms: Option<u64>,
 }
 
-/// Sets when a secret expires, replacing its current expiry. An expired secret stays as it is.
+/// Sets when a secret expires, replacing its current expiry. An expired secret is left unchanged. The checks, in order:
 ///
 /// 1. `UserNotFound`.
 /// 2. `InvalidField` for `after_ms` over [`crate::data::limits::SECRET_MS_MAX`]: it must `be up to 100 years`.
-/// 3. `SecretNotFound` unless the user lists it.
+/// 3. `SecretNotFound` if the user has no such secret.
 /// 4. `LastAdmin`.
 ///
 /// Answer: `UserChanged`.
@@ -136,38 +138,38 @@ pub struct EndSecret {
     pub user: String,
     /// The secret.
     pub secret: SecretId,
-    /// The secret expires this many ms after the wall time; 0 is at once.
+    /// The secret expires this many ms from now (wall time); 0 means immediately.
     pub after_ms: u64,
 }
 
-/// Removes a user. `anonymous` stays, and loses all its permissions. The user's sessions and producers stay as they are: the nodes that serve
-/// them end them. `UserNotFound`; `LastAdmin`. Answer: `Done`.
+/// Removes a user; for `anonymous`, only removes all permissions. The user's sessions and producers are untouched, and are ended by the
+/// nodes that serve them. Fails with `UserNotFound` or `LastAdmin`. Answer: `Done`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteUser {
-    /// Its name.
+    /// The user's name.
     pub name: String,
 }
 
-/// Sets how much a namespace may hold. A limit that is `None` stays, and 0 removes it. A limit below the use removes nothing. The quota goes
-/// with its namespace. `NamespaceNotFound`. Answer: `Done`. [`crate::QuotaUse`] says what is counted.
+/// Sets a namespace's quota. `None` leaves a limit unchanged, and 0 removes it. A limit below the current usage deletes nothing. The quota is
+/// deleted with its namespace. Fails with `NamespaceNotFound`. Answer: `Done`. [`crate::QuotaUse`] says what is counted.
 ///
 /// # Counts
 ///
-/// A command that would make a queue, a stream, a group or an exclusive queue is `QuotaExceeded` with `max_queues` while the namespace has that
-/// many or more. So is one that would make an exchange or a binding, with `max_routes`. The check comes directly after that of the cluster's cap
-/// (`TooMany` `queues`, `exchanges` or `bindings`), so declaring what is there is never refused.
+/// Creating a queue, stream, group or exclusive queue fails with `QuotaExceeded` if the namespace already has `max_queues` or more.
+/// `max_routes` limits exchanges and bindings in the same way. The quota is checked directly after the cluster's own limit
+/// (`TooMany` `queues`, `exchanges` or `bindings`), so redeclaring an existing resource is never refused.
 ///
 /// # Bytes
 ///
-/// Only the messages of a `Publish` or a `Transact` are judged. Dead letters, redrives, moves and corrections in a group never are, though they
-/// count afterwards: the use may be over the limit.
+/// Only the messages of a `Publish` or a `Transact` are checked. Dead letters, redrives, moves and corrections in a group are not, but they
+/// count towards the usage afterwards, so the usage may exceed the limit.
 ///
-/// * A command has *room* for `max_bytes` less the use when it begins, or for 0 if the use is higher. To that is added what it frees in
-///   work queues: the bytes of the message that it `takes`, and those of the messages that its valid settlements ack. Nothing is added for
-///   what a queue will give up or a stream will cut.
-/// * Messages take their bytes of the room once for each queue or stream that stores them. Neighbours share their bytes as for a queue's limit.
-/// * The room is checked after the limits of the queues. Of consecutive messages, as many are accepted as fit both. The rest are
-///   `QuotaFull` only if the room is the tighter limit. `never_fits` says that the messages which must be stored together exceed
+/// * A command's *room* is `max_bytes` minus the usage at its start (at least 0), plus the bytes that it frees in work queues: those of the
+///   message that it replaces (`takes`), and of the messages that its valid settlements ack. Messages that a queue will evict, or that a
+///   stream's retention will remove, add no room.
+/// * A message uses room once per queue or stream that stores it. The messages of a run share its bytes as they do for a queue's limit.
+/// * The room is checked after the limits of the queues. Consecutive messages are accepted as long as they fit both. The rest are refused
+///   with `QuotaFull` only if the room is the tighter limit. `never_fits` means that the messages which must be stored together exceed
 ///   `max_bytes`, counting all copies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SetQuota {

@@ -1,7 +1,7 @@
 //! The deduplication ids that queues remember. The rules are at [`crate::command::Publish`].
 //!
-//! An id is in its queue's index, and in a chunk that says when it goes. A chunk of window ids is in the order of their times, and has a
-//! place of its own among those that fall due. So no id waits behind one with a longer window, of this queue or another.
+//! Each id is stored in its queue's index, for lookup, and in a chunk, for removal. A chunk of ids with a time window is sorted by expiry and
+//! scheduled on its own, so an id with a longer window, in any queue, never delays the removal of another id.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, btree_map};
@@ -21,12 +21,12 @@ use crate::data::row::{Row, RowKey, UntilDoneId, WindowId};
 pub(crate) struct RememberedIds {
     /// The queues that have ids, or changed rows to report.
     queues: BTreeMap<QueueId, Box<QueueIds>>,
-    /// Each chunk of window ids, by the time of its first one.
+    /// The chunks of ids that have a time window, as (earliest expiry in the chunk, queue, chunk number).
     due: BTreeSet<(LeaseTime, QueueId, u64)>,
     counts: Counts,
     /// Queues whose chunks changed since rows were last drained.
     dirty: BTreeSet<QueueId>,
-    /// Large indexes of deleted queues. They mean nothing any more, and their memory is freed in steps.
+    /// Large indexes left over from deleted queues. They are kept only so that their memory can be freed a part per entry.
     deleted: Vec<btree_map::IntoIter<DeduplicationHash, MessageId>>,
 }
 
@@ -50,7 +50,7 @@ impl RememberedIds {
         self.queues.get(&queue)?.index.get(&hash).copied()
     }
 
-    /// The id that is remembered until this message is done.
+    /// The deduplication id of the message at `at`, if the queue remembers that id until the message is done.
     pub(crate) fn until_done(&self, queue: QueueId, at: Offset) -> Option<DeduplicationHash> {
         let chunk = self.queues.get(&queue)?.until_done.get(&chunk_of(at))?;
         let found = chunk.binary_search_by_key(&at, |id| id.offset).ok()?;
@@ -77,14 +77,14 @@ impl RememberedIds {
         counts.map(|(namespace, count)| (&**namespace, *count))
     }
 
-    /// When an entry is due to forget ids.
+    /// The lease time at which a log entry is next needed to forget expired ids.
     pub(crate) fn next_deadline(&self, now: LeaseTime) -> Option<LeaseTime> {
         let (until, ..) = *self.due.first()?;
         let rounded = until.0.checked_next_multiple_of(DEDUPLICATION_TICK_MS);
         Some(rounded.filter(|_| until > now).map_or(until, LeaseTime))
     }
 
-    /// Remembers an id that the queue does not have, for a window.
+    /// Remembers a deduplication id until its window ends. The id must be new to the queue.
     pub(crate) fn add_for_window(&mut self, queue: QueueId, namespace: &str, id: WindowId) {
         self.dirty.insert(queue);
         let ids = self.index(queue, namespace, id.hash, id.message_id);
@@ -103,7 +103,7 @@ impl RememberedIds {
         self.due.insert((id.until, queue, number));
     }
 
-    /// Remembers a new id until its message is done. That message must come after all others that have such an id.
+    /// Remembers a new deduplication id until its message is done. A queue's ids must be added in ascending offset order.
     pub(crate) fn add_until_done(&mut self, queue: QueueId, namespace: &str, id: UntilDoneId) {
         self.dirty.insert(queue);
         let ids = self.index(queue, namespace, id.hash, id.message_id);
@@ -114,7 +114,7 @@ impl RememberedIds {
         }
     }
 
-    /// The messages `first..end` of a queue are done: they left it, or are parked.
+    /// Forgets the until-done ids of the messages `first..end`, which have left the queue or been parked.
     pub(crate) fn free(&mut self, queue: QueueId, first: Offset, end: Offset) {
         let Some(ids) = self.queues.get_mut(&queue) else {
             return;
@@ -149,12 +149,12 @@ impl RememberedIds {
         }
     }
 
-    /// Ends the windows of these messages early. The ranges are sorted, and do not overlap.
+    /// Forgets the deduplication ids of `messages` before their windows end. The ranges must be sorted and disjoint.
     pub(crate) fn end_windows(&mut self, queue: QueueId, messages: &[Range<MessageId>]) {
         let Some(ids) = self.queues.get_mut(&queue) else {
             return;
         };
-        // The first of the messages from this one on.
+        // Finds the lowest id in `messages` that is at least `from`.
         let next = |from: MessageId| {
             let range = messages.get(messages.partition_point(|range| range.end <= from));
             range.map(|range| range.start.max(from))
@@ -178,7 +178,7 @@ impl RememberedIds {
         self.counts.take(&ids.namespace, before - ids.index.len());
     }
 
-    /// Forgets as many of the ids whose window is over as one entry may.
+    /// Forgets ids whose window has ended, up to the limit per entry.
     pub(crate) fn forget_due(&mut self, now: LeaseTime) {
         let mut left = FORGOTTEN_IDS_PER_ENTRY_MAX;
         while left > 0
@@ -290,7 +290,7 @@ impl RememberedIds {
             && ids.is_some_and(|ids| ids.until_done.load(first, chunk))
     }
 
-    /// Counts an id and makes it known. The caller puts it into a chunk.
+    /// Adds an id to the queue's index and to the counts. The caller must add it to a chunk.
     fn index(
         &mut self,
         queue: QueueId,

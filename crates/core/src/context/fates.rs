@@ -7,7 +7,7 @@ use crate::data::id::{Offset, saturating_u32};
 use crate::data::limits::SETTLE_FATES_MAX;
 use crate::data::settings::QueueSettings;
 
-/// Records nothing outside a `Settle`: no consumer waits for the fate of a lease that expired.
+/// Collects what a `Settle` does with nacked and rejected messages. Inactive otherwise: no consumer awaits the result of a lease expiry.
 #[derive(Default)]
 pub(crate) struct Fates {
     /// The index of the range that is being settled.
@@ -57,7 +57,7 @@ impl Fates {
         }
     }
 
-    /// Ends the recording.
+    /// Stops recording and returns the recorded fates.
     pub(crate) fn take(&mut self) -> Vec<SettleFate> {
         core::mem::take(self).recorded
     }

@@ -36,9 +36,9 @@ pub(crate) struct ApplyContext {
     pub(crate) wall_now: WallTime,
     pub(crate) hash_seed: u64,
     pub(crate) sessions: Tracked<SessionId, Session>,
-    /// A timer is removed with its cause, so none is stale.
+    /// The pending timers, by firing time. A timer is removed as soon as it is no longer needed, so none is stale.
     pub(crate) timers: BTreeSet<(LeaseTime, Timer)>,
-    /// When queues end unless they are used. No item is stale.
+    /// When each idle queue will be deleted unless it is used first. No item is stale.
     pub(crate) ends: BTreeSet<(LeaseTime, QueueId)>,
     /// When each cleanup is due. No item is stale.
     pub(crate) cleanups: BTreeSet<(LeaseTime, Cleanup)>,
@@ -46,11 +46,11 @@ pub(crate) struct ApplyContext {
     pub(crate) scheduled: QueueTimes,
     /// How many more messages may expire in this entry.
     pub(crate) expired_left: usize,
-    /// How many messages may expire beyond `expired_left`, in queues that have not had their share.
+    /// Extra expiries allowed in this entry once `expired_left` is 0, only for queues with fewer than `EXPIRED_SHARE` so far.
     pub(crate) expired_besides_left: usize,
-    /// How many have expired in this entry, by queue.
+    /// How many messages have expired in this entry, by queue.
     pub(crate) expired: BTreeMap<QueueId, usize>,
-    /// Queues that go on handing out when the next entry begins.
+    /// Queues that hit the limit of deliveries per entry, and resume delivering at the start of the next entry.
     pub(crate) handing_out: BTreeSet<QueueId>,
     /// How many more messages overfull queues may give up in this entry.
     pub(crate) shed_left: usize,
@@ -58,13 +58,13 @@ pub(crate) struct ApplyContext {
     pub(crate) shed_besides_left: usize,
     /// The messages of all queues.
     pub(crate) messages: MessageStore,
-    /// Streams whose first offset or end has moved, and whose groups have not heard of it yet.
+    /// Streams whose first or end offset has changed, and whose consumer groups may still need to be updated or woken.
     pub(crate) changed_streams: BTreeSet<QueueId>,
-    /// How many more groups may be woken in this entry, less the grants that groups make.
+    /// This entry's remaining budget for waking consumer groups. Each woken group and each grant by a group costs 1.
     pub(crate) wake_left: u64,
-    /// How many more steps cuts, seeks and expiries may take in groups in this entry.
+    /// This entry's remaining budget, in steps, for applying retention, seeks and expiries to consumer groups.
     pub(crate) sweep_left: u64,
-    /// Why messages of all queues failed.
+    /// The interned failure reasons of the messages in all queues.
     pub(crate) reasons: Reasons,
     /// The deduplication ids of all queues.
     pub(crate) deduplication: RememberedIds,
@@ -72,7 +72,7 @@ pub(crate) struct ApplyContext {
     pub(crate) events: Vec<Event>,
     /// The trace of the entry being applied.
     pub(crate) trace: Vec<Traced>,
-    /// The fates of the `Settle` being applied.
+    /// What the current `Settle` has done with its nacked and rejected messages.
     pub(crate) fates: Fates,
     /// Queues that may have to hand out messages after the present command or timer.
     pub(crate) to_hand_out: Touched,
@@ -80,7 +80,7 @@ pub(crate) struct ApplyContext {
     pub(crate) touched: Touched,
     /// Queues changed since rows were last drained.
     pub(crate) dirty: BTreeSet<QueueId>,
-    /// Stored rows whose owner is gone since.
+    /// Keys of stored rows to delete, because the object that they belong to has been removed.
     pub(crate) gone: Vec<RowKey>,
     /// The first broken invariant; the node stops at the end of the entry.
     pub(crate) broken: Option<String>,
@@ -125,7 +125,7 @@ impl ApplyContext {
         });
     }
 
-    /// Traces that somebody got messages.
+    /// Records a delivery to `to` in the entry's trace.
     pub(crate) fn trace_grant(&mut self, grant: &Grant, to: Recipient) {
         let delivery_count = grant.delivery_count;
         self.trace.push(Traced {
@@ -177,7 +177,7 @@ impl ApplyContext {
         }
     }
 
-    /// Notes a broken invariant. Code goes on as if nothing happened; the entry is never answered.
+    /// Records a broken invariant and returns normally. The node stops at the end of the entry, without answering it.
     pub(crate) fn halt(&mut self, reason: &str) {
         if self.broken.is_none() {
             self.broken = Some(String::from(reason));
@@ -185,7 +185,7 @@ impl ApplyContext {
     }
 }
 
-/// Queues to look at once, in the order of their ids; noting one that was just noted is cheap.
+/// A set of queues to visit, each once and in id order. Adding the same queue twice in a row is cheap.
 #[derive(Default)]
 pub(crate) struct Touched {
     ids: Vec<QueueId>,
@@ -206,7 +206,7 @@ impl Touched {
         ids
     }
 
-    /// Keeps the memory of a list that was taken, for the next ones.
+    /// Gives back a list from `take`, so that its allocation is reused.
     pub(crate) fn reuse(&mut self, mut ids: Vec<QueueId>) {
         if self.ids.is_empty() {
             ids.clear();

@@ -1,4 +1,4 @@
-//! The reasons of failed deliveries: each text once, for as long as a message has it.
+//! Interns the reasons of failed deliveries: each text is stored once, for as long as a message refers to it.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -14,15 +14,15 @@ use crate::data::row::{Row, RowKey};
 pub(crate) struct Reasons {
     by_id: Tracked<ReasonId, Reason>,
     by_text: BTreeMap<Arc<str>, ReasonId>,
-    /// Ids without a text. With those of `by_id` they are all ids from 1 up to some number.
+    /// Ids available for reuse. Together with the keys of `by_id`, they form a contiguous range from 1.
     free: BTreeSet<ReasonId>,
-    /// What the texts take of [`ALL_REASONS_BYTES_MAX`].
+    /// The bytes that the texts count against [`ALL_REASONS_BYTES_MAX`].
     bytes: usize,
 }
 
 struct Reason {
     text: Arc<str>,
-    /// How many messages have it. It is in no row.
+    /// The number of messages that refer to this reason. Not persisted.
     messages: u64,
 }
 
@@ -33,7 +33,7 @@ impl Reasons {
         reason.map_or("", |reason| &reason.text)
     }
 
-    /// The id of a text, which the caller gives to a message at once. None if it is empty, or new and does not fit.
+    /// Interns `text`; the caller must attach the id to a message at once. `None` if the text is empty, or is new and does not fit.
     pub(crate) fn id_of(&mut self, text: &str) -> Option<ReasonId> {
         if text.is_empty() {
             return None;

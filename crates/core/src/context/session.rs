@@ -6,16 +6,16 @@ use crate::data::id::{Fence, LeaseTime, Offset, SessionId};
 use crate::data::row::SessionRow;
 use crate::data::view::SessionView;
 
-/// The stored part, and what is derived from the queue's leases.
+/// A consumer's session: its stored row, plus values derived from the queue's leases.
 pub(crate) struct Session {
     pub(crate) row: SessionRow,
-    /// Messages that it holds.
+    /// The number of messages leased to the session.
     pub(crate) held: u64,
-    /// The bytes of those messages; 0 if the session has no byte limit.
+    /// The total bytes of the session's leased messages; 0 if the session has no byte limit.
     pub(crate) held_bytes: u128,
-    /// Where its leases begin.
+    /// The first offset of each of the session's lease ranges.
     pub(crate) leases: BTreeSet<Offset>,
-    /// The fence of its latest lease; exact while it holds that lease.
+    /// The fence of the session's latest lease; guaranteed exact only while the session holds that lease.
     pub(crate) last_fence: Fence,
 }
 
@@ -61,7 +61,7 @@ impl Session {
         }
     }
 
-    /// When a lease of this session ends, its renewals considered.
+    /// The effective deadline of the lease with `fence`: `deadline`, or later if the session's renewal covers the lease.
     pub(crate) fn deadline_of(&self, fence: Fence, deadline: LeaseTime) -> LeaseTime {
         match self.row.renewal {
             Some(renewal) if fence > renewal.after => deadline.max(renewal.until),

@@ -1,17 +1,17 @@
-//! What falls due by lease time. The folder `timers` fires these.
+//! The timers and cleanups that are scheduled in lease time. The `timers` module runs them.
 
 use crate::data::id::{Offset, QueueId, SessionId};
 
 /// A timer in lease time. Timers that are due together fire in the order of these variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Timer {
-    /// The leases of the range that begins here end.
+    /// The lease range that starts at this offset expires.
     Lease(QueueId, Offset),
     /// A delayed message is ready.
     Delay(QueueId, Offset),
-    /// A session without connection ends.
+    /// The grace period of a disconnected session runs out, which ends the session.
     Grace(SessionId),
-    /// A consumer of the queue was kept free for long enough.
+    /// The queue stops reserving a consumer for a message that must be delivered alone.
     KeptFree(QueueId),
     /// The queue's rate allows a delivery again.
     Allowance(QueueId),

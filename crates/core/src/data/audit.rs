@@ -5,7 +5,7 @@ use alloc::string::String;
 use crate::data::id::{NodeId, WallTime};
 use crate::data::limits::{AUDIT_DETAIL_BYTES_MAX, NAME_BYTES_MAX};
 
-/// Who asked for a command, and for what. It travels beside the command: see [`crate::Entry::acts`].
+/// The audit information of a command: who requested which action. It is stored next to the command, in [`crate::Entry::acts`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Act {
     /// The user's name.
@@ -16,20 +16,20 @@ pub struct Act {
     pub node: NodeId,
     /// The name of the call, such as `PurgeQueue`.
     pub action: String,
-    /// The namespace, if it is about one.
+    /// The namespace that the action affects, if any.
     pub namespace: String,
-    /// The queue, exchange, user or node that it is about.
+    /// The name of the queue, exchange, user or node that the action affects.
     pub name: String,
-    /// The consumer group, if it is about one.
+    /// The consumer group that the action affects, if any.
     pub group: String,
     /// Details, for people. Never a secret or a part of a message.
     pub detail: String,
 }
 
-/// An act that took effect.
+/// A row of the audit log: an action that took effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuditRow {
-    /// Counts the rows of the cluster from 1, without a gap.
+    /// The row's sequence number in the cluster; starts at 1 and has no gaps.
     pub number: u64,
     /// The wall time of its entry.
     pub time: WallTime,
@@ -38,8 +38,8 @@ pub struct AuditRow {
 }
 
 impl Act {
-    /// What is kept of it: the first [`AUDIT_DETAIL_BYTES_MAX`] bytes of `detail` and the first [`NAME_BYTES_MAX`] of each other text, without
-    /// a character that does not fit as a whole.
+    /// Returns a copy truncated for storage, at character boundaries: `detail` to [`AUDIT_DETAIL_BYTES_MAX`] bytes, and every other text to
+    /// [`NAME_BYTES_MAX`].
     #[must_use]
     pub fn shortened(&self) -> Self {
         let name = |text: &str| beginning(text, NAME_BYTES_MAX);

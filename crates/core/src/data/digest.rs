@@ -31,9 +31,9 @@ pub fn bytes(digest: u64, bytes: &[u8]) -> u64 {
     })
 }
 
-/// The digest after an entry: from the one before it, what the entry answered and what happened.
-/// The state machine also folds in the seed of its hashes when a `Bootstrap` sets it, before the
-/// entry's own answers: `word(digest, hash_seed)`.
+/// Computes the digest after an entry from the previous digest and the entry's outcomes and events.
+/// When a `Bootstrap` sets the hash seed, the state machine also folds in that seed, before the
+/// entry's outcomes: `word(digest, hash_seed)`.
 #[must_use]
 pub fn after_entry(
     before: u64,

@@ -1,4 +1,4 @@
-//! What happened besides the answers: the same on every node, acted on by the node it concerns.
+//! Events: the side effects of an entry. Every node computes the same events, and acts on those that concern it.
 
 use alloc::string::String;
 
@@ -18,8 +18,8 @@ pub enum Event {
         /// The leased messages.
         grant: Grant,
     },
-    /// A consumer lost leases because they expired, through its session's end, or because it settled the messages under older
-    /// leases that it had let lapse.
+    /// A consumer lost leases: they expired, its session ended, or it settled the same messages late, using earlier leases that had
+    /// already expired.
     LeasesLost {
         /// The consumer's session.
         session: SessionId,
@@ -29,7 +29,7 @@ pub enum Event {
         queue: QueueId,
         /// First offset.
         first_offset: Offset,
-        /// How many.
+        /// The number of messages whose leases were lost.
         count: u32,
     },
     /// A session ended.
@@ -48,18 +48,18 @@ pub enum Event {
         /// The previous owner.
         from: Owner,
     },
-    /// Ready messages are left over that a `Receive` would get: whoever waits in a long poll may ask. At most once per queue
-    /// and entry, and only when something became ready in this entry, or what kept them from it ended. For a stream: it got
-    /// messages in this entry, which its groups and readers may want.
+    /// The queue has ready messages that a `Receive` would get, so waiting long polls should retry. Emitted at most once per queue and
+    /// entry, and only if messages became ready or were unblocked in this entry. For a stream, it means that this entry appended
+    /// messages, which its groups and readers may want.
     Ready {
         /// The queue's incarnation.
         queue: QueueId,
     },
-    /// A queue gave messages up. Neighbours in an entry with the same reason and fate share one event. Not emitted in version 1.
+    /// A queue gave up on messages. Consecutive events of an entry with the same queue, reason and fate are merged. Not emitted in version 1.
     GivenUp {
         /// The queue's incarnation.
         queue: QueueId,
-        /// How many.
+        /// The number of messages given up.
         count: u64,
         /// Why they were given up.
         reason: DeathReason,
@@ -72,7 +72,7 @@ pub enum Event {
         namespace: String,
         /// Its name.
         name: String,
-        /// How many.
+        /// The number of messages removed.
         count: u64,
     },
     /// A consumer group is moved. The `LeasesLost` that follow for it are caused by this seek.
@@ -94,20 +94,20 @@ pub enum Event {
 /// What became of messages that a queue gave up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum GivenUp {
-    /// They are in the queue that is the dead-letter target.
+    /// The messages moved to the dead-letter queue.
     DeadLettered,
-    /// They stay in their queue, granted to nobody.
+    /// The messages stay in their queue, but are not delivered.
     Parked,
-    /// They are gone, and counted.
+    /// The messages were discarded and counted.
     Dropped,
 }
 
 /// Why a session ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum SessionEnd {
-    /// It closed.
+    /// The consumer closed the session.
     Closed,
-    /// It did not come back within its grace; or it was its queue's single active consumer, and another one took over.
+    /// The consumer did not reconnect within the grace period, or was replaced as its queue's single active consumer.
     GraceOver,
     /// Its queue was deleted.
     QueueDeleted,

@@ -1,4 +1,4 @@
-//! Exchanges and bindings as their owners describe them, and the route of a message as it is explained.
+//! The user-facing descriptions of exchanges and bindings, and the explanation of a message's route.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -67,11 +67,11 @@ pub enum Destination {
 /// Which messages a binding takes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct BindingRule {
-    /// The key, up to [`crate::data::limits::ROUTING_KEY_BYTES_MAX`] bytes; on a topic exchange a pattern, which has at least one word, and
-    /// neither an empty word nor `*` or `#` as a part of one. Other types than these two do not look at it.
+    /// The routing key of a direct exchange or the pattern of a topic exchange, up to [`crate::data::limits::ROUTING_KEY_BYTES_MAX`] bytes; other
+    /// types ignore it. A pattern has at least one word and no empty word, and uses `*` and `#` only as whole words.
     pub key: String,
-    /// On a headers exchange, and only there: 1..=[`crate::data::limits::BINDING_HEADERS_MAX`] of them, each name once and none empty. Kept in
-    /// the order of their names.
+    /// The headers to match, for a headers exchange only: 1..=[`crate::data::limits::BINDING_HEADERS_MAX`] headers with unique, non-empty names.
+    /// Stored sorted by name.
     pub headers: Vec<HeaderMatch>,
     /// Whether one matching header is enough.
     pub any: bool,
@@ -89,8 +89,8 @@ pub struct HeaderMatch {
 /// The headers of a message: name, and the bytes of the typed value.
 pub type Headers = Vec<(String, Vec<u8>)>;
 
-/// Reads headers of the messages in an entry. Messages never come into this crate, so whoever applies the entry reads them where a
-/// headers exchange asks for them, and must come to the same answer on every node.
+/// Supplies the headers of an entry's messages when a headers exchange needs them. This crate never sees message contents, so the caller
+/// that applies the entry implements this trait. The result must be the same on every node.
 pub trait MessageHeaders {
     /// The headers of an item of the publish at `place` in the entry; empty if there is no such message.
     fn headers(&self, place: u32, item: u32) -> Headers;
@@ -106,7 +106,7 @@ impl MessageHeaders for () {
 /// The route of a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RouteExplanation {
-    /// Each edge that it takes, in the order in which it does, up to [`crate::limits::ROUTE_HOPS_TOLD_MAX`] of them.
+    /// The edges that the message follows, in order; at most [`crate::limits::ROUTE_HOPS_TOLD_MAX`].
     pub steps: Vec<RouteStep>,
     /// The total number of steps.
     pub step_count: u64,

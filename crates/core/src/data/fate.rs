@@ -33,7 +33,7 @@ pub struct Fate {
 /// What can become of a message after a nack or a reject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FateKind {
-    /// The message is back in its place.
+    /// The message returned to its queue for another delivery.
     Retried {
         /// The time until it is ready.
         delay_ms: u64,
@@ -44,7 +44,7 @@ pub enum FateKind {
     Forwarded,
     /// The message is parked, because the dead-letter queue is missing, full or not set.
     Parked,
-    /// The message is parked, and holds its key.
+    /// The message is parked, and blocks the later messages of its key.
     Held,
     /// The message is removed.
     Dropped,

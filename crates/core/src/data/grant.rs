@@ -1,4 +1,4 @@
-//! A grant: messages that are leased together, as consumers are told of them.
+//! A grant: a range of messages that are leased together, in the form that is reported to consumers.
 
 use alloc::vec::Vec;
 
@@ -15,20 +15,20 @@ pub struct Grant {
     pub first_offset: Offset,
     /// How many, at least 1.
     pub count: u32,
-    /// Fencing number of the first. 0 for all of them where the lease was 0 ms (peek and
-    /// release): nothing is held and nothing can be settled.
+    /// The fencing token of the first message. With a lease of 0 ms (peek and release), every message has the token 0:
+    /// nothing is leased and nothing can be settled.
     pub first_fence: Fence,
     /// Id of the first message.
     pub first_message_id: MessageId,
     /// Where the first message's body is.
     pub body: BodyRef,
-    /// How many times these were granted, this time included.
+    /// How many times each message has been delivered, including this delivery.
     pub delivery_count: u32,
     /// When the lease ends unless extended.
     pub deadline: LeaseTime,
     /// When they were published.
     pub published_at: WallTime,
-    /// Death history, oldest first; empty but for dead letters. A message with one is always
-    /// granted alone (`count` 1).
+    /// The dead-letter history, oldest first; empty for other messages. A message with a history always gets
+    /// a grant of its own (`count` is 1).
     pub deaths: Vec<Death>,
 }

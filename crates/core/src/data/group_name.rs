@@ -1,7 +1,7 @@
 //! How a consumer group is named inside a node: the name of its stream, U+001F, and its own name.
 //!
-//! No name of a user has a control character, so a command that names a queue can name a group in the same field. The joined name is
-//! stored, and must never reach a user.
+//! User-chosen names cannot contain control characters, so a command's queue field can also name a group without ambiguity. The joined
+//! name is stored, and must never reach a user.
 
 use alloc::format;
 use alloc::string::String;
@@ -14,7 +14,7 @@ pub fn join_group(stream: &str, group: &str) -> String {
     format!("{stream}{SEPARATOR}{group}")
 }
 
-/// The queue or stream that a name stands for, and the group if it names one.
+/// Splits a possibly joined name into (queue or stream name, group name if there is one).
 #[must_use]
 pub fn split_group(name: &str) -> (&str, Option<&str>) {
     match name.split_once(SEPARATOR) {

@@ -1,4 +1,4 @@
-//! What a dead letter went through.
+//! The history of a dead letter: which queues gave it up, when and why.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -10,12 +10,13 @@ use crate::data::limits;
 /// Where a dead letter was given up, how often, and why. Messages that never died have none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
-    /// One line for each queue and reason; from version 2 on the last death is in the last one.
+    /// One record for each queue and reason. From version 2 on, the most recently updated record is last.
     pub deaths: Vec<Death>,
-    /// The queues that it left, by expiry or overflow, since a consumer last gave it up. It is not
-    /// sent to one of these again, or it might go round for ever.
+    /// The queues that the message has left by expiry or overflow since a consumer last caused it to be given up. Expiry and overflow
+    /// never send it back to one of these queues, which prevents endless loops.
     pub round: Vec<QueueId>,
-    /// The job that sent it to where it is, or [`JobId::NONE`] for an operator. In the queue that gave it up last it is no dead letter from then on.
+    /// The job that redrove the message here, or [`JobId::NONE`] if an operator moved it directly. If set, the message no longer counts as a
+    /// dead letter in the queue that last gave it up.
     pub redriven_by: Option<JobId>,
 }
 
@@ -26,20 +27,20 @@ pub struct Death {
     pub queue: String,
     /// Why it was given up.
     pub reason: DeathReason,
-    /// How often, from 1.
+    /// How many times this queue gave the message up for this reason; at least 1.
     pub count: u64,
-    /// The first time.
+    /// When this queue first gave the message up for this reason.
     pub first_time: WallTime,
-    /// The last time.
+    /// When this queue last gave the message up for this reason.
     pub last_time: WallTime,
     /// Key that the message carried in that queue.
     pub routing_key: String,
-    /// Its offset in the stream the last time, if a consumer group gave it up.
+    /// If a consumer group gave the message up, the message's stream offset when that last happened.
     pub offset: Option<Offset>,
 }
 
 impl History {
-    /// Records a death. With `in_order` (from version 2 on), a repeated death moves its line to the end.
+    /// Records that `queue` gave the message up. With `in_order` (from version 2 on), an updated record moves to the end of the list.
     pub(crate) fn add(
         &mut self,
         (id, queue): (QueueId, &str),
@@ -138,7 +139,7 @@ mod tests {
         assert_eq!(deaths.len(), limits::DEATHS_MAX);
         assert_eq!(deaths[0].queue, "q1");
         assert_eq!((deaths[0].count, deaths[0].last_time), (2, WallTime(99)));
-        // From version 2 on the last death is in the last line.
+        // From version 2 on, the most recently updated record is last.
         let deaths = add("q1", 100, true);
         let last = deaths.last().unwrap();
         assert_eq!((last.count, last.first_time), (3, WallTime(1)));

@@ -1,4 +1,4 @@
-//! A type of its own for every number with a meaning.
+//! Newtypes for ids, offsets and times.
 
 use core::fmt;
 use core::num::{NonZeroU64, NonZeroU128};
@@ -23,7 +23,7 @@ number!(
     QueueId, u64
 );
 number!(
-    /// One incarnation of an exchange, as with queues. Never reused; starts at 1.
+    /// The id of an exchange. An exchange that is deleted and recreated gets a new id. Never reused; starts at 1.
     ExchangeId, u64
 );
 number!(
@@ -67,7 +67,7 @@ number!(
     NodeId, u64
 );
 number!(
-    /// One run of a node's process (random), so that sessions of a run that ended are known.
+    /// A random id for one run of a node's process, used to recognise sessions left over from an earlier run.
     BootId, u64
 );
 number!(
@@ -76,11 +76,11 @@ number!(
     DiskId, u128
 );
 number!(
-    /// Work on dead letters that takes many commands. Never reused; starts at 1.
+    /// The id of a job: an operation on dead letters that spans many commands. Never reused; starts at 1.
     JobId, u64
 );
 number!(
-    /// A reason of failures that the state stores, from 1. It is given to another text once no message has this one.
+    /// The id of an interned failure reason; starts at 1. It can be reused once no message refers to it.
     ReasonId, u32
 );
 number!(
@@ -130,7 +130,7 @@ impl DeduplicationHash {
 }
 
 impl JobId {
-    /// No job has it. It stands for an operator who moved a dead letter without one.
+    /// An id that no job has. It marks a dead letter that an operator moved directly, without a job.
     pub const NONE: Self = Self(0);
 }
 
@@ -151,15 +151,14 @@ impl WallTime {
 }
 
 impl Offset {
-    /// The offset `n` places on; saturates.
+    /// This offset plus `n`; saturates.
     #[must_use]
     pub fn plus(self, n: u64) -> Self {
         Self(self.0.saturating_add(n))
     }
 }
 
-/// Where a command stands in the cluster's history: the commit position that every mutation's
-/// answer carries.
+/// The position of a command in the log. The answer to every mutation carries this commit position.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Position {
     /// Raft log index of the entry, from 1.
@@ -184,11 +183,11 @@ pub struct Owner {
     pub node: NodeId,
     /// The run of the node's process.
     pub boot: BootId,
-    /// The connection, numbered by that process. A late command about an older one changes nothing.
+    /// The connection's number within the process. A late command about an older connection is ignored.
     pub connection: u64,
 }
 
-/// A count that is known to fit; saturates.
+/// Converts a count that is expected to fit in a `u32`, saturating if it does not.
 pub(crate) fn saturating_u32(count: u64) -> u32 {
     u32::try_from(count).unwrap_or(u32::MAX)
 }

@@ -1,5 +1,5 @@
-//! Jobs: work on dead letters that takes many commands. The leader proposes the steps ([`crate::command::AdvanceJob`]); since
-//! the place of each is checked here, nothing is done twice, and a new leader resumes where the last one stopped.
+//! Jobs: operations on dead letters that span many commands. The leader proposes each step ([`crate::command::AdvanceJob`]). A step must
+//! start at the job's stored position, so nothing is done twice, and a new leader resumes where the last one stopped.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -12,11 +12,11 @@ use crate::data::settings::{DeadLetter, Rate};
 pub struct JobRow {
     /// Its namespace.
     pub namespace: String,
-    /// The queue whose letters it works on; for an undo the one that they go back to.
+    /// The queue whose dead letters the job processes; for an undo, the queue that they return to.
     pub queue: QueueId,
     /// The name that this queue had.
     pub queue_name: String,
-    /// What is done.
+    /// What the job does with the dead letters.
     pub task: JobTask,
     /// Selects the letters; opaque to the state machine.
     pub filter: Vec<u8>,
@@ -26,13 +26,13 @@ pub struct JobRow {
     pub state: JobState,
     /// The first place that the job has not examined yet.
     pub next: JobPlace,
-    /// The first letter that its queue had when it began. For an undo, neither this nor `end` has a meaning.
+    /// The offset of the queue's first dead letter when the job started. An undo uses neither this field nor `end`.
     pub begin: Offset,
     /// Messages from this offset on are not touched.
     pub end: Offset,
-    /// Letters that it moved, or deleted.
+    /// The number of dead letters that the job has moved or deleted.
     pub moved: u64,
-    /// Letters that were chosen and left alone.
+    /// The number of dead letters that the job selected but had to skip.
     pub left: u64,
     /// Name of the queue that had no capacity for the next letter.
     pub waits_for: Option<String>,
@@ -45,14 +45,14 @@ pub struct JobRow {
 /// What a job does with dead letters.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum JobTask {
-    /// Sends them back, or elsewhere.
+    /// Sends the dead letters back to their source queues, or to another target.
     Redrive {
-        /// `None` = each to the queue that gave it up last.
+        /// The target; `None` sends each dead letter to the queue that last gave it up.
         to: Option<DeadLetter>,
     },
-    /// Removes them.
+    /// Deletes the dead letters.
     Delete,
-    /// Takes back what another job sent.
+    /// Moves back the messages that another job redrove.
     Undo {
         /// The job to undo.
         job: JobId,
@@ -83,7 +83,7 @@ pub struct JobPlace {
 }
 
 impl JobRow {
-    /// Whether nothing can change it any more.
+    /// Whether the job is in a final state: done or cancelled.
     #[must_use]
     pub fn has_ended(&self) -> bool {
         matches!(self.state, JobState::Done | JobState::Cancelled)

@@ -1,4 +1,4 @@
-//! Labels: keys and texts that the state keeps for others. No decision depends on what they say.
+//! Labels: key-value metadata that the state machine stores but never interprets.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -22,8 +22,8 @@ pub enum Labelled {
     Binding(Binding),
 }
 
-/// Keys with their texts, ascending by key. They never change, and lie in one piece: lists, checkpoints and deletions copy or drop thousands of
-/// these while they hold the state, and pay the same for large ones as for small ones.
+/// Immutable key-value pairs, sorted by key. They share one reference-counted buffer, so cloning or dropping them costs the same at any size.
+/// That matters because listings, checkpoints and deletions handle thousands of label sets while they hold the state lock.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Labels(Option<Arc<Packed>>);
 
@@ -31,7 +31,7 @@ pub struct Labels(Option<Arc<Packed>>);
 struct Packed {
     /// Each key, followed by its text.
     all: String,
-    /// The bytes of each key, and of its text.
+    /// For each label, (key length, text length) in bytes.
     lengths: Vec<(usize, usize)>,
 }
 
@@ -77,7 +77,7 @@ impl Labels {
         all.into_iter().chain(set.iter()).collect()
     }
 
-    /// The rule for one object's labels that these break, if any.
+    /// Validates the labels of one object. Returns the text of the violated rule, if any.
     #[must_use]
     pub fn wrong(&self) -> Option<&'static str> {
         if self.len() > limits::LABELS_MAX {

@@ -8,9 +8,9 @@ pub const RESERVED_PREFIX: &str = "tr.";
 pub const DEFAULT_NAMESPACE: &str = "default";
 /// Namespaces in a cluster.
 pub const NAMESPACES_MAX: usize = 10_000;
-/// Queues in a cluster; in this crate's own tests few enough to be reached.
+/// Maximum number of queues in a cluster; lower in this crate's tests.
 pub const QUEUES_MAX: usize = if cfg!(test) { 200 } else { 1_000_000 };
-/// Exchanges in a cluster, beside the default ones; in this crate's own tests few enough to be reached.
+/// Maximum number of exchanges in a cluster, excluding the default exchanges; lower in this crate's tests.
 pub const EXCHANGES_MAX: usize = if cfg!(test) { 50 } else { 100_000 };
 /// Bindings in a cluster; lower in this crate's tests.
 pub const BINDINGS_MAX: usize = if cfg!(test) { 300 } else { 1_000_000 };
@@ -20,7 +20,7 @@ pub const LABEL_KEY_BYTES_MAX: usize = 255;
 pub const LABELS_MAX: usize = 1_024;
 /// Maximum bytes of the keys and texts of one object's labels.
 pub const LABELS_BYTES_MAX: usize = 32 << 10;
-/// All labels of a cluster, in bytes; in this crate's own tests few enough to be reached.
+/// Maximum total bytes of all labels in a cluster; lower in this crate's tests.
 pub const ALL_LABELS_BYTES_MAX: usize = if cfg!(test) { 100 << 10 } else { 256 << 20 };
 /// Bytes that each label counts against the cluster's limit, besides its key and text.
 pub const LABEL_OVERHEAD_BYTES: usize = 16;
@@ -42,7 +42,7 @@ pub const PRIORITY_DEFAULT: u8 = 4;
 pub const SESSIONS_MAX: usize = 100_000;
 /// Node ids that a cluster remembers, those of removed nodes included.
 pub const NODES_MAX: usize = 10_000;
-/// Users in a cluster, beside `anonymous`; in this crate's own tests few enough to be reached.
+/// Maximum number of users in a cluster, excluding `anonymous`; lower in this crate's tests.
 pub const USERS_MAX: usize = if cfg!(test) { 20 } else { 10_000 };
 /// Longest name of a user, in bytes.
 pub const USER_NAME_BYTES_MAX: usize = 128;
@@ -58,28 +58,28 @@ pub const SECRETS_MAX: usize = 32;
 pub const VERIFIER_BYTES_MAX: usize = 1_024;
 /// Longest name of a client's certificate, in bytes.
 pub const CERTIFICATE_NAME_BYTES_MAX: usize = 255;
-/// How far ahead the end of a secret may be, 100 years in ms.
+/// Longest validity period of a secret that expires, 100 years in ms.
 pub const SECRET_MS_MAX: u64 = 100 * DELAY_MS_MAX;
-/// Rows of the audit log that are kept, some 400 bytes each; in this crate's own tests few enough to be reached.
+/// Maximum number of rows kept in the audit log, about 400 bytes each; lower in this crate's tests.
 pub const AUDIT_ROWS_MAX: usize = if cfg!(test) { 30 } else { 100_000 };
 /// How many bytes of an act's detail are kept.
 pub const AUDIT_DETAIL_BYTES_MAX: usize = 512;
-/// Producers in a cluster that remember what they stored, resting ones not counted; at the cap new ones are refused, live ones never evicted.
+/// Maximum number of producers in a cluster, excluding long-idle named ones. At the limit, new producers are refused; none is evicted.
 pub const PRODUCERS_MAX: usize = 100_000;
-/// Names of producers in a cluster, resting ones included; some 400 bytes each.
+/// Maximum number of named producers in a cluster, including long-idle ones; about 400 bytes each.
 pub const PRODUCER_NAMES_MAX: usize = if cfg!(test) { 20 } else { 1_000_000 };
-/// How many of a named producer's first messages, and of its last ones, keep their digests once it rests.
+/// A long-idle named producer keeps the digests of only this many of its first messages, and this many of its last.
 pub const PRODUCER_LANDMARKS: usize = 4;
 /// Messages of one `Publish`.
 pub const PUBLISH_MESSAGES_MAX: usize = 1_000;
 /// Settled ranges of one `Settle`.
 pub const SETTLE_RANGES_MAX: usize = 10_000;
-/// Fates in the answer to one `Settle`. Further ones are left out.
+/// Maximum number of nack and reject results (fates) in the answer to one `Settle`. The rest are omitted.
 pub const SETTLE_FATES_MAX: usize = 1_000;
 /// Messages of one `Receive`.
 pub const RECEIVE_MESSAGES_MAX: u32 = 1_000;
-/// Maximum bytes of one `Receive`, as far as they are known, unless its first message is larger: an answer that any client accepts has
-/// 4 MiB, and what does not fit would be leased in vain.
+/// Maximum estimated bytes of one `Receive`, unless its first message alone is larger. Not every client accepts a response above
+/// 4 MiB, so further messages would be leased but not delivered.
 pub const RECEIVE_BYTES_MAX: u64 = 4 << 20;
 /// Overhead that each message counts against the byte limit of a `Receive`.
 pub const RECEIVE_MESSAGE_BYTES: u64 = 256;
@@ -97,20 +97,20 @@ pub const JITTER_OFFSETS: u64 = 256;
 pub const DELAY_MS_MAX: u64 = 366 * 86_400_000;
 /// Longest time to live, 1 year in ms.
 pub const TTL_MS_MAX: u64 = DELAY_MS_MAX;
-/// Messages that one entry lets expire, at most; the rest waits for the next. In this crate's own tests few enough to be reached.
+/// Maximum number of messages that expire in one entry; the rest wait for the next entry. Lower in this crate's tests.
 pub const EXPIRED_PER_ENTRY_MAX: usize = if cfg!(test) { 20 } else { 1_000 };
 /// Maximum number of messages that queues over their limits give up in one entry; lower in this crate's tests.
 pub const SHED_PER_ENTRY_MAX: usize = if cfg!(test) { 50 } else { 50_000 };
-/// From version 3 on, the most messages that queues over their limits give up beyond the copies that the entry has published.
+/// From version 3 on, overfull queues may evict this many messages per entry, plus one for each message copy that the entry publishes.
 pub const SHED_BEYOND_PUBLISHED_MAX: usize = if cfg!(test) { 50 } else { 2_000 };
 /// From version 3 on, how many messages beyond [`EXPIRED_PER_ENTRY_MAX`] may expire in an entry, in queues below their share.
 pub const EXPIRED_BESIDES_MAX: usize = 4 * EXPIRED_PER_ENTRY_MAX;
-/// A queue's share of the expiries in one entry.
+/// Once an entry has used up its regular expiry budget, only queues with fewer expiries than this in the entry may expire more.
 pub const EXPIRED_SHARE: usize = EXPIRED_PER_ENTRY_MAX / 10;
 /// Messages that one queue hands to its consumers in one entry, at most, from version 3 on.
 pub const HANDED_OUT_PER_ENTRY_MAX: u32 = 10_000;
-/// Bindings, messages in flight, consumers or producers that one deletion removes, at most, from version 3 on. A session that ends gives
-/// back as many messages at once.
+/// Maximum number of bindings, in-flight messages, consumers or producers that one delete command removes, from version 3 on. It also limits
+/// how many messages an ending session returns to its queue at a time.
 pub const DELETED_PER_COMMAND_MAX: usize = 5_000;
 /// Highest rate of a queue, a million messages a second.
 pub const RATE_MAX: u64 = 1_000_000_000;
@@ -118,7 +118,7 @@ pub const RATE_MAX: u64 = 1_000_000_000;
 pub const RATE_BURST_MS: u64 = 100;
 /// Jobs that a cluster remembers; beyond it the oldest ones that have ended are forgotten.
 pub const JOBS_MAX: usize = if cfg!(test) { 5 } else { 1_000 };
-/// Messages that one step of a job, or of dead letters on their way to an exchange, moves at most. So does one `RemoveMessages`.
+/// Maximum number of messages moved by one job step, one forwarding of dead letters to an exchange, or one `RemoveMessages`.
 pub const MOVED_PER_COMMAND_MAX: usize = 1_000;
 /// Longest filter of a job, in bytes.
 pub const JOB_FILTER_BYTES_MAX: usize = 64 * 1_024;
@@ -136,12 +136,12 @@ pub const MAX_DELIVERIES_DEFAULT: u32 = 10;
 pub const SHARED_DELIVERIES_DEFAULT: u32 = 4;
 /// A renewal gets a slack of the lease duration divided by this number, so that most settlements need not renew again.
 pub const RENEWAL_PART: u64 = 16;
-/// How many consumers in line are searched for one that holds nothing.
+/// Maximum number of waiting consumers that are checked in the search for one with no unsettled messages.
 pub const IDLE_SOUGHT_MAX: usize = 64;
-/// How long one consumer of a queue takes nothing more, at most, to be free for a message that is granted alone; in ms of
+/// Longest time for which a queue withholds messages from a consumer to reserve it for a message that must be delivered alone; in ms of
 /// lease time.
 pub const KEPT_FREE_MS_MAX: u64 = 5_000;
-/// How long a queue keeps no consumer free after it kept one free in vain, in ms of lease time.
+/// After the reservation of a consumer times out, how long the queue waits before it reserves one again; in ms of lease time.
 pub const KEPT_FREE_PAUSE_MS: u64 = 60_000;
 /// How long a session whose connection broke may come back, in ms of lease time.
 pub const SESSION_GRACE_MS: u64 = 5_000;
@@ -155,12 +155,12 @@ pub const ATTEMPT_MEMORY_MS: u64 = 300_000;
 pub const ATTEMPTS_MAX: usize = 10_000;
 /// How long a publish is known by the id of its request, in ms of wall time; the period restarts after an outage.
 pub const REQUEST_MEMORY_MS: u64 = 300_000;
-/// While requests are known, a leader makes an entry at least this often, in ms.
+/// While request ids are remembered, the leader writes an entry at least this often, in ms.
 pub const REQUEST_TICK_MS: u64 = 20_000;
 /// A longer step of wall time between two entries counts as an outage, in ms.
 pub const OUTAGE_MS: u64 = 30_000;
 const _: () = assert!(REQUEST_TICK_MS < OUTAGE_MS && OUTAGE_MS < REQUEST_MEMORY_MS);
-/// Maximum number of publish requests that a cluster remembers, some 110 bytes each: 13,000 a second.
+/// Maximum number of publish requests that a cluster remembers, about 110 bytes each. Enough for 13,000 requests a second.
 pub const REQUESTS_MAX: usize = if cfg!(test) { 600 } else { 4_000_000 };
 /// Remembered requests in one row of the state.
 pub const REQUEST_CHUNK: u64 = 256;
@@ -172,12 +172,12 @@ pub const TRANSACTION_MEMORY_MS: u64 = 300_000;
 pub const TRANSACTIONS_MAX: usize = REQUESTS_MAX;
 /// Longest key of a message, in bytes. The state machine sees only its hash.
 pub const KEY_BYTES_MAX: usize = 128;
-/// Keys that a work queue has before it refuses the next one; in this crate's own tests few enough to be reached.
+/// Maximum number of distinct keys in a work queue; messages with further keys are refused. Lower in this crate's tests.
 pub const KEYS_MAX: u64 = if cfg!(test) { 100 } else { 1_000_000 };
 /// Most messages of one key that a consumer may have at a time.
 pub const KEY_PREFETCH_MAX: u32 = 1_000;
-/// Messages that a queue has in flight behind an earlier one of their key, at most: one settlement may recall all of them. In this crate's own
-/// tests few enough to be reached.
+/// Maximum number of a queue's messages that are leased behind an earlier message of the same key. Bounded because one settlement may
+/// revoke all of these leases. Lower in this crate's tests.
 pub const LEASED_FOLLOWERS_MAX: u64 = if cfg!(test) { 700 } else { 10_000 };
 /// Longest deduplication id, in bytes. The state machine sees only its hash.
 pub const DEDUPLICATION_ID_BYTES_MAX: usize = 128;
@@ -187,14 +187,14 @@ pub const DEDUPLICATION_WINDOW_MS_MIN: u64 = 20_000;
 pub const DEDUPLICATION_WINDOW_MS_MAX: u64 = 7 * 86_400_000;
 /// Default deduplication window, 5 min in ms.
 pub const DEDUPLICATION_WINDOW_MS_DEFAULT: u64 = 300_000;
-/// Deduplication ids that a cluster remembers, some 70 bytes each: 13,000 a second with the default window. In this crate's own tests
-/// few enough to be reached.
+/// Maximum number of deduplication ids that a cluster remembers, about 70 bytes each. Enough for 13,000 a second with the default window.
+/// Lower in this crate's tests.
 pub const DEDUPLICATION_IDS_MAX: u64 = if cfg!(test) { 600 } else { 4_000_000 };
 /// Deduplication ids that one namespace remembers.
 pub const NAMESPACE_DEDUPLICATION_IDS_MAX: u64 = DEDUPLICATION_IDS_MAX / 2;
 /// Maximum number of expired deduplication ids that one entry forgets; lower in this crate's tests.
 pub const FORGOTTEN_IDS_PER_ENTRY_MAX: usize = if cfg!(test) { 100 } else { 10_000 };
-/// The end of a window makes an entry due only at multiples of this many ms of lease time, so that a quiet cluster writes few ticks.
+/// The deadline for forgetting deduplication ids is rounded up to a multiple of this many ms of lease time, so a quiet cluster ticks rarely.
 pub const DEDUPLICATION_TICK_MS: u64 = 1_000;
 /// Maximum number of deduplication ids in one row of the state.
 pub const DEDUPLICATION_CHUNK: u64 = 128;
@@ -212,44 +212,44 @@ pub const PRODUCER_IDLE_MS: u64 = 7 * 86_400_000;
 pub const PRODUCER_WINDOW_MAX: usize = 1_024;
 /// Minimum number of records kept per producer, however many producers there are.
 pub const PRODUCER_WINDOW_MIN: usize = 16;
-/// Records kept for all producers together; divided evenly among them, within the two bounds above.
+/// Total number of message records kept for all producers. Each gets an equal share, within `PRODUCER_WINDOW_MIN..=PRODUCER_WINDOW_MAX`.
 pub const PRODUCER_WINDOWS_TOTAL: usize = 4 * 1_024 * 1_024;
-/// Stored messages of a producer in one row of the state, so that a busy producer rewrites little.
+/// How many of a producer's message records share one state row. Small, so that a busy producer causes little rewriting.
 pub const PRODUCER_CHUNK: u64 = 64;
 /// A producer's last use is kept in steps of this many ms of wall time, rounded down; it is forgotten
 /// [`PRODUCER_IDLE_MS`] after the end of that step.
 pub const PRODUCER_USE_STEP_MS: u64 = 3_600_000;
-/// Openings of a named producer that are remembered for retries; older ones count as new.
+/// How many requests to open a named producer are remembered, to recognise retries. A retry of an older request counts as new.
 pub const PRODUCER_OPENERS_MAX: usize = 16;
 /// Message ids that a cluster restored from a backup skips: the original cluster may run on for a while, and clients that
 /// remember ids must not mistake new messages for its messages (half a year at 60,000 a second).
 pub const MESSAGE_ID_GAP: u64 = 1 << 40;
-/// The most that one entry advances lease time, in ms: a leader that was paused cannot
-/// expire what is queued behind it.
+/// The most that one entry advances lease time, in ms. This keeps a leader that was paused from expiring leases
+/// whose settlements are still queued.
 pub const LEASE_STEP_MS_MAX: u64 = 1_000;
-/// Timers that one entry may fire, one per message (or per session that holds none); the rest waits for
-/// the next. Moving parked dead letters counts too, and so do the messages of a queue that ends by itself.
+/// The timer budget of one entry; remaining timers wait for the next. Each affected message costs 1, as does a session without messages.
+/// Moving parked dead letters also counts, and so does removing the messages of an automatically deleted queue.
 pub const EXPIRIES_PER_ENTRY_MAX: usize = 1_000;
 /// Maximum number of spans (neighbours in one state and, if ready, of one priority) that one `PurgeQueue` removes: some milliseconds.
 pub const PURGE_SPANS_MAX: usize = 1_000;
 /// Maximum number of messages that one `PurgeQueue` removes: each may come from a different publish.
 pub const PURGE_MESSAGES_MAX: u64 = 10_000;
-/// Groups of one stream that are woken for new messages before the grants of these are counted.
+/// How many consumer groups of a stream are woken in one batch. Their grants are charged to the entry's budget before the next batch.
 pub const WOKEN_TOGETHER_MAX: u64 = 16;
-/// Groups that one entry wakes, and grants that groups make, before the other groups wait for the next entry.
+/// One entry's budget for waking consumer groups: each woken group and each grant by a group costs 1. Other groups wait for the next entry.
 pub const WOKEN_PER_ENTRY_MAX: u64 = if cfg!(test) { 100 } else { 10_000 };
-/// Steps that cuts, seeks and expiries of all groups take in one entry: see [`crate::command::CreateGroup`].
+/// Maximum steps that one entry spends applying retention, seeks and expiries to consumer groups: see [`crate::command::CreateGroup`].
 pub const SWEPT_PER_ENTRY_MAX: u64 = if cfg!(test) { 300 } else { 10_000 };
 /// Shortest time for which a stream keeps its messages, in ms.
 pub const AGE_MS_MIN: u64 = 1_000;
 /// Longest retention time of a stream, 100 years in ms.
 pub const AGE_MS_MAX: u64 = 100 * DELAY_MS_MAX;
-/// A cut by age makes an entry due only at multiples of this many ms of wall time, so that an idle cluster writes few ticks.
+/// The deadline for age-based retention is rounded to a multiple of this many ms of wall time, so that an idle cluster writes few ticks.
 pub const AGE_TICK_MS: u64 = 250;
-/// Streams that an entry cuts by age when it begins, those first that are due for the longest; in this crate's own tests few enough to be
-/// reached. The others wait for the next entry, unless one of their groups is about to grant.
+/// Maximum number of streams trimmed by age at the start of an entry, most overdue first; lower in this crate's tests.
+/// Other streams wait for the next entry, unless one of their groups is about to deliver.
 pub const AGED_STREAMS_PER_ENTRY_MAX: usize = if cfg!(test) { 3 } else { 1_000 };
-/// Cut messages that one entry frees, at most, in all streams together; in this crate's own tests few enough to be reached.
+/// Maximum number of messages, across all streams, that one entry frees after retention removed them; lower in this crate's tests.
 pub const FREED_MESSAGES_MAX: u64 = if cfg!(test) { 2_000 } else { 100_000 };
 /// Maximum number of runs that one entry frees; a publish makes at least one. More than an entry can publish, so freeing keeps up.
 pub const FREED_RUNS_MAX: usize = if cfg!(test) { 100 } else { 10_000 };
@@ -261,7 +261,7 @@ pub const ROUND_ROBIN_QUANTUM: u32 = 16;
 pub const DEATHS_MAX: usize = 32;
 /// How many bytes of a failure's reason are kept.
 pub const REASON_BYTES_MAX: usize = 256;
-/// All different reasons of a cluster, in bytes; in this crate's own tests few enough to be reached.
+/// Maximum total bytes of the distinct failure reasons in a cluster; lower in this crate's tests.
 pub const ALL_REASONS_BYTES_MAX: usize = if cfg!(test) { 4 << 10 } else { 64 << 20 };
 /// Bytes that each reason counts against the cluster's limit, besides its text.
 pub const REASON_OVERHEAD_BYTES: usize = 128;
@@ -271,9 +271,9 @@ pub const REASON_ID_MAX: u32 = (1 << 20) - 1;
 pub const FAILING_DELIVERIES_MIN: u32 = 2;
 /// Live bodies are counted in buckets of this many log indexes.
 pub const BODY_BUCKET_INDEXES: u64 = 64;
-/// Rows that a checkpoint takes, or a list looks at, each time that it holds the state.
+/// Maximum number of rows that a checkpoint or a listing processes each time it locks the state.
 pub const ROWS_PER_HOLD: usize = 5_000;
-/// How many series in a row of runs count as one more row against `ROWS_PER_HOLD`.
+/// A `Row::Runs` counts as one extra row against `ROWS_PER_HOLD` for every this many series that it contains.
 pub const SERIES_PER_HELD_ROW: usize = 16;
 /// Maximum [`crate::State::effort`] of the commands that a leader puts into one entry. A single command may exceed it.
 pub const ENTRY_EFFORT_MAX: u64 = 5_000;
@@ -292,7 +292,7 @@ const _: () = {
     assert!(PRODUCER_WINDOW_MIN as u64 <= PRODUCER_CHUNK);
     assert!(PRODUCER_LANDMARKS <= PRODUCER_WINDOW_MIN);
     assert!(SETTLED_MEMORY_MS.is_multiple_of(SETTLED_BUCKET_MS));
-    // One entry partly removes at most one queue that ends by itself.
+    // These bounds ensure that an entry leaves at most one automatically deleted queue partly removed.
     assert!(PURGE_SPANS_MAX >= EXPIRIES_PER_ENTRY_MAX);
     assert!(PURGE_MESSAGES_MAX >= EXPIRIES_PER_ENTRY_MAX as u64);
     assert!(DELETED_PER_COMMAND_MAX >= EXPIRIES_PER_ENTRY_MAX);

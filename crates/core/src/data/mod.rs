@@ -1,6 +1,6 @@
-//! Plain data that every other folder may use: numbers with a meaning, limits, versions, settings, answers, events and stored rows.
+//! Plain data that every other folder may use: ids, limits, versions, settings, outcomes, events and stored rows.
 //!
-//! Nothing here knows the [`State`](crate::State). Start with `id`, then `outcome` and `event`.
+//! Nothing here depends on the [`State`](crate::State). Start with `id`, then `outcome` and `event`.
 
 pub(crate) mod audit;
 pub mod digest;

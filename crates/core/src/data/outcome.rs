@@ -20,14 +20,14 @@ pub enum Outcome {
     Queue {
         /// Its incarnation.
         id: QueueId,
-        /// Counts changes of settings, from 1.
+        /// The revision of the settings; starts at 1 and grows with each change.
         revision: u64,
-        /// Made by this command.
+        /// Whether this command created the queue.
         created: bool,
     },
     /// The exchange or binding exists.
     Declared {
-        /// Made by this command.
+        /// Whether this command created the exchange or binding.
         created: bool,
     },
     /// An exchange was removed.
@@ -51,9 +51,9 @@ pub enum Outcome {
     },
     /// Messages were removed.
     Purged {
-        /// How many.
+        /// The number of messages removed.
         messages: u64,
-        /// What is left over; none if that was all.
+        /// Identifies the messages that remain to be purged; `None` if the purge is complete.
         rest: Option<PurgeRest>,
     },
     /// A consumer group was moved.
@@ -62,9 +62,9 @@ pub enum Outcome {
         offset: Offset,
         /// Its oldest pending offset before the seek.
         previous: Offset,
-        /// Messages that it was done with, and gets again.
+        /// The number of messages that the group had finished and will now receive again.
         replayed: u64,
-        /// Messages that it was not done with, and does not get.
+        /// The number of unfinished messages that the seek skipped.
         skipped: u64,
     },
     /// A job was started.
@@ -72,31 +72,31 @@ pub enum Outcome {
         /// Its number.
         id: JobId,
     },
-    /// What became of the letters that the command named.
+    /// The result of moving the dead letters that the command listed.
     Moved {
         /// How many reached their destination.
         moved: u64,
-        /// How many were left alone. The others were not looked at, since a queue has no capacity.
+        /// How many dead letters were skipped. Any that are in neither count were not processed, because a target queue is full.
         left: u64,
     },
     /// Delayed messages were removed, except those in `missing`.
     Cancelled {
-        /// Messages that were not found waiting for their delay.
+        /// The requested ids that were not found among the delayed messages.
         missing: Vec<MessageId>,
     },
-    /// Messages were taken back.
+    /// Leases were revoked.
     LeasesEnded {
-        /// How many.
+        /// The number of messages whose leases were revoked.
         messages: u64,
         /// Whether more leases remain to be ended.
         more: bool,
     },
     /// The result of a `RemoveMessages`.
     Removed {
-        /// One for each message that was named, in their order.
+        /// One result for each message in the command, in the same order.
         outcomes: Vec<Removal>,
     },
-    /// The cluster has the TLS policy.
+    /// The cluster now has the requested TLS policy.
     TlsPolicySet {
         /// Whether the cluster had another policy before, or none.
         changed: bool,
@@ -121,42 +121,42 @@ pub enum Outcome {
     Published {
         /// Ranges of accepted items, ascending.
         accepted: Vec<AcceptedRange>,
-        /// Refused items, ascending. For an atomic publish: if this is not empty, `accepted` is.
+        /// The refused items, ascending. If an atomic publish has any, `accepted` is empty.
         refused: Vec<RefusedItem>,
     },
     /// Messages were leased; may be empty.
     Received {
-        /// In queue order.
+        /// The leased messages, in queue order.
         grants: Vec<Grant>,
     },
     /// A consumer is attached.
     Attached {
         /// The queue's incarnation.
         queue: QueueId,
-        /// Whether the session was known before: it came back or moved.
+        /// Whether an existing session was resumed, after a reconnect or a move to another connection.
         resumed: bool,
-        /// What it already held when it came back, in queue order; events do not repeat it.
+        /// The leases that the resumed session already holds, in queue order. No new events are emitted for them.
         held: Vec<Grant>,
     },
     /// Leases were settled, except those in `exceptions`.
     Settled {
-        /// What was not OK, in request order.
+        /// The leases that could not be settled, in request order.
         exceptions: Vec<SettleException>,
         /// What the nacks and rejects did, in request order. The digest does not cover it.
         fates: Vec<SettleFate>,
     },
-    /// A transaction took effect, now or before.
+    /// A transaction took effect, through this command or an earlier one with the same request id.
     Transacted {
-        /// All its messages, ascending; for a repeated one exactly what the first answer had.
+        /// All messages of the transaction, ascending. A retry gets exactly the same list as the first answer.
         accepted: Vec<AcceptedRange>,
-        /// Its request is known: nothing changed this time.
+        /// Whether this was a retry of a transaction that was already applied, so that nothing changed.
         duplicate: bool,
     },
     /// Nothing of a transaction was done. At least one of the two lists is not empty.
     TransactionRefused {
-        /// The settlements that are wrong, ascending by `range`. Each has the count 1, and none is `Invalid`.
+        /// The refused settlements, ascending by `range`. Each has a `count` of 1, and none is `Invalid`.
         settlements: Vec<SettleException>,
-        /// The messages that are wrong in themselves, ascending. None is `BatchRefused`.
+        /// The messages that were refused for a reason of their own (never `BatchRefused`), ascending.
         items: Vec<RefusedItem>,
     },
 }
@@ -164,29 +164,29 @@ pub enum Outcome {
 /// What became of one message of a `RemoveMessages`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Removal {
-    /// It is deleted or moved.
+    /// The message was deleted or moved.
     Done,
-    /// It is not in the queue.
+    /// The message is not in the queue.
     NotFound,
-    /// Somebody holds it, so it stays.
+    /// The message is leased, so it was not removed.
     InFlight,
-    /// The target has no capacity for it, so it stays.
+    /// The target is full, so the message was not moved.
     TargetFull,
 }
 
-/// Items of a publish that were accepted alike: item `first_item + k` has id
-/// `first_message_id + k` (0 for all of them where the id is no longer remembered).
+/// Consecutive items of a publish that were accepted with the same result. Item `first_item + k` has the id
+/// `first_message_id + k`; all ids are 0 if they are no longer remembered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AcceptedRange {
     /// First item.
     pub first_item: u32,
-    /// How many.
+    /// The number of items.
     pub count: u32,
-    /// Id of the first message, or 0.
+    /// The id of the first message, or 0 if it is no longer remembered.
     pub first_message_id: MessageId,
-    /// Queues that each was put in, 0 where it reached none. For duplicates of a producer or by a deduplication id 0.
+    /// How many queues stored each message. 0 if it reached none, or was a duplicate by producer sequence or deduplication id.
     pub queues: u32,
-    /// These were stored before.
+    /// Whether the items are duplicates of messages that were stored earlier.
     pub duplicate: bool,
 }
 
@@ -199,16 +199,16 @@ pub struct RefusedItem {
     pub rejection: Rejection,
 }
 
-/// Leases of one range of a settle that were not OK, neighbours with one status together.
+/// Consecutive leases in one range of a `Settle` that could not be settled, all for the same reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SettleException {
     /// Place of the range in the command.
     pub range: u32,
     /// First offset.
     pub first_offset: Offset,
-    /// How many.
+    /// The number of leases.
     pub count: u32,
-    /// Why they were not OK.
+    /// Why the leases could not be settled.
     pub status: SettleStatus,
 }
 
@@ -225,7 +225,7 @@ pub enum SettleStatus {
     Invalid,
 }
 
-/// Why a command was not done. A value, with what a caller needs to act on.
+/// Why a command was refused, with the details that the caller needs in order to react.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Rejection {
     /// The cluster has no `Bootstrap` yet.
@@ -241,7 +241,7 @@ pub enum Rejection {
     InvalidField {
         /// The field, as in the command (`prefetch`, `settings.lease_ms`).
         field: &'static str,
-        /// What it must be.
+        /// The requirement that the field violates.
         must: &'static str,
     },
     /// A name is empty, too long, reserved, or holds control characters.
@@ -314,38 +314,38 @@ pub enum Rejection {
     QueueFull {
         /// Its name.
         queue: String,
-        /// Waiting cannot help: what must be stored together exceeds the limit. Not reported for a non-atomic message that has neighbours,
-        /// since only their total size is known.
+        /// Whether waiting cannot help, because the messages that must be stored together exceed the limit by themselves. Not set for a message
+        /// that is one of several in a non-atomic publish, since only their total size is known.
         never_fits: bool,
     },
     /// A work queue has its maximum number of keys, and the message has a new one.
     TooManyKeys {
         /// Its name.
         queue: String,
-        /// How many it may have.
+        /// The maximum number of keys.
         limit: u64,
     },
     /// The limit on remembered deduplication ids is reached.
     TooManyDeduplicationIds {
         /// The name of the first queue that would remember the id.
         queue: String,
-        /// Its window; none if it remembers until done.
+        /// The queue's deduplication window; `None` if it remembers each id until the message is done.
         window_ms: Option<u64>,
         /// How many may be remembered.
         limit: u64,
         /// Whether `limit` is the namespace's rather than the cluster's.
         of_namespace: bool,
     },
-    /// A queue holds more than a limit that it would get.
+    /// The queue already holds more than the requested limit allows.
     LimitTooLow {
-        /// The limit, as in the command.
+        /// The name of the limit's field in the command.
         field: &'static str,
         /// How much the queue holds.
         there: u64,
     },
-    /// The dead letter is not there any more, or somebody holds it.
+    /// The dead letter no longer exists, or is leased.
     DeadLetterNotFound,
-    /// The message is not there any more, or somebody holds it.
+    /// The message no longer exists, or is leased.
     MessageNotFound,
     /// No such job.
     JobNotFound {
@@ -357,9 +357,9 @@ pub enum Rejection {
         /// Its number.
         job: JobId,
     },
-    /// The job is not running, or is at another place.
+    /// The job is not running, or the step does not start at the job's current position.
     JobElsewhere,
-    /// The queue changed meanwhile.
+    /// The queue's settings are not at the revision that the command expects.
     RevisionMismatch {
         /// The current revision.
         current: u64,
@@ -378,9 +378,9 @@ pub enum Rejection {
     },
     /// Other exchanges lead to the exchange, or it has bindings.
     ExchangeInUse {
-        /// Names of the exchanges that lead to it, each once, the oldest first, up to [`crate::data::limits::IN_USE_TOLD_MAX`] of them.
+        /// The distinct names of the exchanges that route to this exchange, oldest first; at most [`crate::data::limits::IN_USE_TOLD_MAX`].
         by: Vec<String>,
-        /// Its own bindings.
+        /// The number of the exchange's own bindings.
         bindings: u64,
     },
     /// The exchange has no such binding.
@@ -392,14 +392,14 @@ pub enum Rejection {
     },
     /// The messages of one publish would pass too many exchanges and bindings.
     TooManyCopies {
-        /// How many they may pass.
+        /// The maximum number of routing hops for one publish.
         limit: u64,
     },
     /// A mandatory message reached no queue.
     Unroutable {
         /// The exchange; empty for the default one.
         exchange: String,
-        /// Its key.
+        /// The message's routing key.
         routing_key: String,
     },
     /// A newer epoch of this producer was opened.
@@ -409,26 +409,26 @@ pub enum Rejection {
     },
     /// The producer was never opened, or is forgotten.
     UnknownProducer,
-    /// Messages were stored under the producer's name, and none was expected.
+    /// The caller expected a new producer, but messages were already stored under its name.
     ProducerExists {
         /// Its name.
         name: String,
         /// The last sequence stored.
         last_sequence: u64,
     },
-    /// No message was stored under the producer's name, or there is none.
+    /// No producer has this name, or the producer has not stored any message.
     ProducerNotFound {
         /// The name.
         name: String,
     },
     /// The id of the request was used for other messages.
     RequestReused,
-    /// The queue was made for another consumer.
+    /// The queue is exclusive to another consumer.
     QueueIsExclusive {
         /// Its name.
         queue: String,
     },
-    /// That sequence was stored with other content.
+    /// The producer has already stored a different message under this sequence number.
     SequenceReused {
         /// The sequence.
         sequence: u64,
@@ -438,11 +438,12 @@ pub enum Rejection {
         /// The sequence that must come next.
         expected: u64,
     },
-    /// Not refused for itself: another item of the atomic publish was.
+    /// The item was refused only because another item of the same atomic publish was refused.
     BatchRefused,
     /// A cap of the cluster is reached.
     TooMany {
-        /// Of what (`producers`, `producer names`, `requests`, `queues`, `exchanges`, `bindings`, `namespaces`, `sessions`, `nodes`, `jobs`, `bytes of labels`, `users`, and `secrets` of one user).
+        /// The limited resource: `producers`, `producer names`, `requests`, `queues`, `exchanges`, `bindings`, `namespaces`, `sessions`, `nodes`,
+        /// `jobs`, `bytes of labels`, `users`, or `secrets` (of one user).
         what: &'static str,
         /// The cap.
         limit: u64,
@@ -482,18 +483,18 @@ pub enum Rejection {
     },
     /// A namespace has as many queues or routes as its quota allows.
     QuotaExceeded {
-        /// Its name.
+        /// The namespace's name.
         namespace: String,
         /// Which limit: `max_queues` or `max_routes`.
         quota: &'static str,
-        /// Its value.
+        /// The value of the limit.
         limit: u64,
     },
     /// The quota of a namespace has no room for a message.
     QuotaFull {
-        /// Its name.
+        /// The namespace's name.
         namespace: String,
-        /// Its `max_bytes`.
+        /// The quota's `max_bytes`.
         limit: u64,
         /// See [`Rejection::QueueFull`].
         never_fits: bool,
@@ -503,8 +504,8 @@ pub enum Rejection {
 /// Messages that a purge left over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PurgeRest {
-    /// The incarnation of the queue. If the name belongs to another queue by now, nothing is left.
+    /// The id of the purged queue. If its name now belongs to another queue, nothing is left to purge.
     pub queue: QueueId,
-    /// The first offset that was not there yet when the purge began.
+    /// The queue's end offset when the purge began. Only messages below it are purged.
     pub below: Offset,
 }

@@ -41,12 +41,12 @@ pub struct Permission {
     pub namespace: String,
     /// A pattern of queues and exchanges; never empty, and `*` for a cluster-wide right.
     pub name: String,
-    /// A pattern of consumer groups, if the right [takes one](Right::takes_groups). The right then holds only in these groups, and `Watch` holds for them
-    /// and their stream. Empty means the queue itself and all its groups.
+    /// A pattern of consumer groups, if the right [takes one](Right::takes_groups). It limits the right to the matching groups, and grants `Watch`
+    /// on those groups and their stream. Empty means the queue itself and all its groups.
     pub group: String,
 }
 
-/// Whether a name is the pattern, or begins with what stands before a `*` at its end. A `*` elsewhere is an ordinary character.
+/// Whether `name` matches `pattern`: exactly, or by prefix if the pattern ends in `*`. A `*` elsewhere is an ordinary character.
 #[must_use]
 pub fn pattern_matches(pattern: &str, name: &str) -> bool {
     match pattern.as_bytes() {
@@ -72,7 +72,7 @@ impl Right {
         Self::Audit,
     ];
 
-    /// The rights that version 3 knows, ascending. They include the others.
+    /// The rights that exist in version 3, ascending. Every newer right is included in one of them.
     pub const BROAD: [Self; 7] = [
         Self::Watch,
         Self::Publish,
@@ -83,7 +83,7 @@ impl Right {
         Self::Admin,
     ];
 
-    /// Its name for people: `publish`.
+    /// The right's user-facing name, such as `publish`.
     #[must_use]
     pub const fn word(self) -> &'static str {
         match self {
@@ -101,7 +101,7 @@ impl Right {
         }
     }
 
-    /// Whether it holds for the whole cluster, and so takes no pattern.
+    /// Whether the right applies to the whole cluster, and so takes no pattern.
     #[must_use]
     pub const fn is_cluster_wide(self) -> bool {
         matches!(self, Self::Admin | Self::Backup | Self::Audit)

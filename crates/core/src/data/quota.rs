@@ -11,7 +11,7 @@ pub struct Quota {
     pub max_routes: u64,
 }
 
-/// What a namespace holds.
+/// A namespace's current usage, as counted against its quota.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct QuotaUse {
     /// Its work queues, streams and consumer groups.

@@ -1,11 +1,11 @@
 //! The state as rows: what a checkpoint and a snapshot file hold.
 //!
-//! Rows are values with typed keys and no bytes; how they look on disk is the business of the
-//! store's own records. Whatever is not here is derived from these rows when they are read back
-//! (timers, who is next in line, live counts of runs), so nothing is stored twice and can disagree.
+//! Rows are typed keys and values; the store's own records define their encoding on disk.
+//! Everything else (timers, the order of waiting consumers, live counts of runs) is derived from the rows
+//! when they are loaded, so there are no redundant copies that could disagree.
 //!
-//! [`crate::State::rows`] returns all rows, [`crate::State::drain_changes`] the net difference since it
-//! was last asked, [`crate::State::restore`] reads them back.
+//! [`crate::State::rows`] returns all rows, [`crate::State::drain_changes`] returns the net changes since its
+//! last call, and [`crate::State::restore`] loads rows.
 
 mod consumers;
 mod messages;
@@ -45,8 +45,8 @@ pub enum RowKey {
     Namespace(String),
     /// A producer: [`Row::Producer`].
     Producer(ProducerId),
-    /// What a producer stored last, in chunks: sequence `s` is in chunk
-    /// `(s - 1) / PRODUCER_CHUNK`: [`Row::ProducerChunk`].
+    /// A chunk of records of a producer's latest messages: [`Row::ProducerChunk`]. Sequence `s` is in chunk
+    /// `(s - 1) / PRODUCER_CHUNK`.
     ProducerChunk(ProducerId, u64),
     /// A queue: [`Row::Queue`].
     Queue(QueueId),
@@ -58,16 +58,16 @@ pub enum RowKey {
     Parked(QueueId, Offset),
     /// A dead letter's history: [`Row::Deaths`].
     Deaths(QueueId, Offset),
-    /// A receive attempt still remembered, in the order of their answers: [`Row::Attempt`].
+    /// A remembered receive attempt: [`Row::Attempt`]. Attempts are numbered in the order in which they were answered.
     Attempt(QueueId, u64),
     /// Neighbouring messages from several publishes, by first offset: [`Row::Runs`].
     Runs(QueueId, Offset),
-    /// A node id that was ever taken: [`Row::Node`].
+    /// A node id that is or was in use: [`Row::Node`].
     Node(NodeId),
-    /// Ready messages of [`crate::data::limits::PRIORITY_DEFAULT`], by the first offset of a chunk of [`crate::data::limits::SPAN_CHUNK`]:
-    /// [`Row::Spans`]; the same holds for the kinds that follow. The value is 0.
+    /// Ready messages of [`crate::data::limits::PRIORITY_DEFAULT`]; each span's value is 0. As in all `*Spans` variants, the row is a
+    /// [`Row::Spans`], keyed by the first offset of a chunk of [`crate::data::limits::SPAN_CHUNK`] offsets.
     ReadySpans(QueueId, Offset),
-    /// How often messages that are not in flight were granted before, if they were.
+    /// The delivery counts of messages that were delivered before and are not in flight now.
     ReturnedSpans(QueueId, Offset),
     /// When delayed messages are ready again, in ms of lease time.
     DelayedSpans(QueueId, Offset),
@@ -77,7 +77,7 @@ pub enum RowKey {
     AloneSpans(QueueId, Offset),
     /// The last leases of messages that are not in flight, encoded as in [`RowKey::SettledSpans`].
     LeftSpans(QueueId, Offset),
-    /// The priorities of messages in any state that have another one than [`crate::data::limits::PRIORITY_DEFAULT`].
+    /// The priorities of messages in any state, where they differ from [`crate::data::limits::PRIORITY_DEFAULT`].
     PrioritySpans(QueueId, Offset),
     /// Ready messages of a non-default priority, keyed by twice the priority, plus 1 for those that are granted alone. The
     /// value is 0.
@@ -90,22 +90,22 @@ pub enum RowKey {
     ScheduledSpans(QueueId, Offset),
     /// When messages in any state expire, in ms of wall time, if they do.
     ExpirySpans(QueueId, Offset),
-    /// Work on dead letters: [`JobRow`].
+    /// A job that processes dead letters: [`JobRow`].
     Job(JobId),
     /// Remembered publish requests, in chunks, in the order in which they were stored: request `n` is in chunk
     /// `n / REQUEST_CHUNK`: [`Row::Requests`].
     Requests(u64),
-    /// The labels of something that has any: [`Row::Labels`].
+    /// The labels of an object, if it has any: [`Row::Labels`].
     Labels(LabelsOf),
-    /// The failed deliveries of messages in any state, if they had any: [`Row::Spans`]. From its lowest bit on, the value has 2 bits for
-    /// the [`crate::FailureKind`], in the order of its variants; 2 bits that are 1 for a failing message, 2 for a redriven one whose failures
-    /// are kept for the undo, and else 0; 20 bits for the [`ReasonId`], or 0; 32 bits for the count; and 8 bits that are 1 more than
-    /// its unanswered deliveries, or 0 if all count as unanswered.
+    /// The failure records of messages in any state: [`Row::Spans`]. The value's fields, from the lowest bit, are the [`crate::FailureKind`]
+    /// (2 bits, the variant's index); the status (2 bits: 1 = failing, 2 = redriven, with the record kept for an undo, otherwise 0);
+    /// the [`ReasonId`] or 0 (20 bits); the failure count (32 bits); and the number of unanswered deliveries plus 1
+    /// (8 bits; 0 if all deliveries count as unanswered).
     FailureSpans(QueueId, Offset),
-    /// A text that some message has as the reason of its last failure: [`Row::Reason`].
+    /// An interned failure reason that at least one message refers to: [`Row::Reason`].
     Reason(ReasonId),
-    /// As [`RowKey::Runs`], for the messages that have their offsets in a stream. All kinds above cover only a stream's delayed messages,
-    /// which are numbered apart.
+    /// Like [`RowKey::Runs`], for the messages appended to a stream. For a stream, the variants above cover only its delayed messages,
+    /// which have a separate sequence of offsets.
     KeptRuns(QueueId, Offset),
     /// As [`RowKey::Deaths`], for a stream's kept messages.
     KeptDeaths(QueueId, Offset),
@@ -113,24 +113,24 @@ pub enum RowKey {
     KeptExpirySpans(QueueId, Offset),
     /// As [`RowKey::Requests`], for transactions: [`Row::Transactions`].
     Transactions(u64),
-    /// Deduplication ids that a queue remembers for a window, by a number that grows in the queue: [`Row::WindowIds`].
+    /// A chunk of deduplication ids that a queue remembers for a time window, by increasing chunk number: [`Row::WindowIds`].
     WindowIds(QueueId, u64),
     /// Deduplication ids remembered until done, by the first offset of a chunk of [`crate::data::limits::DEDUPLICATION_CHUNK`]:
     /// [`Row::UntilDoneIds`].
     UntilDoneIds(QueueId, Offset),
     /// The keys of messages in any state, if they have one: [`Row::Spans`]. The value is the [`crate::KeyHash`].
     KeySpans(QueueId, Offset),
-    /// As `KeySpans`, for the messages that have their offsets in a stream.
+    /// Like `KeySpans`, for the messages appended to a stream.
     KeptKeySpans(QueueId, Offset),
     /// Ready messages that wait for an earlier one of their key, by their priority: [`Row::Spans`]. The value is 0.
     AsideSpans(QueueId, u64, Offset),
-    /// Messages that were granted behind an earlier one of their key: [`Row::Spans`]. The value orders those of a key.
+    /// Messages leased behind an earlier message of the same key: [`Row::Spans`]. The value gives their order within the key.
     FollowerSpans(QueueId, Offset),
-    /// A parked message that holds its key: [`Row::Parked`].
+    /// A parked message that blocks the later messages of its key: [`Row::Parked`].
     Held(QueueId, Offset),
     /// The TLS policy, once one was set: [`Row::TlsRule`].
     TlsRule,
-    /// A user; `anonymous` only once it was changed: [`Row::User`].
+    /// A user: [`Row::User`]. `anonymous` has a row only after it has been changed.
     User(UserId),
     /// A row of the audit log, by its number: [`Row::Audit`].
     Audit(u64),
@@ -160,7 +160,7 @@ pub enum Row {
     Producer(ProducerRow),
     /// Up to [`crate::data::limits::PRODUCER_CHUNK`] stored messages, ascending by sequence.
     ProducerChunk(Vec<Remembered>),
-    /// A queue. Boxed because it is much larger than its neighbours.
+    /// A queue. Boxed because it is much larger than the other variants.
     Queue(alloc::boxed::Box<QueueRow>),
     /// A session.
     Session(SessionRow),
@@ -172,7 +172,7 @@ pub enum Row {
     Deaths(History),
     /// A receive attempt.
     Attempt(AttemptRow),
-    /// Messages from several publishes. Stays until the last of them has left.
+    /// Messages from several publishes. The row is kept until all of its messages have left the queue.
     Runs(Vec<RunSeries>),
     /// A node id.
     Node(NodeRow),
@@ -182,7 +182,7 @@ pub enum Row {
     Exchange(ExchangeRow),
     /// A binding.
     Binding(BindingRow),
-    /// Work on dead letters. Boxed because it is much larger than its neighbours.
+    /// A job that processes dead letters. Boxed because it is much larger than the other variants.
     Job(alloc::boxed::Box<JobRow>),
     /// Up to [`crate::data::limits::REQUEST_CHUNK`] publish requests. Only the last chunk may be incomplete.
     Requests(Vec<RequestRow>),
@@ -192,7 +192,7 @@ pub enum Row {
     Reason(String),
     /// As [`Row::Requests`], for transactions.
     Transactions(Vec<TransactionRow>),
-    /// 1 to [`crate::data::limits::DEDUPLICATION_CHUNK`] ids. Their message ids ascend, and their times do not descend.
+    /// 1 to [`crate::data::limits::DEDUPLICATION_CHUNK`] deduplication ids, with increasing message ids and non-decreasing expiry times.
     WindowIds(Vec<WindowId>),
     /// At least one id, ascending by offset.
     UntilDoneIds(Vec<UntilDoneId>),
@@ -200,7 +200,7 @@ pub enum Row {
     TlsRule(TlsRule),
     /// A user.
     User(alloc::sync::Arc<UserRow>),
-    /// A row of the audit log. Boxed because it is much larger than its neighbours.
+    /// A row of the audit log. Boxed because it is much larger than the other variants.
     Audit(alloc::boxed::Box<AuditRow>),
 }
 
@@ -213,11 +213,11 @@ pub struct ExchangeRow {
     pub name: String,
     /// How it chooses among its bindings.
     pub kind: ExchangeType,
-    /// Where messages go that none of its bindings takes.
+    /// The exchange that receives the messages that match no binding.
     pub alternate: Option<ExchangeId>,
     /// Number that its next binding gets.
     pub next_binding: u64,
-    /// Messages that were published to it and accepted, and reached no queue; counted from version 3 on.
+    /// The number of accepted messages that were published to this exchange but reached no queue; counted from version 3 on.
     pub unroutable: u64,
     /// When it was created.
     pub created_at: Option<WallTime>,
@@ -232,7 +232,7 @@ pub struct BindingRow {
     pub rule: BindingRule,
 }
 
-/// Where a binding leads to, by incarnation.
+/// The destination of a binding, by id rather than by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum RouteTarget {
     /// To a queue.
@@ -241,19 +241,19 @@ pub enum RouteTarget {
     Exchange(ExchangeId),
 }
 
-/// A node id that was ever taken.
+/// The record of a node id that is or was in use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NodeRow {
     /// The disk that it belongs to.
     pub disk: DiskId,
-    /// It was removed from the cluster.
+    /// Whether the node was removed from the cluster.
     pub retired: bool,
 }
 
 /// The cluster as a whole.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MetaRow {
-    /// Log index up to which these rows hold.
+    /// The index of the last log entry that the rows reflect.
     pub applied_index: u64,
     /// Replicated lease time.
     pub lease_now: LeaseTime,
@@ -263,11 +263,11 @@ pub struct MetaRow {
     pub digest: u64,
     /// Version of the state machine; 0 before bootstrap.
     pub version: u32,
-    /// Identity of the cluster and seed of its hashes; none before bootstrap.
+    /// The pair (cluster id, hash seed); `None` before bootstrap.
     pub bootstrap: Option<(u128, u64)>,
-    /// Incarnation that the next queue gets.
+    /// The id that the next queue gets.
     pub next_queue: QueueId,
-    /// Incarnation that the next exchange gets.
+    /// The id that the next exchange gets.
     pub next_exchange: ExchangeId,
     /// Number that the next job gets.
     pub next_job: JobId,
@@ -275,7 +275,7 @@ pub struct MetaRow {
     pub next_message_id: MessageId,
     /// Messages accepted that reached no queue.
     pub unroutable: u64,
-    /// How the last outage extended the memory of the requests that were known then.
+    /// The extended retention of the request ids that were remembered at the time of the last outage.
     pub reprieve: Option<Reprieve>,
     /// The highest id that a user ever had.
     pub last_user: UserId,

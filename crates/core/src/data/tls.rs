@@ -1,6 +1,6 @@
 //! Whether the nodes of a cluster accept plain connections. The state only remembers it; the nodes enforce it.
 
-/// Which connections must use TLS. A stricter policy is the greater one.
+/// Which connections must use TLS. Stricter policies compare as greater.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum TlsPolicy {
     /// Clients and nodes may connect with or without TLS.
@@ -14,7 +14,7 @@ pub enum TlsPolicy {
 /// The policy that a cluster was given last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TlsRule {
-    /// The cluster that was given it. It does not bind one that is restored from a backup, which has another id and may have no certificates.
+    /// The cluster that the policy applies to. A cluster restored from a backup has a new id and is exempt, as it may have no certificates.
     pub cluster_id: u128,
     /// The policy.
     pub policy: TlsPolicy,

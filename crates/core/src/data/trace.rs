@@ -12,7 +12,7 @@ use crate::data::id::{MessageId, Offset, QueueId, SessionId};
 /// Something that happened to neighbouring messages of a queue: message `k` has `first_offset + k` and `first_message_id + k`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Traced {
-    /// The queue that contained them.
+    /// The queue that contained the messages.
     pub queue: QueueId,
     /// The offset of the first message.
     pub first_offset: Offset,
@@ -30,32 +30,32 @@ pub struct Traced {
 pub enum Happened {
     /// They were leased. A lease that is reported again, to a session that came back or to a repeated `Receive`, is not traced again.
     Delivered {
-        /// How often they were granted, this time included.
+        /// How many times the messages have been delivered, including this delivery.
         delivery_count: u32,
         /// Who got them.
         to: Recipient,
     },
     /// They were acknowledged, and are gone.
     Acknowledged,
-    /// Their delivery failed. If the queue gives them up for it, that follows.
+    /// The delivery failed. If the queue gives the messages up as a result, a separate trace item follows.
     Failed {
         /// How the delivery failed.
         kind: FailureKind,
-        /// What the consumer said, also where the state does not store it. [`crate::Entry::reason`] has the text.
+        /// Locates the reason that the consumer gave, even if the state did not store it. [`crate::Entry::reason`] returns the text.
         reason: Option<ReasonAt>,
     },
-    /// They went back, and the delivery does not count.
+    /// The messages returned to their queue, and the delivery was not counted.
     Released,
-    /// The queue gave them up, and keeps them.
+    /// The queue gave the messages up and parked them.
     Parked(DeathReason),
-    /// The queue gave a message up, now or earlier, and it moved. Traced once for each queue that got it.
+    /// A message that was given up, now or earlier, moved to the dead-letter target. Traced once for each queue that received it.
     DeadLettered(DeathReason, MovedTo),
-    /// The queue gave them up, and they are gone.
+    /// The queue gave the messages up and discarded them.
     Dropped(DeathReason),
     /// Somebody moved or redrove a message, or undid that. Traced once for each queue that got it. A parked message that is redriven
     /// to its own queue keeps its place, also in the undo.
     Moved(MovedTo),
-    /// Somebody deleted, cancelled or replaced them.
+    /// The messages were deleted, cancelled or replaced on request.
     Deleted,
 }
 
@@ -71,7 +71,7 @@ pub enum Recipient {
     },
     /// The caller of a `Receive`.
     Receive {
-        /// The place of that command in the entry, from 0.
+        /// The index of the `Receive` command in the entry.
         place: u32,
     },
 }
@@ -85,12 +85,12 @@ pub struct MovedTo {
     pub offset: Offset,
 }
 
-/// Where the reason of a failure is in its entry. The text there is not empty.
+/// Locates the text of a failure reason within a log entry. The text is never empty.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ReasonAt {
     /// The place of a `Settle` in the entry, from 0.
     pub place: u32,
-    /// The index into its `reasons`.
+    /// The index into the `reasons` of the `Settle`.
     pub index: u16,
 }
 

@@ -1,12 +1,12 @@
 //! The versions of the state machine, and what each one changed.
 //!
-//! All replicas must decide alike while a cluster is upgraded node by node, so whatever changes an answer, an event or a row
-//! asks `State::has` (or `ApplyContext::has`) for its version, and until the log raises the state to it everything stays as the release before decided.
+//! All replicas must compute the same results during a rolling upgrade. Any change to an outcome, an event or a row is therefore gated by
+//! `State::has` (or `ApplyContext::has`): the old behaviour applies until the log raises the state to the new version.
 
-/// The newest version of the state machine that this program knows. No feature is defined by it: it grows with each release.
+/// The newest state machine version that this program supports. Never gate a feature on this constant: it changes with each release.
 pub const STATE_VERSION: u32 = RELEASE_0_4_0;
 
-/// The version of release 0.1.0. Nothing is added to the version of a release: its nodes would not know it.
+/// The version of release 0.1.0. Never add a feature to a released version: nodes that run that release would not support it.
 pub const RELEASE_0_1_0: u32 = 1;
 
 /// The version of release 0.2.0.
@@ -21,8 +21,8 @@ pub const RELEASE_0_4_0: u32 = 4;
 /// Queues and namespaces remember when they were created.
 pub const CREATION_TIMES: u32 = RELEASE_0_2_0;
 
-/// No message is lost to a default, a slow worker or a crash: leases last while their consumer speaks, what is given up without
-/// a target is parked, late settlements count, and a message that may have broken consumers is granted alone.
+/// Protects messages from defaults, slow workers and crashes: settlements renew a consumer's leases, given-up messages without a
+/// dead-letter target are parked, late settlements are accepted, and a message that may have crashed consumers is delivered alone.
 pub const CAREFUL_DELIVERY: u32 = RELEASE_0_2_0;
 
 /// Messages and consumers have priorities, a consumer may bound the bytes that it holds, and a queue may have a single active
@@ -39,11 +39,11 @@ pub const TIMES_AND_LIMITS: u32 = RELEASE_0_2_0;
 /// nobody will settle.
 pub const DEAD_LETTERS: u32 = RELEASE_0_2_0;
 
-/// Names of producers stay until they are deleted, retried publishes are recognised by their request id, a released message
-/// may be delayed, and a consumer that says goodbye is not blamed for messages that it had not begun.
+/// Producer names are kept until deleted, retried publishes are recognised by their request id, a released message may be delayed,
+/// and when a consumer closes cleanly, the messages that it had not started do not count as failed.
 pub const LASTING_NAMES: u32 = RELEASE_0_2_0;
 
-/// Queues end by themselves: with their only consumer, or when nobody uses them.
+/// Queues can be deleted automatically: when their exclusive consumer's session ends, or when they are idle.
 pub const ENDING_QUEUES: u32 = RELEASE_0_2_0;
 
 /// An exchange counts the messages that were published to it and reached no queue.
@@ -59,7 +59,7 @@ pub const PENDING_IS_USE: u32 = RELEASE_0_3_0;
 /// and expiries in one queue do not keep other queues waiting.
 pub const SHORT_ENTRIES: u32 = RELEASE_0_3_0;
 
-/// The filter of a job may name offsets. The state machine does not read filters, but a leader of an older release would overlook these.
+/// A job's filter may select by offset. The state machine never reads filters, but a leader on an older release would ignore the offsets.
 pub const LETTERS_BY_OFFSET: u32 = RELEASE_0_3_0;
 
 /// Namespaces, queues, exchanges and bindings have labels.
@@ -68,7 +68,7 @@ pub const LABELS: u32 = RELEASE_0_3_0;
 /// The state records how often and why a message failed.
 pub const FAILURES: u32 = RELEASE_0_3_0;
 
-/// The filter of a job may name failures. As with [`LETTERS_BY_OFFSET`], a leader of an older release would overlook these.
+/// A job's filter may select by failure. As with [`LETTERS_BY_OFFSET`], a leader on an older release would ignore that condition.
 pub const LETTERS_BY_FAILURE: u32 = RELEASE_0_3_0;
 
 /// An operator deletes, moves or replaces any message that is not leased.
@@ -92,7 +92,7 @@ pub const TLS_POLICY: u32 = RELEASE_0_3_0;
 /// A cluster has users and an audit log. Sessions and producers belong to users, and namespaces have quotas.
 pub const USERS: u32 = RELEASE_0_3_0;
 
-/// A new password ends the sessions of the old one, and no limit refuses the replacement of a secret.
+/// Changing a password ends the login sessions created with the old password, and limits never block the replacement of a secret.
 pub const CREDENTIAL_CHANGES: u32 = RELEASE_0_4_0;
 
 /// Permissions may name rights that are a part of `operate` or `admin`.
@@ -101,16 +101,16 @@ pub const NARROW_RIGHTS: u32 = RELEASE_0_4_0;
 /// Reply queues, and updates that change nothing, leave no entry in the audit log. The entry of a correction names the new message.
 pub const QUIET_AUDIT: u32 = RELEASE_0_4_0;
 
-/// A nack does not count towards isolation, and only a message that was granted alone loses its last delivery to a crash.
+/// Nacks do not cause a message to be delivered alone, and a crash uses up a message's last delivery only if it was delivered alone.
 pub const ISOLATION_AFTER_SILENCE: u32 = RELEASE_0_4_0;
 
-/// Consumers share few ready messages evenly.
+/// When only a few messages are ready, they are spread evenly across the consumers.
 pub const EVEN_TURNS: u32 = RELEASE_0_4_0;
 
 /// A message that is cancelled, deleted or purged frees its deduplication id.
 pub const WITHDRAWN_IDS: u32 = RELEASE_0_4_0;
 
-/// An operator deletes or moves a single message for one consumer group, and corrects its letters in a dead-letter queue.
+/// An operator can delete or move a single message for one consumer group, and correct the group's messages in a dead-letter queue.
 pub const GROUP_REPAIRS: u32 = RELEASE_0_4_0;
 
 /// A queue whose settings were changed remembers the settings that it was declared with.

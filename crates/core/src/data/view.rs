@@ -13,35 +13,35 @@ use crate::data::id::{
 use crate::data::row::Counters;
 use crate::data::settings::QueueSettings;
 
-/// Where a message is in its life.
+/// The lifecycle state of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum MessageState {
-    /// To be granted next.
+    /// Available for delivery.
     Ready,
-    /// To be ready when it is due.
+    /// Waiting for a delay to end.
     Delayed,
     /// Leased.
     InFlight,
-    /// Given up and kept.
+    /// Given up, but still stored in its queue.
     Parked,
-    /// Kept by a stream, and looked at without a group.
+    /// Retained in a stream, and viewed directly rather than through a consumer group.
     Kept,
 }
 
 /// The current state of a work queue, a stream or a consumer group. A stream has no messages that are ready, in flight or parked.
 #[derive(Clone, Copy, Debug)]
 pub struct QueueView<'a> {
-    /// Its incarnation.
+    /// The queue's id, which is never reused.
     pub id: QueueId,
-    /// Changes of settings, from 1.
+    /// The revision of the settings; starts at 1 and grows with each change.
     pub revision: u64,
     /// Its namespace.
     pub namespace: &'a str,
-    /// Its name; for a group, the joined name.
+    /// The queue's name; for a consumer group, the stream and group names joined by `join_group`.
     pub name: &'a str,
     /// Its settings.
     pub settings: &'a QueueSettings,
-    /// Its settings before their first change, and later declarations: see [`crate::Command::NoteDeclaration`].
+    /// The queue's original settings, once they have been changed, and those of later declarations: see [`crate::Command::NoteDeclaration`].
     pub declarations: &'a [QueueSettings],
     /// Counts of the messages that entered and left.
     pub counters: Counters,
@@ -49,19 +49,19 @@ pub struct QueueView<'a> {
     pub ready: u64,
     /// Ready messages that wait for an earlier message of their key. A group counts only those that its position has passed.
     pub waiting_for_key: u64,
-    /// Keys that are busy.
+    /// The number of keys that have pending messages.
     pub keys: u64,
-    /// Busy keys whose first message is parked.
+    /// The number of keys that are blocked by a parked message.
     pub held_keys: u64,
     /// Messages delayed.
     pub delayed: u64,
     /// Messages leased.
     pub in_flight: u64,
-    /// Messages given up and kept; above 0 an operator should look.
+    /// The number of parked messages. Any value above 0 needs an operator's attention.
     pub parked: u64,
-    /// Bytes of all its messages, exact to within a publish. For a stream: its kept and its delayed messages. For a group: 0.
+    /// Total bytes of the queue's messages, with sizes averaged per publish. A stream counts retained and delayed messages; a group has 0.
     pub bytes: u64,
-    /// Sessions on it, those in their grace included.
+    /// The number of consumer sessions, including disconnected ones in their grace period.
     pub consumers: u64,
     /// The session that gets messages, in a queue with a single active consumer.
     pub active: Option<SessionId>,
@@ -71,29 +71,29 @@ pub struct QueueView<'a> {
     pub created_at: Option<WallTime>,
     /// When the first ready message in the queue was published, whatever its priority.
     pub oldest_ready: Option<WallTime>,
-    /// Whether a `Receive` gets messages, if any are ready: not from a paused queue, nor beside a single active consumer, nor if all of them
-    /// wait for their keys.
+    /// Whether a `Receive` would get ready messages. False if the queue is paused, rate-limited, seeking or reserved for a single active
+    /// consumer, or if all ready messages wait behind earlier messages of their keys.
     pub receivable: bool,
-    /// It was made for one consumer, and ends with it.
+    /// Whether the queue belongs to one consumer, and is deleted when that consumer's session ends.
     pub exclusive: bool,
-    /// When it is deleted unless somebody uses it.
+    /// When the queue will be deleted unless it is used first.
     pub unused_at: Option<LeaseTime>,
     /// Deduplication ids that it remembers.
     pub deduplication_ids: u64,
-    /// Messages that failed at least twice here, and that it has not given up.
+    /// The number of messages that have failed at least twice in this queue and have not been given up.
     pub failing: u64,
     /// The failing message with the lowest offset.
     pub first_failing: Option<FailingView<'a>>,
-    /// What it keeps, if it is a stream.
+    /// A summary of the retained messages, if the queue is a stream.
     pub stream: Option<StreamView>,
-    /// Where it reads, if it is a consumer group.
+    /// The read position and lag, if the queue is a consumer group.
     pub group: Option<GroupView>,
 }
 
-/// What a stream keeps.
+/// A summary of the messages that a stream retains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StreamView {
-    /// Its oldest message, or its end if it keeps none.
+    /// The offset of the oldest retained message, or `end_offset` if the stream is empty.
     pub first_offset: Offset,
     /// The offset that its next message gets.
     pub end_offset: Offset,
@@ -130,19 +130,19 @@ pub struct GroupView {
     pub oldest_pending_time: Option<WallTime>,
 }
 
-/// A busy key of a queue or group.
+/// A key that has pending messages in a queue or consumer group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeyView {
     /// The key's hash.
     pub key: KeyHash,
-    /// The message that it waits for.
+    /// The offset of the key's first message, which its later messages wait for.
     pub head: Offset,
-    /// How many ready messages wait behind that one.
+    /// How many ready messages wait behind `head`.
     pub waiting: u64,
     /// When the waiting message with the lowest offset was published, or when the head was parked if that is earlier.
     /// None if nothing waits or is parked.
     pub since: Option<WallTime>,
-    /// Its head is parked.
+    /// Whether the key is blocked because its first message is parked.
     pub is_held: bool,
 }
 
@@ -182,7 +182,7 @@ pub struct Peeked {
     pub message_id: MessageId,
     /// Where its body is.
     pub body: BodyRef,
-    /// Where it is in its life.
+    /// The message's lifecycle state.
     pub state: MessageState,
     /// How often it was granted.
     pub delivery_count: u32,
@@ -192,9 +192,9 @@ pub struct Peeked {
     pub published_at: WallTime,
     /// When a delayed message is ready, or a lease ends.
     pub due: Option<LeaseTime>,
-    /// When it expires, if it is ready then.
+    /// When the message's time to live ends. A message expires only while it is ready.
     pub expires_at: Option<WallTime>,
-    /// The job that sent it here; it is no longer a dead letter, unless it is parked. [`JobId::NONE`] if an operator moved it.
+    /// The job that redrove the message here, or [`JobId::NONE`] for an operator. If set, the message is a dead letter only if it is parked.
     pub redriven_by: Option<JobId>,
     /// Its failed deliveries, if any are recorded.
     pub failures: Option<Failures>,
@@ -209,7 +209,7 @@ pub struct SessionView {
     pub queue: QueueId,
     /// The session's current or last owner.
     pub owner: Owner,
-    /// False during its grace.
+    /// False while the session is disconnected and in its grace period.
     pub connected: bool,
     /// Maximum number of unsettled deliveries.
     pub prefetch: u32,
@@ -226,7 +226,7 @@ pub struct SessionView {
 /// The current state of an exchange.
 #[derive(Clone, Copy, Debug)]
 pub struct ExchangeView<'a> {
-    /// Its incarnation.
+    /// The exchange's id, which is never reused.
     pub id: ExchangeId,
     /// Its name.
     pub name: &'a str,
@@ -255,7 +255,7 @@ pub enum BindingFilter<'a> {
     ToExchange(&'a str),
 }
 
-/// A binding's place among all: its exchange, and its number there.
+/// A position in the list of all bindings, as (exchange, binding number within the exchange).
 pub type BindingCursor = (ExchangeId, u64);
 
 /// The current state of an idempotent producer.

@@ -17,7 +17,7 @@ impl State {
             let Some(queue) = self.queues.get_mut(&id) else {
                 return self.context.halt("a time to live without its queue");
             };
-            // Another queue may be first now: this queue's due time was only an estimate.
+            // `due` was only an estimate. If the actual expiry differs, loop again: another queue may now be first.
             if let Some((at, offset)) = queue.first_expired(&mut self.context)
                 && at == due
             {
@@ -30,7 +30,7 @@ impl State {
     fn expire_message(&mut self, id: QueueId, offset: Offset) {
         if let Some((queue, context)) = self.change(id) {
             queue.take_out(offset, 1, context);
-            // A `Receive` gets nothing while expired messages are left, so one may be waiting.
+            // Wake any waiting `Receive`: it got nothing while the queue still had expired messages.
             queue.group.became_ready = true;
         }
         self.give_up(id, offset, 1, None, DeathReason::Expired);
@@ -38,7 +38,7 @@ impl State {
 }
 
 impl ApplyContext {
-    /// The first queue whose time has come, among those in which more may expire in this entry.
+    /// The earliest (expiry time, queue) that has been reached, among the queues that have expiry budget left in this entry.
     fn next_to_expire(&self) -> Option<(WallTime, QueueId)> {
         let mut due = self
             .messages

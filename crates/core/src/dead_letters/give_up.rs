@@ -40,12 +40,12 @@ impl From<Disposal> for GivenUp {
     }
 }
 
-/// Who moves a message, which decides how it is counted, and what it is from then on.
+/// Why a message moves between queues. This decides which counters change, and whether it is a dead letter afterwards.
 #[derive(Clone, Copy)]
 pub(crate) enum Move {
-    /// The queue moves it to its dead-letter target.
+    /// The queue moves the message to its dead-letter target.
     DeadLetter,
-    /// It is sent back or elsewhere by this job, or without a job if that is [`JobId::NONE`].
+    /// The given job redrives the message. [`JobId::NONE`] means that an operator moves it directly.
     Redrive(JobId),
     /// A redrive is undone.
     Undo,
@@ -64,12 +64,13 @@ impl Move {
 }
 
 impl State {
-    /// What becomes of a message that a queue gives up. It is only removed at its owner's request: a rejection, time to live or limit.
+    /// Decides whether a given-up message is moved, parked or dropped. Only a reject, a time to live or a queue limit can drop it
+    /// (in version 1, also running out of deliveries).
     fn disposal(&self, queue: &Queue, offset: Offset, reason: DeathReason) -> Disposal {
         self.disposal_with(queue, offset, reason, |_| None)
     }
 
-    /// Like `disposal`, but `held` overrides what the target holds, if it has a value for it.
+    /// Like `disposal`, but checks the target's capacity against the usage that `held` returns for it, if any.
     pub(crate) fn disposal_with(
         &self,
         queue: &Queue,
@@ -107,8 +108,8 @@ impl State {
         }
     }
 
-    /// Gives up neighbouring messages, which are in no state now. `last` is how they were leased, if a lease ended just now.
-    /// What a stream has cut meanwhile is only counted.
+    /// Gives up consecutive messages that the caller has removed from their state (ready, leased, etc.). `last` is their lease, if one just
+    /// ended. Messages that the stream's retention has removed in the meantime are only counted.
     pub(crate) fn give_up(
         &mut self,
         id: QueueId,
@@ -172,7 +173,7 @@ impl State {
         }
     }
 
-    /// Drops a message that is in no state now, and counts it.
+    /// Drops and counts a message that the caller has already removed from its state (ready, leased, etc.).
     pub(crate) fn remove_given_up(&mut self, id: QueueId, offset: Offset, reason: DeathReason) {
         if let Some((queue, context)) = self.change(id) {
             queue.trace(offset, Happened::Dropped(reason), context);
@@ -249,12 +250,12 @@ impl State {
         self.context.reasons.release(its_reason, 1);
     }
 
-    /// The first parked message of a queue that is not held, and its disposal now. `None` if the parked messages must stay.
+    /// The queue's first parked message that does not block a key, and where it can go now. `None` if the parked messages must stay.
     fn next_unparked(&self, id: QueueId) -> Option<(Offset, ParkedRow, Disposal)> {
         let queue = self.queues.get(&id)?;
         let (offset, parked) = queue.group.parked.unheld.first()?;
         let (offset, row) = (*offset, parked.row);
-        // Version 1 dropped what had no target any more; now it stays.
+        // If the dead-letter target was unset, parked messages stay parked. Version 1 dropped them.
         let stays = queue.settings.dead_letter.is_none() && self.has(CAREFUL_DELIVERY);
         let disposal = match stays {
             true => Disposal::Park,
@@ -312,7 +313,7 @@ impl State {
         }
     }
 
-    /// Called after parked messages left a queue: another one may be the first now, or none.
+    /// Re-evaluates what a queue's parked messages wait for. Call it after removing some, since the first one may have changed.
     pub(crate) fn recheck_parked(&mut self, id: QueueId) {
         let queue = self.queues.get(&id);
         match queue.is_some_and(|queue| queue.group.parked.unheld.is_empty()) {
@@ -365,7 +366,7 @@ impl State {
 }
 
 impl Queue {
-    /// Parks a message that is in no state now. It is not failing any more.
+    /// Parks a message that the caller has removed from its previous state. The message no longer counts as failing.
     fn park_given_up(&mut self, offset: Offset, row: ParkedRow, context: &mut ApplyContext) {
         context.deduplication.free(self.id, offset, offset.plus(1));
         self.trace(offset, Happened::Parked(row.reason), context);
@@ -378,7 +379,7 @@ impl Queue {
         });
     }
 
-    /// Puts a message that left a queue at the end of this one, or at its old place in a group. It is ready.
+    /// Adds a message moved from another queue as ready: at the end of this queue or, in a consumer group, at its original offset.
     fn take_in(
         &mut self,
         run: Run,
@@ -419,8 +420,8 @@ impl Queue {
         }
     }
 
-    /// Whether moving a message to `target` could loop for ever. That is so if, since a consumer last gave it up, it has been in `target`
-    /// or in too many queues to tell.
+    /// Whether moving a message to `target` could loop for ever: the message has already been in `target`, or in too many queues to track,
+    /// since a consumer last caused it to be given up.
     pub(crate) fn goes_round(&self, store: &MessageStore, offset: Offset, target: QueueId) -> bool {
         let history = store[self.source].deaths.get(&offset);
         let has_been_there = |history: &History| {

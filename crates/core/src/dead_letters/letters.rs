@@ -1,4 +1,4 @@
-//! Dead letters and single messages as somebody works on them: which messages are dead letters, and how one leaves its queue.
+//! Finds and removes individual dead letters and other messages on behalf of jobs and operators.
 
 use crate::command::{MessageAt, Taken};
 use crate::data::id::{Offset, QueueId};
@@ -10,7 +10,7 @@ use crate::queue::Queue;
 use crate::queue::keys::KeptPlace;
 use crate::state::State;
 
-/// How a dead letter waits.
+/// Where a dead letter is currently stored.
 #[derive(Clone, Copy)]
 pub(crate) enum LetterState {
     /// Parked in the queue that gave it up.
@@ -27,14 +27,14 @@ impl Queue {
         moved.into_iter().chain(parked).min()
     }
 
-    /// Whether this message is at this place, in any state.
+    /// Whether the queue has the message `at.message` at `at.offset`, in any state.
     pub(crate) fn contains(&self, store: &MessageStore, at: &MessageAt) -> bool {
-        // A run still lists messages that have left.
+        // Check `has_offset` too, because `message` also finds messages that have already left the queue.
         let message = self.message(store, at.offset);
         self.has_offset(store, at.offset) && message.is_some_and(|message| message.id == at.message)
     }
 
-    /// How the dead letter at this place waits. `None` if the message is missing, is not a dead letter, or is leased.
+    /// Whether the dead letter at `at` is parked or was moved here. `None` if the message is missing, is not a dead letter, or is leased.
     pub(crate) fn letter(&self, store: &MessageStore, at: &MessageAt) -> Option<LetterState> {
         let is_it = self
             .message(store, at.offset)
@@ -53,7 +53,7 @@ impl Queue {
 }
 
 impl State {
-    /// Refuses unless what a publish takes is there, in this namespace, and nobody holds it.
+    /// Checks that the message that a publish replaces (`taken`) exists in `namespace` and is not leased.
     pub(crate) fn check_taken(&self, namespace: &str, taken: Taken) -> Result<(), Rejection> {
         let (at, store) = (taken.at(), &self.context.messages);
         let queue = self.queues.get(&at.queue);
@@ -74,7 +74,7 @@ impl State {
         is_there.then_some(()).ok_or(rejection)
     }
 
-    /// Removes the message that a publish takes. If it was held, its key waits until [`State::fill_place`], after the publish.
+    /// Removes the message that a publish replaces. If it blocked its key, the key stays blocked until [`State::fill_place`], after the publish.
     pub(crate) fn delete_taken(&mut self, at: MessageAt) -> Option<(QueueId, KeptPlace)> {
         let (queue, context) = self.change(at.queue)?;
         let place = queue.keep_place(at.offset, &mut context.messages);
@@ -83,7 +83,7 @@ impl State {
         Some((at.queue, place?))
     }
 
-    /// Lets a message that was published since take the place of the held one in its key.
+    /// Gives the position in a key's order that `delete_taken` reserved to the newly published replacement, if there is one.
     pub(crate) fn fill_place(&mut self, place: Option<(QueueId, KeptPlace)>) {
         if let Some((id, place)) = place
             && let Some((queue, context)) = self.change(id)

@@ -13,7 +13,7 @@ impl State {
         queue.is_some_and(|queue| queue.settings.has_limit())
     }
 
-    /// Notes a queue that holds too much.
+    /// Adds the queue to `overfull` if it must evict messages to meet its limits.
     pub(crate) fn note_overfull(&mut self, id: QueueId) {
         let queue = self.queues.get(&id);
         if queue.is_some_and(|queue| queue.surplus(&self.context.messages).is_some()) {
@@ -21,7 +21,7 @@ impl State {
         }
     }
 
-    /// A queue with a limit changed: it may hold too much, or have capacity for dead letters that wait for that.
+    /// Rechecks a size-limited queue after a change: it may now be over its limit, or have room for waiting dead letters.
     pub(crate) fn recheck_limit(&mut self, id: QueueId) {
         self.note_overfull(id);
         self.wake_next_source(id);
@@ -37,7 +37,7 @@ impl State {
         self.context.shed_left += more;
     }
 
-    /// Lets queues that hold too much give up what they must, each in its turn. False if none does.
+    /// Evicts the excess messages of each overfull queue, within the entry's budget. Returns whether any were evicted.
     pub(crate) fn shed(&mut self) -> bool {
         if self.context.shed_left == 0 {
             return false;

@@ -1,5 +1,5 @@
-//! What `DeleteQueue`, `DeleteExchange` and `DeleteNamespace` do where there is too much for one command. Each function returns `None` if
-//! the rest is small enough to delete at once. Rows are noted as gone part by part, or the last command would have to list them all.
+//! Incremental `DeleteQueue`, `DeleteExchange` and `DeleteNamespace`, for objects too large for one command. Each function returns `None` if
+//! the rest is small enough to delete at once. Each part records its own deleted rows, so that the last command need not list them all.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -73,7 +73,7 @@ impl State {
         }
     }
 
-    /// Cuts all of a stream that has too many messages to free in one entry. The end of each entry frees a part.
+    /// Purges a stream if it has too many messages to free in one entry. They are then freed gradually, at the end of each entry.
     fn cut_large_stream(&mut self, id: QueueId) -> Option<Outcome> {
         let kept = self.queues.get(&id)?.kept?;
         if self.context.messages[kept].is_freed_at_once() {
@@ -97,7 +97,7 @@ impl State {
         }
         let (queue, _) = self.change(id)?;
         if queue.is_group() && !queue.settings.paused {
-            // Otherwise its consumers would take the whole stream, a part for each command.
+            // Pause the group. Otherwise its consumers would lease new messages after each deletion step, until the stream is exhausted.
             Arc::make_mut(&mut queue.settings).paused = true;
             queue.revision = queue.revision.saturating_add(1);
         }

@@ -10,7 +10,7 @@ use crate::queue::Queue;
 use crate::state::State;
 
 impl State {
-    /// Removes a queue with its messages, consumers and bindings. Returns the number of bindings. A stream has no groups by now.
+    /// Removes a queue with its messages, consumers and bindings, and returns the number of bindings. A stream's groups must be removed first.
     pub(crate) fn remove_with_all(&mut self, id: QueueId) -> u64 {
         self.stop_waiting(id);
         let bindings = self.remove_bindings_to(id);
@@ -33,7 +33,7 @@ impl State {
         all.len() as u64
     }
 
-    /// Ends a session whose queue goes away with all leases.
+    /// Ends a session whose queue is being deleted, and reports its leases as lost.
     fn end_with_queue(&mut self, id: SessionId, queue: &Queue) {
         let Some(session) = self.context.sessions.remove(&id) else {
             return;
@@ -64,7 +64,7 @@ impl State {
             namespace.queues.remove(&*queue.name);
             namespace.groups.remove(&*queue.name);
         }
-        // Queues whose parked messages were on their way here wait again.
+        // Recheck the queues that were about to move parked messages: the deleted queue may have been their target.
         let unparking: Vec<QueueId> = self.unparking.iter().copied().collect();
         for source in unparking {
             self.wait_for_target(source);
@@ -85,7 +85,7 @@ impl State {
         }
     }
 
-    /// Forgets a producer with all that it stored.
+    /// Removes a producer and its records of published messages.
     pub(crate) fn forget_producer(&mut self, id: ProducerId) {
         let Some(producer) = self.producers.remove(&id) else {
             return;

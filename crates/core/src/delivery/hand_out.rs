@@ -23,7 +23,7 @@ impl State {
         }
     }
 
-    /// Returns true if the queue is a group whose stream was cut out of turn for the hand-out, which may have touched other groups.
+    /// Delivers one queue's ready messages. Returns true if it is a group whose stream had to be trimmed first, which may affect other groups.
     #[inline]
     fn hand_out_queue(&mut self, id: QueueId) -> bool {
         let mut has_cut = false;
@@ -43,7 +43,7 @@ impl State {
         has_cut
     }
 
-    /// Cuts the stream of a group out of turn, if it is overdue. Nothing happens for another queue.
+    /// Applies overdue age-based retention to a consumer group's stream right away. Does nothing if `id` is not a group.
     pub(crate) fn cut_for_group(&mut self, id: QueueId) {
         let queue = self.queues.get(&id);
         if let Some((due, stream)) = queue.and_then(|queue| queue.overdue_stream(&self.context)) {
@@ -52,12 +52,12 @@ impl State {
         }
     }
 
-    /// Cuts what is past its age in a stream that was due at this time.
+    /// Removes the stream's messages that exceed its maximum age. `due` is the time for which this was scheduled.
     pub(crate) fn cut_aged(&mut self, due: WallTime, id: QueueId) {
         if let Some((stream, context)) = self.change(id) {
             stream.retain(context);
         }
-        // The cut normally replaces this item. If the time has saturated, nothing is cut, and the item would stay due for ever.
+        // `retain` normally reschedules the stream. With a saturated clock it removes nothing, so drop the deadline here or it would fire for ever.
         self.context.messages.aging.remove(&(due, id));
     }
 }

@@ -1,5 +1,5 @@
-//! Settlements that arrive after their lease has ended. They count unless another consumer has got the message since, so that a slow
-//! worker's job is not repeated. That includes a worker to which the message was redelivered meanwhile.
+//! Settlements that arrive after their lease has ended. They are accepted unless another consumer has received the message since, so that a
+//! slow worker's job is not repeated. They are accepted even if the message was redelivered to the same worker in the meantime.
 
 use crate::command::SettleKind;
 use crate::context::ApplyContext;
@@ -21,7 +21,7 @@ use crate::state::State;
 #[derive(Clone, Copy)]
 pub(crate) struct Settlement<'a> {
     pub(crate) kind: SettleKind,
-    /// As in [`Cause`].
+    /// The consumer's failure reason, as (text, location in the entry). See [`Cause`].
     pub(crate) reason: Option<(&'a str, ReasonAt)>,
 }
 
@@ -33,13 +33,13 @@ impl<'a> Settlement<'a> {
     }
 }
 
-/// How neighbouring messages were leased last.
+/// The most recent leases of a range of consecutive messages.
 struct LastLeases {
     count: u64,
     fence_minus_offset: u64,
-    /// Their current or last holder, if known.
+    /// The session that holds or last held the leases, if known.
     holder: Option<SessionId>,
-    /// They are leased now.
+    /// Whether the messages are still leased.
     are_held: bool,
 }
 
@@ -62,7 +62,7 @@ impl State {
         let count = last.count.min(max);
         match settlement.kind {
             SettleKind::Extend { .. } => None,
-            // The message is already back in the queue.
+            // A late nack or release has nothing to do: the message is already back in the queue.
             SettleKind::Nack { .. } | SettleKind::Release { .. } => is_last.then_some(count),
             SettleKind::Ack | SettleKind::Reject if !counts => None,
             SettleKind::Reject if group.parked.get(at).is_some() => Some(1),
@@ -111,8 +111,8 @@ impl State {
         Some(count)
     }
 
-    /// Ends the newer leases of a consumer that has settled the same messages under older ones, and tells it not to start them again. The
-    /// messages are ready only until the caller removes them, so their priority does not matter.
+    /// Ends the leases of redelivered messages that the same consumer has just settled under older leases, and notifies that consumer. The
+    /// messages become ready only until the caller removes them, so their priority does not matter.
     fn end_newer_leases(&mut self, id: QueueId, at: Offset, count: u64, claimed: u64) {
         let Some((queue, context)) = self.change(id) else {
             return;
@@ -134,7 +134,7 @@ impl State {
         self.tell_holder_lost(id, at, &lease);
     }
 
-    /// Gives up messages that are in no state.
+    /// Gives up messages after a late reject. The caller has already removed them from their state (ready, delayed, etc.).
     fn reject_late(&mut self, id: QueueId, first: Offset, count: u64, claimed: u64) {
         for offset in (0..count).map(|k| first.plus(k)) {
             let Some((queue, _)) = self.change(id) else {
@@ -153,7 +153,7 @@ impl State {
 }
 
 impl Queue {
-    /// The status for a stale settlement of `at..end`: that of the first message, and the end of the messages that share it.
+    /// For a stale settlement of `at..end`, returns (status of the message at `at`, end of the range that shares this status).
     pub(crate) fn status_of_stale(
         &self,
         at: Offset,
@@ -162,13 +162,13 @@ impl Queue {
         context: &ApplyContext,
     ) -> (SettleStatus, Offset) {
         let (group, now) = (&self.group, context.lease_now);
-        // A message that was leased again since may have neighbours that were not.
+        // Narrow the range to messages with matching last leases: only some of the messages may have been leased again.
         let end = group.leased_alike(at, end);
         let stream_end = context.messages[self.source].next_offset;
         if !self.is_group() || at >= stream_end {
             return group.status_of_stale(at, end, claimed, now);
         }
-        // A group cannot tell what it never had from what a seek or a cut took.
+        // A group reports `LeaseLost` instead of `NotFound`: it cannot tell a message it never had from one removed by a seek or retention.
         match group.status_of_stale(at, end.min(stream_end), claimed, now) {
             (SettleStatus::NotFound, end) => (SettleStatus::LeaseLost, end),
             other => other,
@@ -177,7 +177,7 @@ impl Queue {
 }
 
 impl ConsumerGroup {
-    /// The range of leases that has a message under the claimed fence, and where it begins.
+    /// The lease range that contains `at`, as (first offset, lease), if it is valid and its fence minus offset equals `claimed`.
     pub(crate) fn current_lease(&self, at: Offset, claimed: u64) -> Option<(Offset, &LeaseRow)> {
         let (first, lease) = self.lease_of(at)?;
         let is_current = lease.first_fence >= self.first_fence()
@@ -185,7 +185,7 @@ impl ConsumerGroup {
         is_current.then_some((*first, lease))
     }
 
-    /// The end of the neighbours from `at` on whose last leases were alike, or that were never leased.
+    /// The end of the prefix of `at..end` whose messages were last leased together, or were never leased.
     pub(crate) fn leased_alike(&self, at: Offset, end: Offset) -> Offset {
         let alike_until = match self.last_leases(at) {
             Some(last) => Some(at.plus(last.count)),
@@ -194,7 +194,7 @@ impl ConsumerGroup {
         alike_until.map_or(end, |alike_until| end.min(alike_until))
     }
 
-    /// How a message was leased last, and neighbours like it; none where it never was.
+    /// The most recent leases of the message at `at` and of the following messages leased with it. `None` if it was never leased.
     fn last_leases(&self, at: Offset) -> Option<LastLeases> {
         if let Some((first, lease)) = self.lease_of(at) {
             let end = first.plus(u64::from(lease.count));
@@ -220,7 +220,7 @@ impl ConsumerGroup {
 }
 
 impl LastLeases {
-    /// Whether the leases are those of `settler`, which had the message `at` before under the claimed fence.
+    /// Whether these leases belong to `settler`, and are newer than the lease that it claims for the message at `at`.
     fn is_of(&self, settler: Option<SessionId>, at: Offset, claimed: u64) -> bool {
         let fence = claimed.wrapping_add(at.0);
         let last = self.fence_minus_offset.wrapping_add(at.0);
@@ -274,7 +274,7 @@ mod tests {
         script.run(attach("q", 1, 2));
         script.run(prefetch(1, 0));
         script.pass(limits::LEASE_MS_DEFAULT);
-        // Message 0 is granted to somebody under fence 3, and 1 to the consumer again under fence 4.
+        // Message 0 goes to a `Receive` call under fence 3, and message 1 goes back to the consumer under fence 4.
         script.receive("q", 1, "a");
         script.run(prefetch(1, 1));
         assert_eq!(script.events, vec!["s1 gets 1@4 x2"]);

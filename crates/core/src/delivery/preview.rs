@@ -16,21 +16,21 @@ use crate::queue::Queue;
 use crate::queue::capacity::Held;
 use crate::state::State;
 
-/// How the state will differ after the settlements that were foreseen so far. Each is of another message.
+/// The predicted effect of the settlements added so far. Each settlement must be for a different message.
 #[derive(Default)]
 pub(crate) struct SettlementPreview {
-    /// What queues with limits will hold, where that changes.
+    /// The predicted usage of each size-limited queue that the settlements affect.
     pub(crate) held: BTreeMap<QueueId, Held>,
-    /// Ids that are remembered until done, and will be free.
+    /// The until-done deduplication ids that the settlements will free.
     pub(crate) freed_ids: Vec<(QueueId, DeduplicationHash)>,
-    /// How many messages will have left the line of a key.
+    /// For each (queue, key), how many of the key's pending messages the settlements will remove.
     pub(crate) out_of_line: BTreeMap<(QueueId, KeyHash), u64>,
-    /// Leases that a failure ends: its own, and those behind it in its key.
+    /// The leases ended by settlements other than acks: each settled lease, and the later leases of the same key.
     recalled: BTreeSet<(QueueId, Offset)>,
 }
 
 impl SettlementPreview {
-    /// Adds the settlement of one lease, unless it is wrong.
+    /// Adds the settlement of one lease to the preview, or returns the status with which it would be refused.
     pub(crate) fn add(&mut self, state: &State, range: &SettleRange) -> Result<(), SettleStatus> {
         let (id, at, kind) = (range.queue, range.first_offset, range.kind);
         let queue = state.queues.get(&id).ok_or(SettleStatus::NotFound)?;
@@ -70,7 +70,7 @@ impl SettlementPreview {
     fn recall_behind(&mut self, state: &State, queue: &Queue, at: Offset) {
         self.recalled.insert((queue.id, at));
         for behind in queue.leased_behind(&state.context.messages, at) {
-            // All behind that one are recalled already.
+            // If this lease is already recalled, so are all later leases of the key.
             if !self.recalled.insert((queue.id, behind)) {
                 break;
             }
@@ -87,7 +87,7 @@ impl SettlementPreview {
         self.end(state, queue, at, disposal, queue.holds(store, at, reason));
     }
 
-    /// A message leaves its queue, or is parked.
+    /// Records in the preview that the message at `at` will leave its queue or be parked.
     fn end(
         &mut self,
         state: &State,
@@ -125,7 +125,7 @@ impl SettlementPreview {
     }
 }
 
-/// Whether an ack or a reject counts though its lease is over.
+/// Whether an ack or a reject is still accepted although its lease has ended.
 fn counts_late(queue: &Queue, range: &SettleRange) -> bool {
     let (group, at) = (&queue.group, range.first_offset);
     let was_last = range.first_fence >= group.first_fence()

@@ -1,6 +1,6 @@
-//! What streams do for their groups before a hand-out: finish seeks, sweep what is cut, and wake those that wait for new messages.
+//! Updates a stream's consumer groups before delivery: finishes seeks, drops messages removed by retention, and wakes waiting groups.
 //!
-//! An entry does a bounded part of it. `state/readers.rs` knows which groups need it, and the next entry goes on with them.
+//! Each entry does a bounded amount of this work, and the next entry continues. `state/readers.rs` tracks the groups that still need it.
 
 use alloc::vec::Vec;
 
@@ -10,7 +10,7 @@ use crate::data::limits::WOKEN_TOGETHER_MAX;
 use crate::state::State;
 
 impl State {
-    /// Serves each stream that has changed once. True if groups were touched, which hand out next.
+    /// Makes one pass over the changed streams, updating and waking their groups. Returns true if any group should now try to deliver.
     pub(crate) fn serve_readers(&mut self) -> bool {
         if self.context.changed_streams.is_empty() {
             return false;
@@ -29,7 +29,7 @@ impl State {
         has_touched
     }
 
-    /// Leaves to the next entry exactly the streams that have work.
+    /// Keeps in `changed_streams` only the streams whose groups still have work for the next entry.
     pub(crate) fn keep_work_for_readers(&mut self) {
         if !self.context.changed_streams.is_empty() {
             let mut streams = core::mem::take(&mut self.context.changed_streams);
@@ -43,7 +43,7 @@ impl State {
         readers.is_some_and(|(readers, kept)| readers.has_work(kept))
     }
 
-    /// Touches a few of the groups that wait. Their grants count as work, too, before more are woken.
+    /// Wakes a small batch of waiting groups, so that their grants are charged to the budget before more are woken. True if any was woken.
     fn wake_groups(&mut self, stream: QueueId) -> bool {
         let most = self.context.wake_left.min(WOKEN_TOGETHER_MAX);
         let readers = self.readers_of(stream).into_iter();
@@ -54,7 +54,7 @@ impl State {
         !woken.is_empty()
     }
 
-    /// Lets groups finish their seeks and sweep what is cut, as far as the entry has work left. False if none did.
+    /// Applies pending seeks and retention to the stream's groups, within the entry's budget. Returns whether any group was processed.
     pub(crate) fn sweep_groups(&mut self, stream: QueueId) -> bool {
         let mut has_swept = false;
         while self.context.sweep_left > 0
@@ -88,7 +88,7 @@ impl State {
         }
     }
 
-    /// Ends the first lease range of a group that seeks. None if it has none.
+    /// Ends the first lease range of a group that is seeking, as far as the entry's budget allows. `None` if the group has no leases.
     fn end_void_leases(&mut self, id: QueueId) -> Option<()> {
         let (queue, context) = self.change(id)?;
         let (first, lease) = queue.group.leases.first()?;

@@ -3,14 +3,14 @@
 use crate::data::id::{Offset, Owner, QueueId, saturating_u32};
 use crate::state::State;
 
-/// Neighbouring leases of one range that can end together, otherwise than by an ack.
+/// Consecutive leases within one lease range that can be ended together, for a reason other than an ack.
 #[derive(Clone, Copy)]
 pub(crate) struct EndingLeases {
-    /// Where their range begins.
+    /// The first offset of the enclosing lease range.
     pub(crate) start: Offset,
     pub(crate) first: Offset,
     pub(crate) count: u32,
-    /// How many leases were recalled for them.
+    /// How many later leases of the same key were revoked because these leases end.
     pub(crate) recalled: usize,
 }
 
@@ -26,8 +26,8 @@ impl EndingLeases {
 }
 
 impl State {
-    /// Prepares the end of the first leases among `from..end` by recalling those behind them. None if nothing is leased there. `owner` is
-    /// that of a holder whose session is gone already.
+    /// Finds the first leases in `from..end` and, before the caller ends them, revokes the later leases of the same key. `None` if nothing there
+    /// is leased. Pass `owner` if the holder's session has already been removed.
     pub(crate) fn recall_for(
         &mut self,
         id: QueueId,

@@ -13,7 +13,7 @@ use crate::queue::failures::Cause;
 use crate::state::State;
 
 impl State {
-    /// Tells a consumer that it lost leases. The event is merged with that for the leases just before them.
+    /// Emits a `LeasesLost` event, or extends the previous event if that covers the session's directly preceding offsets.
     pub(crate) fn tell_lost(
         &mut self,
         session: SessionId,
@@ -54,7 +54,7 @@ impl State {
         }
     }
 
-    /// A session's connection is gone: it gets nothing more, and its grace begins.
+    /// Marks a session as disconnected: stops deliveries to it, and starts its grace period.
     pub(crate) fn disconnect(&mut self, id: SessionId) {
         let until = self.context.lease_now.plus_ms(limits::SESSION_GRACE_MS);
         let Some(session) = self.context.sessions.get_mut(&id) else {
@@ -93,13 +93,13 @@ impl State {
         (taken, true)
     }
 
-    /// Whether a session's last connection ended with a goodbye.
+    /// Whether the client closed the session's last connection cleanly.
     pub(crate) fn left_in_order(&self, id: SessionId) -> bool {
         let session = self.context.sessions.get(&id);
         session.is_some_and(|session| session.row.left_in_order)
     }
 
-    /// Fails the delivery of the message that a session got first: the consumer can only have begun that one.
+    /// Fails the delivery of the session's oldest leased message, the only one that the consumer is assumed to have started.
     pub(crate) fn fail_first_held(&mut self, id: SessionId) {
         let Some(session) = self.context.sessions.get(&id) else {
             return;
@@ -110,7 +110,7 @@ impl State {
         }
     }
 
-    /// The message that a session got first.
+    /// The offset of the earliest-delivered message that the session still holds.
     pub(crate) fn first_held(&self, id: SessionId) -> Option<Offset> {
         let session = self.context.sessions.get(&id)?;
         let group = &self.queues.get(&session.row.queue)?.group;
@@ -120,7 +120,7 @@ impl State {
         leases.min().map(|(_, first)| first)
     }
 
-    /// Whether a session holds too much to give it back at once.
+    /// Whether the session holds too many leases to release them in one step.
     pub(crate) fn ends_in_parts(&self, id: SessionId) -> bool {
         let session = self
             .context
@@ -162,7 +162,7 @@ impl State {
         }
     }
 
-    /// Ends a session. What it held goes back without penalty, or as failed deliveries.
+    /// Ends a session. With `release`, its leased messages return without penalty; otherwise their deliveries count as failed.
     pub(crate) fn end_session(&mut self, id: SessionId, why: SessionEnd, release: bool) {
         let there = self.context.sessions.get(&id);
         if let Some(queue) = there.map(|session| session.row.queue)
@@ -186,7 +186,7 @@ impl State {
             self.context.timers.remove(&(until, Timer::Grace(id)));
         }
         let (owner, queue_id) = (session.row.owner, session.row.queue);
-        // Read the lease ranges afresh: a recall may split them.
+        // Snapshot the lease ranges before ending any: revoking the later leases of a key may split them.
         let queue = self.queues.get(&queue_id);
         let range = |first: &Offset| Some((*first, queue?.group.leases.get(first)?.count));
         let ranges: alloc::vec::Vec<_> = session.leases.iter().filter_map(range).collect();
@@ -204,7 +204,7 @@ impl State {
         });
     }
 
-    /// Ends those of these leases that remain and recalls their followers, until `enough` have ended. Returns how many ended.
+    /// Ends the remaining leases in `range`, and the later leases of their keys, until `enough` have ended. Returns how many ended.
     fn take_from_ended(
         &mut self,
         session: SessionId,

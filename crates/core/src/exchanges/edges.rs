@@ -1,4 +1,4 @@
-//! Which exchanges lead where: by their bindings, and to their alternate exchanges.
+//! The routing graph: the edges from each exchange to the targets of its bindings and to its alternate exchange.
 
 use alloc::collections::btree_map::Entry;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -10,7 +10,7 @@ use crate::data::row::RouteTarget;
 /// Used in place of a binding's number for the edge to an alternate exchange.
 const ALTERNATE: u64 = u64::MAX;
 
-/// All edges, ordered by target.
+/// All edges of the routing graph, as (target, source exchange, binding number).
 #[derive(Default)]
 pub(crate) struct Edges(BTreeSet<(RouteTarget, ExchangeId, u64)>);
 
@@ -35,7 +35,7 @@ impl Edges {
         }
     }
 
-    /// The bindings that lead to a target, ordered by exchange and number, starting at a given one.
+    /// The bindings that lead to `to`, as ascending (exchange, binding number), starting at `from`.
     pub(crate) fn bindings_to(
         &self,
         to: RouteTarget,
@@ -47,7 +47,7 @@ impl Edges {
         all.filter(|(_, number)| *number != ALTERNATE)
     }
 
-    /// Exchanges that lead to another one, each once.
+    /// The distinct exchanges that have an edge to `to`.
     pub(crate) fn sources(&self, to: ExchangeId) -> impl Iterator<Item = ExchangeId> {
         let to = RouteTarget::Exchange(to);
         let mut edges = self.0.range((to, ExchangeId(0), 0)..);
@@ -55,7 +55,7 @@ impl Edges {
         core::iter::from_fn(move || {
             let mut edge = edges.next()?;
             if last == Some(edge.1) {
-                // One exchange may have a great many bindings to it: they are passed over.
+                // Skip the remaining edges from this source: one exchange may have very many bindings to the same target.
                 edges = self
                     .0
                     .range((to, ExchangeId(edge.1.0.checked_add(1)?), 0)..);
@@ -66,7 +66,7 @@ impl Edges {
         })
     }
 
-    /// How many edges the search for a [`Edges::way`] to an exchange may look at, counted up to `max`.
+    /// An upper bound on the edges that [`Edges::way`] examines to find a path to `to`, capped at `max`.
     pub(crate) fn path_search_cost(&self, to: ExchangeId, max: usize) -> usize {
         if self.sources(to).next().is_none() {
             return 0;
@@ -77,7 +77,7 @@ impl Edges {
 
     /// The exchanges on a path from `from` to `to`, both included; `None` if there is no path.
     pub(crate) fn way(&self, from: ExchangeId, to: ExchangeId) -> Option<Vec<ExchangeId>> {
-        // Search backwards, since there are far fewer exchanges than queues that they lead to.
+        // Search backwards from `to`: a forward search would also visit the far more numerous edges to queues.
         let mut leads_to: BTreeMap<ExchangeId, ExchangeId> = BTreeMap::from([(to, to)]);
         let mut open = Vec::from([to]);
         while !leads_to.contains_key(&from) {

@@ -1,5 +1,5 @@
-//! The index of a headers exchange. A binding that needs all of its headers is kept under their list, and one that needs any of them
-//! under each. A lookup follows only lists that begin with the message's headers, so it does not matter how common a header is.
+//! The index of a headers exchange. A match-all binding is indexed by the sorted list of its headers, and a match-any binding by each header
+//! separately. A lookup follows only list prefixes made of the message's headers, so a header shared by many bindings does not slow it down.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -16,7 +16,7 @@ pub(super) struct HeaderIndex {
     wanted: BTreeMap<Box<[HeaderHash]>, Numbers>,
 }
 
-/// A hash of a header's name and value. Lists of them are ascending.
+/// A hash of a header's name and value. Lists of these hashes are kept sorted.
 type HeaderHash = u64;
 
 fn wanted(name: &str, value: Option<&[u8]>) -> HeaderHash {

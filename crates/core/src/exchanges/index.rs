@@ -13,7 +13,7 @@ use crate::collections::tracked::Tracked;
 use crate::data::exchange::{BindingRule, ExchangeType};
 use crate::data::row::BindingRow;
 
-/// Numbers of bindings.
+/// A set of binding numbers.
 pub(super) type Numbers = SmallMap<u64, ()>;
 
 /// The index of an exchange's bindings, by the type of the exchange.
@@ -144,7 +144,7 @@ mod tests {
 
     #[test]
     fn routing_stays_fast_with_a_hundred_thousand_bindings() {
-        // All bindings of a fanout match every message.
+        // Skip fanout exchanges: all of their bindings match every message.
         for &kind in ExchangeType::ALL
             .iter()
             .filter(|kind| **kind != ExchangeType::Fanout)
@@ -164,7 +164,7 @@ mod tests {
                     ControlFlow::Continue(())
                 });
                 assert_eq!((told, taking), (ControlFlow::Continue(()), vec![customer]));
-                // To look at each binding for each message would take minutes.
+                // The limit catches a linear scan of the bindings, which would take minutes.
                 assert!(begun.elapsed() < Duration::from_secs(20), "{kind:?}");
             }
         }

@@ -24,7 +24,7 @@ pub(crate) struct Exchange {
     pub(crate) row: ExchangeRow,
     pub(crate) bindings: Tracked<u64, BindingRow>,
     index: BindingIndex,
-    /// The bindings by a hash of their content, to find an existing one among many.
+    /// Pairs of (content hash, binding number), to find an identical binding quickly.
     hashes: BTreeSet<(u64, u64)>,
 }
 

@@ -36,13 +36,13 @@ impl<'a> LazyHeaders<'a> {
 pub(crate) struct Routed {
     /// The queues reached, ascending and without duplicates.
     pub(crate) queues: Vec<QueueId>,
-    /// Exchanges and queues that it passes, each as often as something leads there.
+    /// The number of exchanges and queues that the message visits, counting repeated visits.
     pub(crate) hops: usize,
 }
 
-/// The queues that a message reaches from an exchange; none if it passes more than `hops_max` exchanges and queues, and then no
-/// more are looked at. `note` is called for each edge: with an exchange, and its binding's number or `None` for the edge to
-/// its alternate exchange.
+/// Finds the queues that a message reaches from the exchange `from`. Returns `None` as soon as it visits more than `hops_max` exchanges
+/// and queues. `note` is called for each edge followed, with the source exchange and the binding's number, or `None` for the edge to
+/// an alternate exchange.
 pub(crate) fn route(
     exchanges: &Tracked<ExchangeId, Exchange>,
     from: ExchangeId,

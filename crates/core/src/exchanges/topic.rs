@@ -14,14 +14,14 @@ const ROOT: usize = 0;
 
 /// A trie of topic patterns, with one word per edge.
 pub(super) struct PatternTree {
-    /// The first node is the root. The slots of the others are reused.
+    /// All nodes, with the root at index 0. The slots of removed nodes are reused.
     nodes: Vec<Node>,
     unused: Vec<usize>,
 }
 
 #[derive(Default)]
 struct Node {
-    /// Where a pattern goes on with this word; `*` and `#` are words, too.
+    /// The index of the child node for each next word of a pattern, including `*` and `#`.
     next: SmallMap<Box<str>, usize>,
     /// The child for `#`, which is looked up at every word.
     any_words: Option<usize>,
@@ -142,14 +142,14 @@ impl PatternTree {
                 if node.takes_more {
                     next.push(at);
                 }
-                // A key may hold `*` and `#` as words; they stand for themselves only.
+                // In a routing key, `*` and `#` are literal words, not wildcards.
                 let itself = node.next.get(word).filter(|_| word != ANY_WORDS);
                 let one = node.next.get(ONE_WORD).filter(|_| word != ONE_WORD);
                 for behind in itself.into_iter().chain(one) {
                     self.enter(*behind, &mut next);
                 }
             }
-            // Only after a `#` can two paths reach the same node.
+            // Remove duplicates: after a `#`, two paths can reach the same node.
             if next.len() > 1 {
                 next.sort_unstable();
                 next.dedup();
@@ -201,7 +201,7 @@ mod tests {
         assert_eq!(of("*.b"), [2, 4, 5]);
     }
 
-    /// Tries every way, which is slow and plainly right.
+    /// A reference matcher that backtracks: slow, but obviously correct.
     fn fits(pattern: &[&str], key: &[&str]) -> bool {
         match (pattern.split_first(), key.split_first()) {
             (None, _) => key.is_empty(),

@@ -1,7 +1,7 @@
-//! Which messages of each key wait aside. It follows from the rows, and is not stored.
+//! An index of the ready messages that wait behind an earlier message of their key. It is derived from the rows, and not stored.
 //!
-//! A group cannot refuse messages, so a whole stream may wait here if it has few keys or all are stuck. So the ranges are packed into a few
-//! bytes each, which is less than the stream needs to store their keys.
+//! A consumer group cannot refuse messages, so a whole stream may end up here if it has few keys or all keys are blocked. Each range is
+//! therefore packed into a few bytes, which is less than the stream needs to store the keys of those messages.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -11,10 +11,10 @@ use core::ops::{Bound, Range};
 use crate::collections::varint::{put_varint, varint};
 use crate::data::id::{KeyHash, Offset};
 
-/// The maximum number of ranges that a change unpacks. Small in this crate's tests, so that they get several chunks.
+/// Maximum ranges per chunk, which bounds how much a change must unpack. Small in this crate's tests, so that they use several chunks.
 const CHUNK_RANGES: usize = if cfg!(test) { 3 } else { 48 };
 
-/// Ranges of offsets for each key. No two ranges of a key touch, so no answer depends on where its chunks end.
+/// The offset ranges of each key's waiting messages. Adjacent ranges are always merged, so results never depend on chunk boundaries.
 #[derive(Default)]
 pub(super) struct Aside {
     /// The chunks, by key and first offset.
@@ -22,9 +22,9 @@ pub(super) struct Aside {
 }
 
 struct Chunk {
-    /// The length of the first range. Many keys have no other, and then no allocation.
+    /// The length of the first range. Stored inline, so that the many keys with only one range need no allocation.
     count: u64,
-    /// Varints. For each further range twice the gap before it, plus 1 if it is longer than one message; then that length.
+    /// The remaining ranges, as varints: `gap << 1 | (length > 1)`, then `length` if above 1. `gap` is the distance from the previous range.
     rest: Box<[u8]>,
 }
 
@@ -35,7 +35,7 @@ impl Aside {
         }
     }
 
-    /// The first neighbours of a key at or after an offset: where they begin, and how many they are.
+    /// The key's first range at or after `at`, as (first offset, count).
     pub(super) fn at_or_after(&self, key: KeyHash, at: Offset) -> Option<(Offset, u64)> {
         if let Some((start, chunk)) = self.chunk_upto(key, at)
             && let Some(range) = chunk.ranges(start).find(|range| range.end > at)
@@ -71,7 +71,7 @@ impl Aside {
         self.pack(key, &ranges);
     }
 
-    /// Removes neighbours that are either all present or all absent. Returns false if they are absent.
+    /// Removes the offsets `first..end`, which must be all present or all absent. Returns false if they are absent.
     pub(super) fn remove(&mut self, key: KeyHash, first: Offset, end: Offset) -> bool {
         let found = self.chunk_upto(key, first);
         let Some((start, _)) = found.filter(|(start, chunk)| chunk.contains(*start, first)) else {
@@ -88,7 +88,7 @@ impl Aside {
         true
     }
 
-    /// The next key that has messages aside.
+    /// The first key after `after` that has waiting messages.
     pub(super) fn next_key(&self, after: Option<KeyHash>) -> Option<KeyHash> {
         let last_of = |key| Bound::Excluded((key, Offset(u64::MAX)));
         let after = after.map_or(Bound::Unbounded, last_of);
@@ -102,7 +102,7 @@ impl Aside {
         (*found == key).then_some((*start, chunk))
     }
 
-    /// Takes the chunk out that begins at `start`, if there is one.
+    /// Removes the key's chunk that begins at `start`, if any, and appends its decoded ranges to `ranges`.
     fn unpack(&mut self, key: KeyHash, start: Offset, ranges: &mut Vec<Range<Offset>>) {
         if let Some(chunk) = self.chunks.remove(&(key, start)) {
             ranges.reserve(chunk.rest.len() + 2);
@@ -168,7 +168,7 @@ mod tests {
     #[test]
     fn it_answers_as_a_set_of_single_offsets_does() {
         const END: u64 = 120;
-        // Far from each other, so that gaps take several bytes.
+        // Spread the offsets far apart, so that some gaps need multi-byte varints.
         let offset = |n: u64| Offset(n + n / 40 * 1_000_000);
         let (mut aside, mut set) = (Aside::new(), BTreeSet::new());
         for step in 0..3_000_u64 {

@@ -18,19 +18,19 @@ pub(crate) fn forgotten_at(attempt: &AttemptRow) -> LeaseTime {
     answered_until(attempt).max(attempt.held_until)
 }
 
-/// Until when the attempt is answered again.
+/// Until when a retry of the attempt gets the remembered answer.
 fn answered_until(attempt: &AttemptRow) -> LeaseTime {
     attempt.answered_at.plus_ms(ATTEMPT_MEMORY_MS)
 }
 
 impl ConsumerGroup {
-    /// The attempt, unless it was never made or is due to be forgotten.
+    /// Looks up a receive attempt by id. `None` if it is unknown or has expired.
     pub(crate) fn attempt(&self, id: &[u8], now: LeaseTime) -> Option<&AttemptRow> {
         let attempt = self.attempts.get(self.attempts_by_id.get(id)?)?;
         (answered_until(attempt) > now).then_some(attempt)
     }
 
-    /// Remembers what an attempt was answered, and forgets the oldest beyond the cap.
+    /// Remembers the grants of a receive attempt, and evicts the oldest attempts beyond `ATTEMPTS_MAX`.
     pub(crate) fn remember_attempt(
         &mut self,
         id: Vec<u8>,
@@ -118,7 +118,7 @@ impl ConsumerGroup {
     }
 }
 
-/// Those of a lease range's messages that are in `from..end`.
+/// Clips the lease range that starts at `first` to `from..end`. Returns (new first offset, clipped lease).
 fn part_of(first: Offset, lease: &LeaseRow, (from, end): (Offset, Offset)) -> (Offset, LeaseRow) {
     let from = from.max(first);
     let end = end.min(first.plus(u64::from(lease.count)));

@@ -1,7 +1,7 @@
-//! Where a consumer group of a stream stands.
+//! A consumer group's read position in its stream.
 //!
-//! All messages from its position to the stream's end are ready by definition: they are its *tail*. Behind the position it knows only
-//! its *exceptions*: messages that are leased, wait for a retry, are ready again, wait for their keys, or are parked. It is done with all others.
+//! All messages from the position to the stream's end are ready by definition: they are the group's *tail*. Below the position, the group
+//! tracks only its *exceptions*: messages that are leased, waiting for a retry or for their key, ready again, or parked. The rest are done.
 
 use crate::collections::tracked::Tracked;
 use crate::data::history::History;
@@ -12,22 +12,22 @@ use crate::group::ConsumerGroup;
 /// The state that only a group of a stream has, such as its position.
 pub(crate) struct Cursor {
     pub(crate) row: CursorRow,
-    /// The histories of messages that were sent back to this group. They hide those that the stream has of them.
+    /// The dead-letter histories of messages that were redriven to this group. They override the stream's histories of the same messages.
     pub(crate) histories: Tracked<Offset, History>,
-    /// The messages that were corrected for this group, each a run of one: see `queue/corrections.rs`.
+    /// Replacement messages that only this group sees, by the offset they replace; each is a run of length 1. See `queue/corrections.rs`.
     pub(crate) corrections: Tracked<Offset, Run>,
     /// The keys under which the stream's indexes list this group.
     pub(crate) listed: ReaderIndexEntry,
 }
 
-/// When a stream must wake or sweep a group. It is derived from the rows, and not stored.
+/// The conditions under which a stream must wake or update one of its groups. Derived from the rows, and not stored.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct ReaderIndexEntry {
-    /// A consumer has credit: wake the group when the stream's end is beyond this offset.
+    /// Set if a consumer can take messages: the group is woken when the stream grows beyond this offset.
     pub(crate) waits_at: Option<Offset>,
-    /// The group's first exception that is not cut yet: sweep the group when this offset is cut.
+    /// The first retained message that the group has passed but not finished. The group must be updated when retention removes it.
     pub(crate) exception: Option<Offset>,
-    /// A seek is not finished.
+    /// Whether the group has a seek in progress.
     pub(crate) seeks: bool,
 }
 
@@ -59,7 +59,7 @@ impl ConsumerGroup {
         self.cursor.as_ref()?.row.seeking
     }
 
-    /// Leases under lower fences were granted before the last seek, and count for nothing.
+    /// The lowest valid fence. Leases with lower fences were granted before the last seek, and are void.
     pub(crate) fn first_fence(&self) -> Fence {
         let cursor = self.cursor.as_ref();
         cursor.map_or(Fence(0), |cursor| cursor.row.first_fence)
@@ -72,7 +72,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// The first range of unfinished messages in one state from `at` up to the group's position.
+    /// The first range of unfinished messages in the same state between `at` and the group's position, as (first offset, count).
     pub(crate) fn exception_at_or_after(&self, at: Offset) -> Option<(Offset, u64)> {
         let position = self.cursor.as_ref()?.row.position;
         let (first, count) = self.state_range(at)?;
@@ -94,8 +94,8 @@ impl ConsumerGroup {
         found.into_iter().flatten().min()
     }
 
-    /// Charges the budget `left`, which must be above 0, for forgetting `first..end`. Returns the end of the part that it covers. Any
-    /// number of messages that were never delivered cost one step.
+    /// Deducts the cost of forgetting `first..end` from the budget `left`, which must be above 0, and returns the end of the affordable part.
+    /// A range of messages that were never delivered costs one step, whatever its length.
     pub(crate) fn charge_sweep(&self, first: Offset, end: Offset, left: &mut u64) -> Offset {
         let known = self.first_known(first).filter(|known| *known < end);
         let stop = known.map_or(end, |known| end.min(known.plus(*left)));

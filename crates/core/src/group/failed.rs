@@ -1,6 +1,6 @@
-//! The failed deliveries of a group's messages, by ranges: what fails together takes the memory of one message.
+//! The failure records of a group's messages, stored by range, so that messages that fail together share one record.
 //!
-//! [`crate::Failures`] has the rules. The texts of reasons are in [`Reasons`], where every message that has one is counted.
+//! [`crate::Failures`] has the rules. The reason texts are interned in [`Reasons`], with one reference counted per message.
 
 use crate::collections::on_demand::Empty;
 use crate::collections::spans::{Spans, Value};
@@ -24,14 +24,14 @@ pub(crate) struct Record {
     pub(crate) kind: FailureKind,
     pub(crate) reason: Option<ReasonId>,
     pub(crate) standing: FailureStatus,
-    /// How many of its deliveries in this queue were unanswered, below 255. None if all count as such, as they did before version 4.
+    /// How many deliveries in this queue the consumer never answered; below 255. `None` means all of them, as before version 4.
     pub(crate) unanswered: Option<u8>,
 }
 
-/// What its failures mean for a message.
+/// Whether a message's failure record is visible to clients, and whether the message counts as failing.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FailureStatus {
-    /// The failures are shown.
+    /// The failures are visible to clients, but the message does not count as failing.
     Shown,
     /// The failures are shown, and the queue counts the message as failing.
     Failing,
@@ -51,7 +51,7 @@ impl Failed {
         self.records.len() == 0
     }
 
-    /// The failures of a message, unless they are set aside.
+    /// The failures of the message at `at`; `None` if it has none, or they are kept only to undo a redrive.
     pub(crate) fn shown(&self, at: Offset, reasons: &Reasons) -> Option<Failures> {
         let record = self.records.get(at)?.shown()?;
         Some(Failures {
@@ -71,7 +71,7 @@ impl Failed {
         Some((first, self.records.get(first)?))
     }
 
-    /// Gives each message of `first..end` the record that `change` makes of its present one.
+    /// Replaces the failure record of each message in `first..end` with `change(current record)`.
     pub(crate) fn change(
         &mut self,
         first: Offset,
@@ -84,7 +84,7 @@ impl Failed {
             let (old, stop) = self.records.alike(at, end);
             let (new, count) = (change(old), stop.0 - at.0);
             if new != old {
-                // Hold the new reason before releasing the old one: they may be the same, and these may be its only messages.
+                // Reference the new reason before releasing the old one: if they are the same, its reference count must not drop to 0 in between.
                 reasons.hold(new.and_then(|new| new.reason), count);
                 if let Some(old) = old {
                     self.remove(at, stop, old);
@@ -116,7 +116,7 @@ impl Failed {
         }
     }
 
-    /// Builds what is derived from the rows. False if they name a reason that is not there.
+    /// Rebuilds `failing` and the reasons' reference counts after loading. Returns false if a record refers to an unknown reason.
     pub(crate) fn derive(&mut self, reasons: &mut Reasons) -> bool {
         self.records.iter().all(|(first, span)| {
             if span.value.standing == FailureStatus::Failing {
@@ -142,12 +142,12 @@ impl Failed {
 }
 
 impl Record {
-    /// None if it is set aside.
+    /// Returns the record, unless it is kept only to undo a redrive.
     pub(crate) fn shown(self) -> Option<Self> {
         (self.standing != FailureStatus::SetAside).then_some(self)
     }
 
-    /// How many of a message's deliveries in this queue were unanswered. The record may be older than a move or a redrive.
+    /// How many of the message's `deliveries` in this queue went unanswered. Capped at `deliveries`: the record may predate a move or redrive.
     pub(crate) fn unanswered_of(self, deliveries: u32) -> u32 {
         self.unanswered
             .map_or(deliveries, |count| deliveries.min(count.into()))

@@ -57,31 +57,32 @@ use crate::collections::spans::Spans;
 use crate::data::id::{KeyHash, Offset, SessionId};
 use crate::group::aside::Aside;
 
-/// The lines of a queue's keys. Only `places` is stored; all else follows from it, the keys of the messages, and their states.
+/// A queue's per-key message order. Only `places` is stored; the rest is derived from it and from the messages' keys and states.
 #[derive(Default)]
 pub(crate) struct Keys {
-    /// The order of followers. Offset plus value, modulo 2^64, is the fence of a follower's first grant, which ascends within a line.
+    /// Orders the followers (messages leased behind an earlier one of their key). Offset plus value, modulo 2^64, is the fence of the
+    /// follower's first grant, which ascends within a key.
     pub(crate) places: Spans<u64>,
     lines: BTreeMap<KeyHash, Line>,
-    /// The followers of each line that has any.
+    /// For each key, its followers in order: the messages that were granted behind the key's first message.
     followers: BTreeMap<KeyHash, VecDeque<Offset>>,
-    /// How many followers are leased.
+    /// How many messages are currently leased behind an earlier message of their key.
     pub(crate) leased_followers: u64,
-    /// The messages that wait aside, followers included.
+    /// The ready messages that wait behind an earlier message of their key, including followers that are ready again.
     aside: Aside,
-    /// The keys whose heads are held.
+    /// The keys that are blocked because their first message is parked.
     pub(crate) held: BTreeSet<KeyHash>,
-    /// The holder and head of each open line. It may also contain lines that are no longer open.
+    /// The keys whose current consumer may take another message, as (consumer, offset of the key's first message). May contain stale items.
     pub(crate) open: BTreeSet<(SessionId, Offset)>,
-    /// The consumers that have credit and an open line. It may also contain consumers that no longer do.
+    /// The consumers that have credit and an item in `open`. May contain stale items.
     pub(crate) to_serve: BTreeSet<SessionId>,
 }
 
-/// The state of one busy key.
+/// The state of one key that has pending messages.
 #[derive(Clone, Copy)]
 pub(crate) struct Line {
     pub(crate) head: Offset,
-    /// How many of its messages wait aside.
+    /// How many of the key's ready messages wait behind `head`.
     pub(crate) waiting: u64,
 }
 
@@ -103,7 +104,7 @@ impl Keys {
         }
     }
 
-    /// How many keys are busy.
+    /// How many keys have pending messages.
     pub(crate) fn len(&self) -> u64 {
         self.lines.len() as u64
     }
@@ -116,13 +117,13 @@ impl Keys {
         self.lines.get(&key).copied()
     }
 
-    /// The head of a key, which is this message if the key was free.
+    /// Returns the offset of the key's first message. If the key has no messages, `head` becomes its first.
     pub(crate) fn head_or(&mut self, key: KeyHash, head: Offset) -> Offset {
         let line = Line { head, waiting: 0 };
         self.lines.entry(key).or_insert(line).head
     }
 
-    /// Called after a key's head has left. Returns the next head, which may still be noted as aside; `None` if the key is free now.
+    /// Promotes and returns a key's next message after its first one has left; `None` if there is none. Does not remove it from `aside`.
     pub(crate) fn advance(&mut self, key: KeyHash) -> Option<Offset> {
         self.held.remove(&key);
         let follower = self.followers_of(key).front().copied();
@@ -145,7 +146,7 @@ impl Keys {
         };
     }
 
-    /// Updates the count of leased followers and the open lines, after the leases of `first..end` have ended.
+    /// Updates `leased_followers` and `open` after the leases of `first..end` have ended.
     pub(crate) fn note_ended(&mut self, holder: Option<SessionId>, first: Offset, end: Offset) {
         let mut from = first;
         while let Some((at, span)) = self.places.at_or_after(from).filter(|(at, _)| *at < end) {
@@ -158,7 +159,7 @@ impl Keys {
         }
     }
 
-    /// How many followers all lines have.
+    /// The total number of followers: messages that were granted behind an earlier message of their key.
     pub(crate) fn followers(&self) -> u64 {
         self.places.len()
     }
@@ -172,12 +173,12 @@ impl Keys {
         self.places.get(at).is_some()
     }
 
-    /// Puts a message behind the followers of its line. The caller updates `places`.
+    /// Appends the message at `at` to the key's followers. The caller must update `places`.
     pub(crate) fn push_follower(&mut self, key: KeyHash, at: Offset) {
         self.followers.entry(key).or_default().push_back(at);
     }
 
-    /// Makes a message the follower right behind a head or follower that is about to leave.
+    /// Inserts `at` right after `leaving` in the key's order, so that it takes that position once `leaving` is removed.
     pub(crate) fn succeed(&mut self, key: KeyHash, leaving: Offset, at: Offset) {
         let followers = self.followers.entry(key).or_default();
         let found = followers.iter().position(|follower| *follower == leaving);
@@ -199,7 +200,7 @@ impl Keys {
         }
     }
 
-    /// The first neighbours of a key that wait aside, at or after an offset.
+    /// The first range of the key's waiting messages at or after `at`, as (first offset, count).
     pub(crate) fn first_aside(&self, key: KeyHash, at: Offset) -> Option<(Offset, u64)> {
         self.aside.at_or_after(key, at)
     }
@@ -208,7 +209,7 @@ impl Keys {
         self.aside.contains(key, at)
     }
 
-    /// Notes that `first..end` wait aside. False if their key is free.
+    /// Records that `first..end` wait behind an earlier message of `key`. Returns false if the key has no pending message.
     pub(crate) fn add_aside(&mut self, key: KeyHash, first: Offset, end: Offset) -> bool {
         let Some(line) = self.lines.get_mut(&key) else {
             return false;
@@ -218,7 +219,7 @@ impl Keys {
         true
     }
 
-    /// Notes that `first..end` no longer wait aside. Either all of them did, or none; in that case it returns false.
+    /// Removes `first..end` from the key's waiting messages. They must be all present or all absent; returns false if they are absent.
     pub(crate) fn remove_aside(&mut self, key: KeyHash, first: Offset, end: Offset) -> bool {
         if !self.aside.remove(key, first, end) {
             return false;
@@ -229,7 +230,7 @@ impl Keys {
         true
     }
 
-    /// The next key that has messages aside or a held head.
+    /// The first key after `after` that has waiting messages or is blocked by a parked message.
     pub(crate) fn next_waiting(&self, after: Option<KeyHash>) -> Option<KeyHash> {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
         let aside = self.aside.next_key(after);
@@ -237,20 +238,20 @@ impl Keys {
         aside.into_iter().chain(held).min()
     }
 
-    /// The first head at or after an offset whose line may be open for a consumer.
+    /// Finds a key of which consumer `id` may be able to take more messages. Returns the lowest head offset of such a key, from `from` on.
     pub(crate) fn first_open(&self, id: SessionId, from: Offset) -> Option<Offset> {
         let (holder, head) = self.open.range((id, from)..).next()?;
         (*holder == id).then_some(*head)
     }
 
-    /// Marks the lines of the heads among `first..end` as not open for a consumer.
+    /// Removes consumer `id`'s items from `open` for the keys whose first message is in `first..end`.
     pub(crate) fn close(&mut self, id: SessionId, first: Offset, end: Offset) {
         while let Some(head) = self.first_open(id, first).filter(|head| *head < end) {
             self.open.remove(&(id, head));
         }
     }
 
-    /// Marks a consumer that may have credit again to be served, if it has an open line.
+    /// Called when a consumer may have regained credit. Adds it to `to_serve` if it may take more messages of a key that it holds.
     pub(crate) fn note_credit(&mut self, id: SessionId) {
         if self.first_open(id, Offset(0)).is_some() {
             self.to_serve.insert(id);

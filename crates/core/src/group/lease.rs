@@ -1,5 +1,5 @@
-//! How leases begin, change and end. Neighbouring messages that are leased alike are one range, though they
-//! may have been granted one after the other.
+//! How leases begin, change and end. Consecutive messages with matching leases are stored as one range, even if they
+//! were granted separately.
 
 use alloc::vec::Vec;
 
@@ -12,7 +12,7 @@ use crate::group::ConsumerGroup;
 use crate::group::settled::fence_minus_offset;
 
 impl ConsumerGroup {
-    /// How many of `max` messages from `first` on were granted equally often before, and how often.
+    /// Finds up to `max` consecutive messages from `first` with the same delivery count. Returns (number of messages, delivery count).
     pub(crate) fn delivered_alike(&self, first: Offset, max: u32) -> (u32, u32) {
         match self.returned.at_or_after(first) {
             None => (max, 0),
@@ -47,14 +47,14 @@ impl ConsumerGroup {
         before.filter(|(first, lease)| first.plus(u64::from(lease.count)) > at)
     }
 
-    /// The lease range that holds `from`, or the next one.
+    /// The lease range that contains `from`, or else the next one, as (first offset, count).
     pub(crate) fn leased_at_or_after(&self, from: Offset) -> Option<(Offset, u64)> {
         let holding = self.lease_of(from);
         let found = holding.or_else(|| self.leases.first_in(from..));
         found.map(|(first, row)| (*first, u64::from(row.count)))
     }
 
-    /// Adds a lease range, or lets the one right before it grow if it is of the same kind.
+    /// Adds a lease range, merging it into the directly preceding range if their leases match.
     fn put_lease(&mut self, first: Offset, lease: LeaseRow, context: &mut ApplyContext) {
         if let Some((start, total)) = self.lease_to_join(first, &lease)
             && let Some(before) = self.leases.get_mut(&start)
@@ -86,8 +86,8 @@ impl ConsumerGroup {
         alike.then_some((*start, before.count.checked_add(next.count)?))
     }
 
-    /// Cuts `count` leases from `from` on out of the range that begins at `start`, and gives them
-    /// back as a range of their own; the messages are in no state now.
+    /// Removes `count` leases, starting at `from`, from the range that begins at `start`, and returns them
+    /// as a separate range. The caller must give the messages a new state.
     fn cut_lease(
         &mut self,
         start: Offset,
@@ -123,8 +123,8 @@ impl ConsumerGroup {
         Some(shifted(skip, count))
     }
 
-    /// Ends `count` leases from `from` on, all in the range that begins at `start`; `bytes` supplies their size. The messages
-    /// are in no state now: the caller moves them on.
+    /// Ends `count` leases, starting at `from`, within the range that begins at `start`; `bytes` computes their size.
+    /// The caller must give the messages a new state, or remove them.
     pub(crate) fn end_leases(
         &mut self,
         start: Offset,
@@ -147,7 +147,7 @@ impl ConsumerGroup {
         Some(ended)
     }
 
-    /// Gives `count` leases from `from` on, all in the range that begins at `start`, a new end.
+    /// Sets the deadline of `count` leases, starting at `from`, within the range that begins at `start`.
     pub(crate) fn extend_leases(
         &mut self,
         start: Offset,
@@ -156,7 +156,7 @@ impl ConsumerGroup {
         deadline: LeaseTime,
         context: &mut ApplyContext,
     ) {
-        // A whole range that merges with no other is updated in place: a renewal may touch very many.
+        // Fast path, since a renewal may touch very many ranges: update in place if the range needs no split or merge.
         if let Some(whole) = self.leases.get(&start).copied()
             && (start, whole.count) == (from, count)
             && self
@@ -176,8 +176,8 @@ impl ConsumerGroup {
         }
     }
 
-    /// Called when a consumer settles or extends a lease. It has not begun its newer leases, so they are renewed from now on.
-    /// The renewal is stored in the session, with some slack, so that most settlements change nothing.
+    /// Renews a consumer's leases newer than `fence`, which it has just settled or extended: it has presumably not started those messages yet.
+    /// The renewal is stored once in the session, with some slack, so that most settlements need not update it.
     /// It is looked up when a lease reaches its own deadline.
     pub(crate) fn renew_after(
         &mut self,
@@ -219,8 +219,8 @@ impl ConsumerGroup {
         }
     }
 
-    /// Preserves the last renewal for leases that the next one does not cover, since they are older than the settled message: a worker
-    /// that handles several messages at a time still has them.
+    /// Writes the deadline of `renewal` into the leases that it covers up to `fence`, which the next renewal will not cover. A worker that
+    /// processes several messages at a time may still be working on them.
     fn keep_renewal(
         &mut self,
         id: SessionId,

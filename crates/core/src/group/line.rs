@@ -12,16 +12,16 @@ use crate::data::id::SessionId;
 use crate::data::row::{Alone, SessionRow};
 use crate::group::ConsumerGroup;
 
-/// Consumers that may get a turn.
+/// The first part of the waiting line: consumers that can be given messages now.
 const TAKERS: u8 = 0;
-/// Consumers that hold a message which was granted alone, and get nothing for now.
+/// The second part of the waiting line: consumers that get nothing while they hold a message that was delivered alone.
 const RESTING: u8 = 1;
-/// Consumers that let leases lapse.
+/// The last part of the waiting line: consumers that let leases expire.
 const LATE: u8 = 2;
-/// The bits of a turn from here upwards hold its part of the line: `TAKERS`, `RESTING` or `LATE`.
+/// A turn number stores the part of the waiting line (`TAKERS`, `RESTING` or `LATE`) in its top bits, starting at this bit.
 const PART_SHIFT: u32 = 62;
 
-/// A consumer's place in line.
+/// The sort key of a consumer in the line of consumers that wait for messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct LinePosition {
     part: u8,
@@ -30,7 +30,7 @@ pub(crate) struct LinePosition {
 }
 
 impl LinePosition {
-    /// None while a consumer is not in line.
+    /// The session's position in the waiting line; `None` if it is not in the line.
     pub(crate) fn of(row: &SessionRow) -> Option<Self> {
         let turn = row.turn?;
         Some(Self {
@@ -40,7 +40,7 @@ impl LinePosition {
         })
     }
 
-    /// All places of a part.
+    /// The range that covers every position in one part of the line (`TAKERS`, `RESTING` or `LATE`).
     fn all_of(part: u8) -> RangeInclusive<Self> {
         let place = |priority, turn| Self {
             part,
@@ -52,7 +52,7 @@ impl LinePosition {
 }
 
 impl ConsumerGroup {
-    /// Puts a consumer behind its equals in line if it has credit and is not in it.
+    /// Adds a consumer to the waiting line, after others of the same rank, if it has credit and is not already in the line.
     pub(crate) fn join_line(&mut self, id: SessionId, context: &mut ApplyContext) {
         if let Some(keys) = self.keys.existing_mut() {
             keys.note_credit(id);
@@ -75,7 +75,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Takes a consumer out of the line, and returns its session. If it was kept free, another one must be.
+    /// Removes a consumer from the waiting line and returns its session. Also cancels its reservation for a message delivered alone, if any.
     pub(crate) fn leave_line<'a>(
         &mut self,
         id: SessionId,
@@ -92,14 +92,14 @@ impl ConsumerGroup {
         Some(session)
     }
 
-    /// The consumers in line, in order, except those that get nothing for now.
+    /// The waiting consumers in order, without the `RESTING` ones, which hold a message that was delivered alone.
     pub(crate) fn in_line(&self) -> impl Iterator<Item = SessionId> {
         let parts = [TAKERS, LATE].into_iter();
         let places = parts.flat_map(|part| self.line.range(LinePosition::all_of(part)));
         places.map(|(_, id)| *id)
     }
 
-    /// The consumers in line that may get a turn.
+    /// The waiting consumers that are eligible for messages now, in order.
     pub(crate) fn takers(&self, context: &ApplyContext) -> impl Iterator<Item = SessionId> {
         let places = match self.active.as_deref() {
             Some(active) => {

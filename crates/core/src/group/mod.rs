@@ -1,11 +1,11 @@
-//! Who gets the messages of a queue: the consumers that share them. Each message is in exactly one of `ready`, `leases`, `delayed`,
-//! `scheduled` and `parked`. Between two of these it is *in no state*. A group knows a message only by its offset; *neighbours* have
-//! consecutive offsets.
+//! The delivery state of a queue: its consumers, and the state of each message. Each message is in exactly one of `ready`, `leases`,
+//! `delayed`, `scheduled` and `parked`; while it moves from one to another it is *in no state*. A group knows a message only by its offset;
+//! *neighbours* are messages with consecutive offsets.
 //!
-//! The methods here move messages; commands (`apply`) and `timers` decide why. `ready` knows which message is next.
-//! `line`, `turns` and `single_active` know whose turn it is. `lease` begins and ends leases. `settled` and `attempts`
-//! remember answers for clients that ask again. `failed` knows how often and why messages failed. `cursor` knows where the
-//! group of a stream stands. `keys` knows which message of each key is next.
+//! The methods here move messages; commands (`apply`) and `timers` decide when. `ready` picks the next message.
+//! `line`, `turns` and `single_active` pick the next consumer. `lease` begins and ends leases. `settled` and `attempts`
+//! remember answers for clients that retry. `failed` records how often and why messages failed. `cursor` has a group's
+//! position in its stream. `keys` orders the messages of each key.
 
 mod aside;
 pub(crate) mod attempts;
@@ -57,7 +57,7 @@ pub(crate) struct ConsumerGroup {
     pub(crate) in_flight: u64,
     /// The delivery counts of messages that were delivered before and are not in flight.
     pub(crate) returned: OnDemand<Spans<u32>>,
-    /// Last fence minus offset, for messages that were leased before and are not in flight. Late settlements are recognised by it.
+    /// The last lease of each message that is no longer in flight, stored as fence minus offset. Used to recognise late settlements.
     pub(crate) left: OnDemand<Spans<u64>>,
     /// Messages that wait for a retry.
     pub(crate) delayed: OnDemand<Spans<LeaseTime>>,
@@ -70,34 +70,34 @@ pub(crate) struct ConsumerGroup {
     pub(crate) settled: OnDemand<BTreeMap<u64, Spans<u64>>>,
     pub(crate) attempts: Tracked<u64, AttemptRow>,
     pub(crate) attempts_by_id: OnDemand<BTreeMap<Vec<u8>, u64>>,
-    /// Consumers that can take messages, in the order in which they get some.
+    /// The consumers that can take messages, in the order in which they are served.
     pub(crate) line: OnDemand<BTreeMap<LinePosition, SessionId>>,
-    /// The next turn is that of messages which are granted alone: see `turns`.
+    /// Whether the next delivery turn goes to messages that must be delivered alone, rather than to ordinary ones: see `turns`.
     pub(crate) alone_next: bool,
-    /// The consumer that is kept free. Boxed, like the next two fields, because few queues have one.
+    /// The consumer reserved for a message that must be delivered alone. Boxed, like the next two fields, because few queues have one.
     pub(crate) kept_free: Option<Box<KeptFree>>,
     /// Deliveries that the queue's rate allows: see `queue/rate.rs`.
     pub(crate) allowance: Option<Box<Allowance>>,
     /// The active consumer, in a queue with a single active consumer.
     pub(crate) active: Option<Box<SessionId>>,
-    /// Consumers that let leases lapse and were not heard of since, by the last fence of these.
+    /// Consumers that let leases expire and have not settled or extended any since, keyed by the fence of their last expired lease.
     pub(crate) lapsed: OnDemand<BTreeMap<Fence, (SessionId, Lapse)>>,
     /// All consumers.
     pub(crate) sessions: OnDemand<BTreeSet<SessionId>>,
-    /// Something became ready in the present entry.
+    /// Whether messages became available during the current entry.
     pub(crate) became_ready: bool,
-    /// Messages that consumers got in the present entry.
+    /// The number of messages delivered to consumers during the current entry.
     pub(crate) handed_out: u32,
     /// See [`QueueRow::is_handing_out`].
     pub(crate) is_handing_out: bool,
 }
 
-/// A consumer in line that takes nothing more, to be free for a message that is granted alone: see `turns`.
+/// A reservation: the consumer gets no new messages, so that it becomes idle for a message that must be delivered alone. See `turns`.
 #[derive(Clone, Copy)]
 pub(crate) struct KeptFree {
-    /// The consumer, which still holds messages. `None` if the last attempt to keep one free was in vain.
+    /// The reserved consumer, which still holds messages. `None` if the last reservation was abandoned before its consumer became idle.
     pub(crate) consumer: Option<SessionId>,
-    /// Until when the consumer is, or was, kept free.
+    /// When the reservation times out, or when it was abandoned.
     pub(crate) until: LeaseTime,
 }
 
@@ -121,7 +121,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Messages in any state.
+    /// The number of messages in all states together.
     pub(crate) fn messages(&self) -> u64 {
         self.ready
             .len()
@@ -135,7 +135,7 @@ impl ConsumerGroup {
         self.delayed.len().saturating_add(self.scheduled.len())
     }
 
-    /// Delays messages that are in no state. A span has one timer, at its first message.
+    /// Delays messages, already removed from their previous state, until `due`. Each span has one timer, keyed by its first offset.
     pub(crate) fn delay(
         &mut self,
         first: Offset,
@@ -155,8 +155,8 @@ impl ConsumerGroup {
         self.delayed.insert(first, count, due);
     }
 
-    /// Takes the first `max` messages, or all, of the delayed span that begins at `first`; they are
-    /// in no state now. None if there is no such span.
+    /// Removes up to `max` messages from the front of the delayed span that begins at `first`, and returns how many; `None` if there is
+    /// no such span. The caller must give them a new state.
     pub(crate) fn end_delay(
         &mut self,
         first: Offset,
@@ -169,8 +169,8 @@ impl ConsumerGroup {
         Some(count)
     }
 
-    /// Takes up to `max` neighbouring messages that are not leased out of their state, from `at` on. Returns how many. They
-    /// are in no state now.
+    /// Removes up to `max` consecutive messages, starting at `at`, from the ready, delayed, scheduled or parked set, and returns how many.
+    /// The caller must give them a new state, or forget them.
     pub(crate) fn take_out(&mut self, at: Offset, max: u64, context: &mut ApplyContext) -> u64 {
         let here = |found: Option<(Offset, u64)>| match found {
             Some((first, count)) if first == at => count.min(max),
@@ -197,7 +197,7 @@ impl ConsumerGroup {
         u64::from(max > 0 && self.parked.remove(at).is_some())
     }
 
-    /// Takes neighbours out of a delayed span that holds them.
+    /// Removes `count` messages, starting at `first`, from the delayed span that contains them.
     fn end_part_of_delay(
         &mut self,
         first: Offset,
@@ -207,7 +207,7 @@ impl ConsumerGroup {
     ) {
         let end = first.plus(count);
         let timer = |at| (due, Timer::Delay(self.queue, at));
-        // The span's timer is at its first message.
+        // A span's timer is keyed by its first offset, so any remainder after `end` needs a new timer.
         context.timers.remove(&timer(first));
         if self.delayed.get(end) == Some(due) {
             context.timers.insert(timer(end));
@@ -258,7 +258,8 @@ impl ConsumerGroup {
         }
     }
 
-    /// Visits the grantable, leased, retrying and held messages, including a group's tail. A restore finds the heads of keys among them.
+    /// Visits each range that may contain a key's first message, for a restore: deliverable (including a group's unread messages), leased,
+    /// waiting for a retry, or parked while blocking a key.
     pub(crate) fn each_begun(&self, mut each: impl FnMut(Offset, u64)) {
         for (first, count) in self.ready.grantable() {
             each(first, count);
@@ -317,7 +318,7 @@ impl ConsumerGroup {
         self.became_ready = true;
     }
 
-    /// The first messages in any state at or after an offset: neighbours in the same state.
+    /// The first range of consecutive messages in the same state at or after `at`, as (first offset, count).
     pub(crate) fn state_range(&self, at: Offset) -> Option<(Offset, u64)> {
         let leased = || {
             let (first, count) = self.leased_at_or_after(at)?;

@@ -1,4 +1,4 @@
-//! Messages that were given up and stay in their queue, granted to nobody. Those that are *held* keep their keys busy: see `keys`.
+//! Parked messages: given up, but kept in their queue and not delivered. A *held* one also blocks the later messages of its key: see `keys`.
 
 use core::ops::RangeBounds;
 
@@ -7,10 +7,10 @@ use crate::collections::tracked::Tracked;
 use crate::data::id::Offset;
 use crate::data::row::ParkedRow;
 
-/// The parked messages of a group, held and unheld.
+/// The parked messages of a group, split by whether they block their key (`held`) or not (`unheld`).
 #[derive(Default)]
 pub(crate) struct Parked {
-    /// The messages that move on when their dead-letter target accepts them.
+    /// The parked messages that block no key. They move to the dead-letter target as soon as it accepts them.
     pub(crate) unheld: Tracked<Offset, ParkedMessage>,
     pub(crate) held: Tracked<Offset, ParkedMessage>,
     /// The total size of all parked messages.
@@ -41,7 +41,7 @@ impl Parked {
         self.held.len() as u64
     }
 
-    /// How many are below an offset.
+    /// The number of parked messages with an offset below `end`.
     pub(crate) fn len_below(&self, end: Offset) -> u64 {
         match self.first_in(end..) {
             Some(_) => (self.unheld.range(..end).count() + self.held.range(..end).count()) as u64,
@@ -58,7 +58,7 @@ impl Parked {
         self.held.get(&at).is_some()
     }
 
-    /// The first one in a range of offsets.
+    /// The first parked message in a range of offsets.
     pub(crate) fn first_in(&self, range: impl RangeBounds<Offset>) -> Option<(Offset, ParkedRow)> {
         let range = (range.start_bound().cloned(), range.end_bound().cloned());
         let found = [self.unheld.first_in(range), self.held.first_in(range)];
@@ -66,7 +66,7 @@ impl Parked {
         Some((*at, parked.row))
     }
 
-    /// All of their offsets, in any order.
+    /// The offsets of all parked messages, in no particular order.
     pub(crate) fn offsets(&self) -> impl Iterator<Item = Offset> {
         self.unheld.keys().chain(self.held.keys()).copied()
     }
@@ -82,7 +82,7 @@ impl Parked {
         Some(parked.row)
     }
 
-    /// Turns a held message into an ordinary parked one.
+    /// Turns a parked message that blocks its key into an ordinary parked message.
     pub(crate) fn unhold(&mut self, at: Offset) {
         if let Some(parked) = self.held.remove(&at) {
             self.unheld.insert(at, parked);
@@ -94,7 +94,7 @@ impl Parked {
         self.of(is_held).load(at, ParkedMessage { row, bytes: 0 })
     }
 
-    /// Counts the bytes of what was loaded.
+    /// Fills in the sizes of the parked messages, and their total, after the rows are loaded.
     pub(crate) fn weigh(&mut self, bytes_of: impl Fn(Offset) -> u128) {
         let mut at = Offset(0);
         while let Some((offset, _)) = self.first_in(at..) {

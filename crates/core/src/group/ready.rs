@@ -1,9 +1,8 @@
-//! Which messages are ready, and which of them are granted next: those of the highest priority, and of these the first ones in
-//! the queue.
+//! The ready messages and their delivery order: highest priority first, then lowest offset.
 //!
-//! Most are granted together, as many as a consumer takes. Those that may have broken their consumers are granted *alone*: one, to a
-//! consumer that holds nothing else. Those that wait *aside* for their keys are not granted at all. Only this file knows their order and
-//! representation.
+//! Most messages are granted in batches, as many as a consumer takes. A message that may have crashed its consumers is granted *alone*, to a
+//! consumer that holds nothing else. A message that waits *aside*, behind an earlier one of its key, is not granted yet. Only this file knows
+//! how ready messages are ordered and represented.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -15,12 +14,12 @@ use crate::data::id::{Offset, QueueId};
 use crate::data::limits::{PRIORITY_DEFAULT, PRIORITY_MAX};
 use crate::data::row::{Row, RowKey, StoredSpan};
 
-/// The ready messages of a group, by priority. Neighbours are reported as a first offset and a count.
+/// The ready messages of a group, by priority. Methods return ranges of messages as (first offset, count).
 #[derive(Default)]
 pub(crate) struct Ready {
     /// The messages of the default priority.
     usual: Level,
-    /// The other messages, by priority; `None` if there are no other levels. An empty level stays until its rows are drained.
+    /// The messages of non-default priorities, by priority; `None` if there are no such levels. An empty level stays until its rows are drained.
     #[expect(
         clippy::box_collection,
         reason = "there may be a million queues, and most have none"
@@ -36,7 +35,7 @@ struct Level {
     aside: OnDemand<Spans<()>>,
 }
 
-/// Neighbours that are granted next.
+/// The range of consecutive messages that is next to be delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Next {
     pub(crate) priority: u8,
@@ -45,7 +44,7 @@ pub(crate) struct Next {
 }
 
 impl Ready {
-    /// How many messages.
+    /// The number of ready messages.
     pub(crate) fn len(&self) -> u64 {
         let levels = self.levels().map(|(_, level)| level.len());
         levels.fold(0, u64::saturating_add)
@@ -57,25 +56,25 @@ impl Ready {
         kinds.map(|spans| spans.len_below(end)).sum()
     }
 
-    /// How many ready messages wait aside.
+    /// How many ready messages wait behind an earlier message of their key.
     pub(crate) fn aside_len(&self) -> u64 {
         self.levels().map(|(_, level)| level.aside.len()).sum()
     }
 
-    /// The messages that wait aside, in any order.
+    /// The ready messages that wait behind an earlier message of their key, as unordered (first offset, count) ranges.
     pub(crate) fn aside(&self) -> impl Iterator<Item = (Offset, u64)> {
         let aside = self.levels().flat_map(|(_, level)| level.aside.iter());
         aside.map(|(first, span)| (first, span.count))
     }
 
-    /// The ready messages that do not wait aside, in any order.
+    /// The ready messages that are not blocked by their key, as unordered (first offset, count) ranges.
     pub(crate) fn grantable(&self) -> impl Iterator<Item = (Offset, u64)> {
         let levels = self.levels();
         let all = levels.flat_map(|(_, level)| level.together.iter().chain(level.alone.iter()));
         all.map(|(first, span)| (first, span.count))
     }
 
-    /// The highest priority of which messages of one kind are ready.
+    /// The highest priority among the messages that must be delivered alone (if `alone`), or else among the ordinary deliverable ones.
     pub(crate) fn highest(&self, alone: bool) -> Option<u8> {
         let usual = self.usual.has(alone).then_some(PRIORITY_DEFAULT);
         let Some(others) = &self.others else {
@@ -86,7 +85,7 @@ impl Ready {
         usual.max(other.map(|(priority, _)| *priority))
     }
 
-    /// The first message of the lowest priority, of whatever kind.
+    /// The offset of the first ready message of the lowest priority, whether or not it can be delivered now.
     pub(crate) fn lowest(&self) -> Option<Offset> {
         let levels = self.levels().filter(|(_, level)| level.len() > 0);
         let (_, lowest) = levels.min_by_key(|(priority, _)| *priority)?;
@@ -94,18 +93,18 @@ impl Ready {
         Some(first)
     }
 
-    /// Inserts messages at their old places. They must not be present already.
+    /// Marks `count` messages, starting at `first`, as ready. They must not be ready already.
     pub(crate) fn put(&mut self, first: Offset, count: u64, priority: u8, alone: bool) {
         let level = self.level_mut(priority);
         level.of_mut(alone).insert(first, count, ());
     }
 
-    /// Like `put`, for messages that wait aside.
+    /// Like `put`, for messages that wait behind an earlier message of their key.
     pub(crate) fn put_aside(&mut self, first: Offset, count: u64, priority: u8) {
         self.level_mut(priority).aside.insert(first, count, ());
     }
 
-    /// The neighbours of one kind that are granted next.
+    /// The next range to deliver, from the messages that must be delivered alone (if `alone`), or else from the ordinary ones.
     pub(crate) fn next(&self, alone: bool) -> Option<Next> {
         let priority = self.highest(alone)?;
         let (first, span) = self.level(priority)?.of(alone).first()?;
@@ -116,7 +115,7 @@ impl Ready {
         })
     }
 
-    /// Takes out the first `count` of the neighbours that are next.
+    /// Removes the first `count` messages of the range that `next(alone)` returns.
     pub(crate) fn take_next(&mut self, count: u64, alone: bool) {
         if let Some(priority) = self.highest(alone) {
             let level = self.level_mut(priority);
@@ -136,18 +135,18 @@ impl Ready {
         }
     }
 
-    /// The first neighbours at or after an offset, of any priority and kind.
+    /// The first range of ready messages at or after `at`, of any priority, as (first offset, count).
     pub(crate) fn at_or_after(&self, at: Offset) -> Option<(Offset, u64)> {
         let found = self.levels().filter_map(|(_, level)| level.at_or_after(at));
         found.min_by_key(|(first, _)| *first)
     }
 
-    /// The first neighbours of one priority at or after an offset.
+    /// The first range of ready messages with this priority at or after `at`, as (first offset, count).
     pub(crate) fn of_priority(&self, priority: u8, at: Offset) -> Option<(Offset, u64)> {
         self.level(priority)?.at_or_after(at)
     }
 
-    /// All ready messages and their priorities, in any order.
+    /// All ranges of ready messages, as (priority, first offset, count), in no particular order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (u8, Offset, u64)> {
         self.levels().flat_map(|(priority, level)| {
             let all = level.kinds().into_iter().flat_map(Spans::iter);
@@ -191,7 +190,7 @@ impl Ready {
         }
     }
 
-    /// Adds the keys of rows that were there at the last drain.
+    /// Appends the keys of the rows that were stored as of the last `drain_changes`.
     pub(crate) fn stored_keys(&self, queue: QueueId, keys: &mut Vec<RowKey>) {
         for (priority, level) in self.levels() {
             for alone in [false, true] {
@@ -229,7 +228,7 @@ impl Ready {
         self.usual.of_mut(alone).load(at, row)
     }
 
-    /// Like `load`, for another priority; `number` is that of [`RowKey::LevelSpans`].
+    /// Like `load`, for a non-default priority. `number` is `2 * priority + alone`, as in [`RowKey::LevelSpans`].
     pub(crate) fn load_level(&mut self, number: u64, at: Offset, row: &[StoredSpan]) -> bool {
         let priority = u8::try_from(number / 2).ok();
         let priority = priority.filter(|p| *p <= PRIORITY_MAX && *p != PRIORITY_DEFAULT);
@@ -239,7 +238,7 @@ impl Ready {
         })
     }
 
-    /// Like `load`, for messages that wait aside.
+    /// Like `load`, for messages that wait behind an earlier message of their key.
     pub(crate) fn load_aside(&mut self, priority: u64, at: Offset, row: &[StoredSpan]) -> bool {
         let priority = u8::try_from(priority).ok().filter(|p| *p <= PRIORITY_MAX);
         priority.is_some_and(|priority| self.level_mut(priority).aside.load(at, row))
@@ -316,7 +315,7 @@ fn aside_key(queue: QueueId, priority: u8, at: Offset) -> RowKey {
     RowKey::AsideSpans(queue, priority.into(), at)
 }
 
-/// The row of ready messages of one priority and kind.
+/// The row key for a chunk of ready messages with the given `priority` and `alone` flag.
 fn key(queue: QueueId, priority: u8, alone: bool, at: Offset) -> RowKey {
     match (priority, alone) {
         (PRIORITY_DEFAULT, false) => RowKey::ReadySpans(queue, at),

@@ -6,7 +6,7 @@ use crate::data::id::{Offset, QueueId};
 use crate::data::row::{Row, RowKey, Run, RunSeries};
 use crate::group::ConsumerGroup;
 
-/// A group of a stream has no other runs, so its corrections are stored as these.
+/// The row for a group's replacement of a message. It can reuse `Row::Runs`, because a stream's group has no runs of its own.
 fn correction_row(run: &Run) -> Row {
     Row::Runs(alloc::vec![RunSeries::one(*run)])
 }
@@ -64,7 +64,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Adds the keys of rows that were there at the last drain.
+    /// Appends the keys of the rows that were stored as of the last `drain_changes`.
     pub(crate) fn stored_keys(&self, keys: &mut Vec<RowKey>) {
         let queue = self.queue;
         self.ready.stored_keys(queue, keys);

@@ -1,4 +1,4 @@
-//! What a consumer group remembers of settled messages, and what it says to receipts that are not current.
+//! A consumer group's record of recently settled messages, and the status that it returns for stale receipts.
 
 use crate::context::ApplyContext;
 use crate::context::timer::Cleanup;
@@ -14,13 +14,13 @@ pub(crate) fn forgotten_at(bucket: u64) -> LeaseTime {
     LeaseTime(end).plus_ms(SETTLED_MEMORY_MS)
 }
 
-/// The difference of fence and offset, which neighbours share.
+/// Fence minus offset, wrapping. The value is the same for all messages of a lease range, so it can be stored once per range.
 pub(crate) fn fence_minus_offset(fence: Fence, offset: Offset) -> u64 {
     fence.0.wrapping_sub(offset.0)
 }
 
 impl ConsumerGroup {
-    /// Remembers messages settled for good under `first_fence + k`.
+    /// Remembers that `count` messages were finally settled: message `first + k` under the fence `first_fence + k`.
     pub(crate) fn remember_settled(
         &mut self,
         first: Offset,
@@ -35,7 +35,7 @@ impl ConsumerGroup {
             context.cleanups.insert(forget);
         }
         if self.cursor.is_some() {
-            // In a stream a message may be settled again, after a seek or a redrive.
+            // Drop any earlier record: a stream's message can be settled again after a seek or a redrive.
             settled.remove(first, first.plus(count));
         }
         settled.insert(first, count, fence_minus_offset(first_fence, first));
@@ -65,7 +65,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// The status for a stale settlement of `from..end`: that of the first message, and the end of the messages known to share it.
+    /// For a stale settlement of `from..end`, returns (status of the message at `from`, end of the range known to share this status).
     pub(crate) fn status_of_stale(
         &self,
         from: Offset,
@@ -97,7 +97,7 @@ impl ConsumerGroup {
         if let Some((first, count)) = self.leased_at_or_after(from) {
             see(first, count, SettleStatus::LeaseLost);
         }
-        // Last, since a parked message that was rejected is both there and settled.
+        // Check the settled records last, so that they take precedence: a rejected message can be both parked and settled.
         for (bucket, settled) in self.settled.iter() {
             if forgotten_at(*bucket) > now
                 && let Some((first, span)) = settled.at_or_after(from)

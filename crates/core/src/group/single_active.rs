@@ -1,8 +1,8 @@
-//! A queue with a single active consumer: one at a time gets messages, so that they are worked on in their order, and others
+//! Single active consumer: only one consumer at a time gets messages, so that they are processed in order. The others
 //! stand by.
 //!
-//! Nobody else holds anything meanwhile, also when the setting was just switched on. A lost connection has its grace only while nobody
-//! can take over.
+//! The active consumer gets nothing while anyone else holds a lease, as can happen just after the setting is enabled. If it disconnects,
+//! its grace period lasts only until another consumer can take over.
 
 use alloc::boxed::Box;
 
@@ -17,7 +17,7 @@ impl ConsumerGroup {
         let first = self.in_line().next();
         match (&self.active, first) {
             (None, Some(first)) => self.active = Some(Box::new(first)),
-            // An active consumer that is in line has a connection.
+            // A consumer is waiting, so end the active one's grace period. If the waiting one is the active one, it is connected and unaffected.
             (Some(active), Some(_)) => end_grace(**active, context),
             (_, None) => {}
         }

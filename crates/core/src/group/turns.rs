@@ -1,7 +1,7 @@
-//! Whose turn it is to get messages, and of which kind.
+//! Chooses the next consumer to serve, and whether it gets ordinary messages or one that must be granted alone.
 //!
-//! Consumers that have credit stand in line. One that let leases lapse stands last, with credit for one message, until it is heard
-//! from again. It gets nothing while another consumer has credit, even if that one gets nothing for now either.
+//! Consumers with credit wait in line. One that let leases expire comes last, with credit for one message, until it settles or extends a
+//! lease. It gets nothing while any other consumer has credit, even one that is not being served at the moment.
 //!
 //! A message that is granted *alone* goes to a consumer that holds nothing. If all consumers are busy, the first in line is *kept free*: it
 //! gets nothing else. Its work may take hours, so that wait has a timeout. For a while after a timeout, these messages go to the first in
@@ -18,17 +18,17 @@ use crate::data::limits::{IDLE_SOUGHT_MAX, KEPT_FREE_MS_MAX, KEPT_FREE_PAUSE_MS}
 use crate::data::row::{Alone, Lapse, LeaseRow};
 use crate::group::{ConsumerGroup, KeptFree};
 
-/// Which messages somebody gets in a turn.
+/// Selects the messages that a consumer or a `Receive` may get in one delivery turn.
 #[derive(Clone, Copy)]
 pub(crate) struct Turn {
     /// Whether the turn is for one message that is granted alone.
     pub(crate) alone: bool,
-    /// The lowest priority of this turn. A message that is granted alone comes before lower ones.
+    /// The lowest priority that this turn may deliver. Lower priorities must not overtake a waiting message that is to be delivered alone.
     pub(crate) least_priority: u8,
 }
 
 impl Turn {
-    /// The turn for followers: the messages behind those that a consumer holds of their keys.
+    /// The turn used to give a consumer further messages of the keys that it already holds.
     pub(crate) const OF_FOLLOWERS: Self = Self {
         alone: false,
         least_priority: 0,
@@ -51,7 +51,7 @@ impl ConsumerGroup {
         let counts_bytes = session.row.prefetch_bytes.is_some();
         match session.row.alone {
             Alone::Waits if session.held == 0 => self.stop_keeping_free(context),
-            // The consumer got nothing after the message that was granted alone, so that message has its last fence.
+            // The message that was delivered alone is the consumer's latest delivery, so `last_fence` identifies its lease.
             Alone::Holds if session.last_fence == ended.last_fence() => {
                 self.end_alone(id, context);
             }
@@ -66,8 +66,8 @@ impl ConsumerGroup {
         self.join_line(id, context);
     }
 
-    /// Called after an extension up to `last_fence`. A consumer that extends a message granted alone has survived it, and gets others
-    /// again.
+    /// Called after a consumer extends leases up to `last_fence`. If they include its message that was delivered alone, that message has not
+    /// crashed it, so normal deliveries resume.
     pub(crate) fn note_extension(
         &mut self,
         id: SessionId,
@@ -91,12 +91,12 @@ impl ConsumerGroup {
         self.join_line(id, context);
     }
 
-    /// The consumer whose turn it is, and whether it gets one of the messages that are granted alone. None where nobody can take
-    /// what is ready.
+    /// Picks the next consumer to serve. The flag is true if it gets a message that must be delivered alone. `None` if no consumer can take
+    /// any ready message.
     pub(crate) fn next_turn(&mut self, context: &mut ApplyContext) -> Option<(SessionId, bool)> {
         let (alone, others) = (self.ready.highest(true), self.ready.highest(false));
         if alone.is_none() {
-            // The message that a consumer was kept free for is gone.
+            // No message needs to be delivered alone any more, so release the consumer that was reserved for one.
             self.stop_keeping_free(context);
         } else if self.alone_is_first()
             && let Some(id) = self.next_for_alone(context)
@@ -106,7 +106,7 @@ impl ConsumerGroup {
         others?;
         let mut takers = self.takers(context);
         let id = takers.find(|id| Some(*id) != self.kept_free());
-        // A consumer that is kept free still gets messages of a higher priority.
+        // The reserved consumer may still get messages of a higher priority than the one that it is reserved for.
         let kept_free = self.kept_free().filter(|_| others > alone);
         Some((id.or(kept_free)?, false))
     }
@@ -141,7 +141,7 @@ impl ConsumerGroup {
         self.turn(self.alone_is_first())
     }
 
-    /// Begins a turn of one kind. At equal priority the other kind is next.
+    /// Begins a turn for a message delivered alone (if `alone`) or for ordinary messages. At equal priority, the two kinds alternate.
     fn turn(&mut self, alone: bool) -> Turn {
         let waiting = self.ready.highest(true);
         let has_to_wait = alone || self.alone_is_first();
@@ -156,7 +156,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Who gets the next message that is granted alone. None while somebody is kept free for it.
+    /// Picks the consumer for the next message that must be delivered alone. `None` while waiting for a reserved consumer to become idle.
     fn next_for_alone(&mut self, context: &mut ApplyContext) -> Option<SessionId> {
         let idle = self.idle_in_line(context);
         if idle.is_some() || self.kept_free().is_some() {
@@ -196,7 +196,7 @@ impl ConsumerGroup {
         self.kept_free.as_ref()?.consumer
     }
 
-    /// Lets the consumer that is kept free take messages again, in its old place in line. The message it was kept free for is next.
+    /// Ends the reservation of a consumer, which keeps its place in line. The next turn goes to the messages that must be delivered alone.
     pub(crate) fn stop_keeping_free(&mut self, context: &mut ApplyContext) {
         let Some(id) = self.kept_free() else {
             return;
@@ -211,8 +211,8 @@ impl ConsumerGroup {
         }
     }
 
-    /// Stops keeping a consumer free that is still busy, after the timeout or for a message of higher priority. This starts the pause in
-    /// which no consumer is kept free.
+    /// Abandons the reservation of a consumer that is still busy, on timeout or for a higher-priority message. No consumer is then reserved
+    /// for `KEPT_FREE_PAUSE_MS`.
     pub(crate) fn give_up_keeping_free(&mut self, context: &mut ApplyContext) {
         let before = self.kept_free.as_deref().copied();
         self.stop_keeping_free(context);
@@ -251,7 +251,7 @@ impl ConsumerGroup {
         self.replace_active(id);
     }
 
-    /// Notes that a consumer settled or extended a lease: it is working, even if it let others lapse.
+    /// Called when a consumer settles or extends a lease. That shows it is alive, so its penalty for expired leases is lifted.
     pub(crate) fn note_alive(&mut self, id: SessionId, context: &mut ApplyContext) {
         let session = context.sessions.get(&id);
         let Some(lapse) = session.and_then(|session| session.row.lapse) else {
@@ -264,7 +264,7 @@ impl ConsumerGroup {
         self.join_line(id, context);
     }
 
-    /// Who let the lease of a fence lapse, if that is known, and for how many fences from there on the answer is the same.
+    /// Returns (the session that let the lease with `fence` expire, if known; how many consecutive fences from `fence` share that result).
     pub(crate) fn who_let_lapse(&self, fence: Fence) -> (Option<SessionId>, u64) {
         let (who, end) = match self.lapsed.range(fence..).next() {
             Some((last, (id, lapse))) if lapse.first_fence <= fence => {
@@ -316,7 +316,7 @@ mod tests {
         script.run(prefetch(1, 16));
         script.settle(vec![range(1, 1, 2, ACK)]);
         script.run(prefetch(2, 0));
-        // The first one lets fence 1 lapse, and 3: fence 2 was never its own.
+        // Consumer 1 lets the leases with fences 1 and 3 expire. Fence 2, between them, belonged to consumer 2.
         script.pass(2 * limits::LEASE_MS_DEFAULT);
         let again = script.settle(vec![range(1, 1, 2, ACK)]);
         assert_eq!(again, vec!["1 AlreadySettled"]);

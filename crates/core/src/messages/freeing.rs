@@ -1,4 +1,4 @@
-//! Removes the messages that a stream has cut, a bounded number at a time. One that a group has leased is *held*, and goes with that lease.
+//! Frees the messages that a stream has cut (trimmed), a bounded number at a time. A leased one is *held*, and freed when its last lease ends.
 
 use alloc::vec::Vec;
 
@@ -24,10 +24,10 @@ impl FreeBudget {
         self.messages == 0 || self.runs == 0
     }
 
-    /// Charges the budget for as many of the messages `first..end` as it covers. Returns where these end.
+    /// Charges the budget for as many of the messages `first..end` as it can afford. Returns the end of that prefix.
     fn take(&mut self, messages: &Messages, first: Offset, end: Offset) -> Offset {
         let (end, mut stop) = (end.min(first.plus(self.messages)), first);
-        // Neighbours with one key cost as much as a run.
+        // Each range of consecutive messages with the same key is charged as one extra run.
         let too_many = messages.key_parts(first, end).nth(self.runs);
         let end = too_many.map_or(end, |part| part.first);
         messages.runs.each_run_in(first, end, |start, run| {
@@ -43,7 +43,7 @@ impl FreeBudget {
 }
 
 impl Messages {
-    /// The first messages of a stream at or after an offset whose bodies are still needed: neighbours that are held, or not freed yet.
+    /// The stream's first range at or after `at` whose bodies are still needed (leased, or not yet freed), as (first offset, count).
     pub(crate) fn unfreed_range(&self, at: Offset) -> Option<(Offset, u64)> {
         let stream = self.stream.as_deref()?;
         let held = stream.held.at_or_after(at);
@@ -54,7 +54,7 @@ impl Messages {
         (first < end).then(|| (first, end.0 - first.0))
     }
 
-    /// Whether one entry can free all messages of a stream, as far as they are not held.
+    /// Whether one entry's budget is enough to free all messages of a stream, apart from those pinned by leases.
     pub(crate) fn is_freed_at_once(&self) -> bool {
         let stream = self.stream.as_deref();
         let first = stream.map_or(self.next_offset, |stream| stream.freed_below);
@@ -64,7 +64,7 @@ impl Messages {
 }
 
 impl MessageStore {
-    /// Notes that a group has leased the cut messages `first..end`, which are not freed yet.
+    /// Pins the messages `first..end`, which the stream has trimmed but not yet freed, because a group still has them leased.
     pub(crate) fn hold(&mut self, source: Source, first: Offset, end: Offset) {
         let Some(stream) = self[source].stream.as_deref_mut() else {
             return;
@@ -79,10 +79,10 @@ impl MessageStore {
         }
     }
 
-    /// Undoes `hold`: the lease has ended, and the group does not read these messages again.
+    /// Undoes `hold` when a group's lease ends. The messages may be freed, so the group must not read them again.
     ///
     /// # Errors
-    /// A broken invariant: they are not held.
+    /// A broken invariant: `hold` was not called for these messages.
     pub(crate) fn let_go(
         &mut self,
         source: Source,
@@ -109,10 +109,10 @@ impl MessageStore {
         Ok(())
     }
 
-    /// Frees cut messages below `needed_from`, as far as the budget goes. True if none is left to free.
+    /// Frees a stream's trimmed messages below `needed_from`, as far as the budget allows. Returns true if none is left to free.
     ///
     /// # Errors
-    /// A broken invariant: they are not there.
+    /// A broken invariant: the messages are missing from the store.
     pub(crate) fn free(
         &mut self,
         source: Source,
@@ -143,7 +143,7 @@ impl MessageStore {
         }
     }
 
-    /// Counts the stored messages of a stream as there, after a restore and after its groups hold theirs. False if its rows contradict each other.
+    /// Marks a stream's stored messages as live after a restore; its groups must call `hold` first. Returns false if the rows are inconsistent.
     pub(crate) fn revive_stream(&mut self, source: Source) -> bool {
         let Some(row) = self[source].stream_row() else {
             return false;
@@ -164,7 +164,7 @@ impl MessageStore {
         self[source].runs.all_live() && self[source].weigh()
     }
 
-    /// Ends the messages of a stream that has no groups any more, and adds the keys of their stored rows to `gone`.
+    /// Releases all messages of a stream whose groups are already deleted, and adds the keys of their stored rows to `gone`.
     pub(crate) fn close_stream(&mut self, source: Source, gone: &mut Vec<RowKey>) {
         let mut at = Offset(0);
         while let Some((first, count)) = self[source].unfreed_range(at) {

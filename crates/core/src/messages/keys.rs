@@ -3,7 +3,7 @@
 use super::Messages;
 use crate::data::id::{KeyHash, Offset};
 
-/// Neighbours with the same key.
+/// A range of consecutive messages with the same key.
 #[derive(Clone, Copy)]
 pub(crate) struct KeyPart {
     pub(crate) key: KeyHash,
@@ -16,7 +16,7 @@ impl Messages {
         self.keys.len() > 0
     }
 
-    /// The first neighbours with a key among `first..end`.
+    /// The first range of consecutive messages within `first..end` that share a key. Messages without a key are skipped.
     pub(crate) fn key_part(&self, first: Offset, end: Offset) -> Option<KeyPart> {
         if first >= end {
             return None;
@@ -29,13 +29,13 @@ impl Messages {
         })
     }
 
-    /// All ranges of neighbours with a key among `first..end`.
+    /// All ranges of consecutive messages within `first..end` that share a key. Messages without a key are skipped.
     pub(crate) fn key_parts(&self, first: Offset, end: Offset) -> impl Iterator<Item = KeyPart> {
         let start = self.key_part(first, end);
         core::iter::successors(start, move |part| self.key_part(part.end, end))
     }
 
-    /// Gives the messages from `first` on their keys, one each. They have none yet.
+    /// Assigns `keys[k]` to the message at `first + k`. The messages must not have keys yet.
     pub(crate) fn set_keys(&mut self, first: Offset, keys: &[Option<KeyHash>]) {
         let mut at = first;
         for alike in keys.chunk_by(|one, next| one == next) {

@@ -1,5 +1,5 @@
-//! How many live messages, of how many bytes, refer to each bucket of log indexes; and, while a survey
-//! runs, which messages moved. A message that several queues have counts once, until the last of them is done with it.
+//! Counts the live messages and their bytes per bucket of log indexes, and records the messages that move between queues during a
+//! survey (a scan for live bodies). A message that is in several queues counts once, until it has left all of them.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -15,14 +15,14 @@ use crate::messages::runs::EntryPart;
 #[derive(Default)]
 pub(crate) struct LiveCounts {
     buckets: BTreeMap<u64, LiveBodies>,
-    /// How many queues have a message, by its id, where it may be more than one.
+    /// The number of queues that contain each shared message, by message id.
     copies: Spans<u32>,
-    /// Bodies of messages that moved from queue to queue since the survey began; none without one.
+    /// The bodies of the messages that moved between queues since the survey began; `None` if no survey is running, or too many moved.
     moved: Option<Vec<BodyRef>>,
 }
 
 impl LiveCounts {
-    /// A queue has these messages from now on.
+    /// Counts messages that were added to a queue.
     pub(crate) fn add(&mut self, part: &EntryPart) {
         match part.shared {
             None => self.count(part.index, part.messages, part.bytes),
@@ -30,7 +30,7 @@ impl LiveCounts {
         }
     }
 
-    /// A queue is done with these messages.
+    /// Stops counting messages that a queue has removed.
     pub(crate) fn sub(&mut self, part: &EntryPart) {
         match part.shared {
             None => self.uncount(part.index, part.messages, part.bytes),
@@ -64,7 +64,7 @@ impl LiveCounts {
         }
     }
 
-    /// How many queues have a message, and how many of `max` neighbours from it on are in as many.
+    /// Returns (how many queues contain message `first`, how many consecutive ids from `first` share that count, up to `max`).
     pub(crate) fn copies(&self, first: MessageId, max: u32) -> (u32, u32) {
         match self.copies.at_or_after(Offset(first.0)) {
             Some((at, span)) if at.0 == first.0 => {
@@ -115,12 +115,12 @@ impl LiveCounts {
         (sum, next)
     }
 
-    /// From now on, notes what moves.
+    /// Starts recording the messages that move between queues.
     pub(crate) fn watch_moves(&mut self) {
         self.moved = Some(Vec::new());
     }
 
-    /// A message moves from queue to queue.
+    /// Records that a message moved between queues, if moves are being watched.
     pub(crate) fn note_move(&mut self, body: BodyRef) {
         if let Some(moved) = &mut self.moved {
             moved.push(body);

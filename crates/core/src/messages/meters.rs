@@ -1,6 +1,6 @@
-//! The bytes of several queues together: a namespace has a *meter*, to which the messages of its queues are connected.
+//! Tracks the total bytes of each namespace, in a counter called its *meter*. All queues of the namespace update it.
 //!
-//! Meters run with or without a quota. That costs one addition where messages come or go, and setting a quota need not visit a million queues.
+//! Meters run even without a quota. That costs one addition when messages come or go, but setting a quota need not scan a million queues.
 
 use alloc::vec::Vec;
 
@@ -8,16 +8,16 @@ use super::Messages;
 use super::store::{MessageStore, Source};
 use crate::data::id::saturating_u32;
 
-/// A place among the [`Meters`]. It differs between nodes, so it is in no row.
+/// An index into [`Meters`]. It differs between nodes, so it is never stored.
 #[derive(Clone, Copy)]
 pub(crate) struct Meter(u32);
 
 /// The byte counters of all namespaces.
 #[derive(Default)]
 pub(crate) struct Meters {
-    /// Never shrinks, so every meter that was given out is in bounds.
+    /// The byte count of each meter. Never shrinks, so every `Meter` that was handed out stays in bounds.
     bytes: Vec<u128>,
-    /// Meters that were closed, and show 0.
+    /// Closed meters, available for reuse. Their counts are 0.
     free: Vec<Meter>,
 }
 
@@ -57,7 +57,7 @@ impl Messages {
 }
 
 impl MessageStore {
-    /// Counts these messages on a meter, until their source is closed.
+    /// Counts the bytes of `source` on `meter`, from now until the source is closed.
     pub(crate) fn connect(&mut self, source: Source, meter: Meter) {
         self[source].meter = Some(meter);
         self.meters.change(Some(meter), 0, self[source].weight());

@@ -1,8 +1,8 @@
-//! What a queue contains: of each message its id, where its bytes are, its time and size, and what only few messages have.
-//! Nothing here knows who gets them.
+//! The messages of a queue: each one's id, body location, time and size, plus optional attributes such as its key or priority.
+//! Nothing here knows about consumers.
 //!
 //! Start with `store`, which has the [`Messages`] of all queues. `runs` packs them, and `live_counts` counts the bodies that they refer to.
-//! `stream` has what a stream knows besides, and `freeing` removes what it has cut. `meters` adds up the bytes of each namespace.
+//! `stream` has a stream's extra state, and `freeing` frees its trimmed messages. `meters` adds up the bytes of each namespace.
 
 pub(crate) mod freeing;
 pub(crate) mod keys;
@@ -35,7 +35,7 @@ pub(crate) struct Message {
     pub(crate) body: BodyRef,
     pub(crate) published_at: WallTime,
     pub(crate) bytes: u64,
-    /// Other queues may have it, too.
+    /// Whether other queues may hold a copy of the message.
     pub(crate) shared: bool,
 }
 
@@ -60,9 +60,9 @@ impl RunPart {
 /// The messages of one queue, by their offsets.
 #[derive(Default)]
 pub(crate) struct Messages {
-    /// The queue under whose id they are stored.
+    /// The queue that owns the messages. Its id is part of their row keys.
     pub(crate) owner: QueueId,
-    /// The oldest message that a stream keeps; 0 for others.
+    /// The offset of a stream's oldest retained message; otherwise 0.
     pub(crate) first_offset: Offset,
     /// Offset that the next message gets.
     pub(crate) next_offset: Offset,
@@ -75,9 +75,9 @@ pub(crate) struct Messages {
     pub(crate) keys: OnDemand<Spans<KeyHash>>,
     /// The expiry times of the messages that have one, in any state.
     pub(crate) expiries: Deadlines,
-    /// Bytes of all messages; wide, so that no claim of a publish can overflow the sum.
+    /// The total bytes of all messages. A `u128`, so that the sum cannot overflow whatever sizes publishes declare.
     pub(crate) bytes: u128,
-    /// The meter of their namespace.
+    /// The byte counter of the owning queue's namespace.
     meter: Option<Meter>,
     /// Extra state, if these are the kept messages of a stream.
     pub(crate) stream: Option<Box<Stream>>,
@@ -122,7 +122,7 @@ impl Messages {
         self.priorities.get(at).unwrap_or(PRIORITY_DEFAULT)
     }
 
-    /// Visits neighbours in parts of equal priority.
+    /// Splits `count` messages from `first` into ranges of equal priority, and calls `each(priority, first offset, count)`.
     pub(crate) fn each_priority(
         &self,
         first: Offset,
@@ -139,7 +139,7 @@ impl Messages {
         }
     }
 
-    /// Up to `max` messages from `first` on that can be reported as one part.
+    /// Up to `max` consecutive messages from `first` that belong to one run. A dead letter is always returned on its own.
     pub(crate) fn run_part(&self, first: Offset, max: u64) -> Option<RunPart> {
         self.part_of(self.runs.at(first)?, first, max)
     }

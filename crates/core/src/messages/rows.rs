@@ -10,7 +10,7 @@ use crate::data::row::{Row, RowKey};
 type Key = fn(QueueId, Offset) -> RowKey;
 
 impl Messages {
-    /// The keys of its runs and of its histories. The kept messages of a stream have their own, apart from its delayed ones.
+    /// The `RowKey` constructors for (runs, dead-letter histories). A stream's retained messages use different variants from its delayed ones.
     fn keys(&self) -> (Key, Key) {
         match self.stream {
             Some(_) => (RowKey::KeptRuns, RowKey::KeptDeaths),
@@ -18,7 +18,7 @@ impl Messages {
         }
     }
 
-    /// The key of the rows that say which message has which [`crate::KeyHash`]. The kept messages of a stream have their own.
+    /// The `RowKey` constructor for the rows that map messages to their [`crate::KeyHash`]. A stream's retained messages use a separate variant.
     fn key_spans_key(&self) -> Key {
         match self.stream {
             Some(_) => RowKey::KeptKeySpans,
@@ -48,7 +48,7 @@ impl Messages {
         }
     }
 
-    /// Adds the keys of rows that were there at the last drain.
+    /// Appends the keys of the rows that were stored as of the last `drain_changes`.
     pub(crate) fn stored_keys(&self, keys: &mut Vec<RowKey>) {
         let (runs_key, deaths_key) = self.keys();
         let mut add = |key: Key, offsets: Vec<Offset>| {
@@ -95,7 +95,7 @@ impl Messages {
         }
     }
 
-    /// A chunk is unpacked for its row, and may grow to thirty times its size. So a long row counts as several.
+    /// Reports the changed chunks of runs. Unpacking can make a chunk thirty times larger, so a long row counts as several against `rows_left`.
     fn drain_runs(&mut self, rows_left: &mut usize, tell: &mut dyn FnMut(RowKey, Option<Row>)) {
         let (queue, (runs_key, _)) = (self.owner, self.keys());
         while *rows_left > 0 {

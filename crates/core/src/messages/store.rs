@@ -16,8 +16,8 @@ use crate::collections::deadlines::QueueTimes;
 use crate::data::id::{Offset, QueueId, WallTime, saturating_u32};
 use crate::data::row::{Run, StoredSpan};
 
-/// Where [`Messages`] lie in the store, from [`MessageStore::open`] until [`MessageStore::close`]. It differs between nodes, so it is in no
-/// row, and no decision depends on it.
+/// A handle to one [`Messages`] in the store, valid from [`MessageStore::open`] until [`MessageStore::close`]. Its value differs between
+/// nodes, so it is never stored and never affects a decision.
 #[derive(Clone, Copy)]
 pub(crate) struct Source(u32);
 
@@ -30,7 +30,7 @@ impl Source {
 /// Owns the messages of all queues, indexed by `Source`.
 #[derive(Default)]
 pub(crate) struct MessageStore {
-    /// Never shrinks, so every source that was given out is in bounds.
+    /// The messages of each source. Never shrinks, so every `Source` that was handed out stays in bounds.
     #[expect(
         clippy::vec_box,
         reason = "growing must not copy the messages of a million queues"
@@ -42,13 +42,13 @@ pub(crate) struct MessageStore {
     pub(crate) live: LiveCounts,
     /// The bytes of each namespace.
     pub(crate) meters: Meters,
-    /// When the next message of each owner may expire.
+    /// For each queue, the earliest time at which one of its messages may expire.
     pub(crate) expiries: QueueTimes,
     /// Streams that have cut messages to free.
     pub(crate) freeing: BTreeSet<QueueId>,
     /// Streams that have freed messages in the present entry because their last leases ended.
     pub(crate) freed: BTreeSet<QueueId>,
-    /// When the oldest message of each stream is cut by its age; exact.
+    /// The exact time at which each stream's oldest message reaches the maximum age.
     pub(crate) aging: BTreeSet<(WallTime, QueueId)>,
 }
 
@@ -57,7 +57,7 @@ impl MessageStore {
     pub(crate) fn open(&mut self, owner: QueueId, next_offset: Offset) -> Source {
         let source = self.free.pop().unwrap_or_else(|| {
             self.slots.push(Box::default());
-            // There are no more slots than there were queues at once, which `QUEUES_MAX` bounds.
+            // The index fits in a `u32`: slots are reused, and `QUEUES_MAX` bounds how many queues need them at once.
             Source(saturating_u32(self.slots.len() as u64 - 1))
         });
         self[source].owner = owner;
@@ -65,7 +65,7 @@ impl MessageStore {
         source
     }
 
-    /// Closes a source. The caller has released its bodies, and nobody uses it again.
+    /// Closes a source. The caller must have released its bodies, and must not use it again.
     pub(crate) fn close(&mut self, source: Source) {
         let messages = core::mem::take(&mut self[source]);
         messages.expiries.cancel(messages.owner, &mut self.expiries);
@@ -73,7 +73,7 @@ impl MessageStore {
         self.free.push(source);
     }
 
-    /// Adds messages at the end, and returns the offset of the first. With `keeps_sizes` no earlier message changes its size.
+    /// Appends a run and returns its first offset. With `keeps_sizes`, runs are not merged if that would change their average message size.
     pub(crate) fn append(
         &mut self,
         source: Source,
@@ -90,7 +90,7 @@ impl MessageStore {
     /// Removes the messages `first..end`.
     ///
     /// # Errors
-    /// A broken invariant: they are not there.
+    /// A broken invariant: some of the messages are missing from the store.
     pub(crate) fn forget(
         &mut self,
         source: Source,
@@ -105,25 +105,24 @@ impl MessageStore {
         Ok(())
     }
 
-    /// The bodies of the messages `first..end` are no longer needed by this source, which is about to be closed.
+    /// Releases the source's references to the bodies of `first..end`, before the source is closed.
     pub(crate) fn release_bodies(&mut self, source: Source, first: Offset, end: Offset) {
         let runs = &self.slots[source.slot()].runs;
         runs.each_in(first, end, |part| self.live.sub(&part));
     }
 
-    /// Counts the stored messages `first..end` as there, after a restore. False if some are not stored.
+    /// Marks the stored messages `first..end` as live after a restore. Returns false if some are not stored.
     pub(crate) fn revive(&mut self, source: Source, first: Offset, end: Offset) -> bool {
         self.slots[source.slot()].revive(first, end, &mut self.live)
     }
 
-    /// Sets an expiry time for neighbours that have none.
+    /// Sets the expiry time of `count` messages from `first`, which must not have one yet.
     pub(crate) fn set_expiry(&mut self, source: Source, first: Offset, count: u64, at: WallTime) {
         let messages = &mut *self.slots[source.slot()];
         let (owner, times) = (messages.owner, &mut self.expiries);
         messages.expiries.insert(first, count, at, owner, times);
     }
 
-    /// The messages `first..end` do not expire any more.
     pub(crate) fn remove_expiry(&mut self, source: Source, first: Offset, end: Offset) {
         let messages = &mut *self.slots[source.slot()];
         let (owner, times) = (messages.owner, &mut self.expiries);
@@ -137,7 +136,7 @@ impl MessageStore {
         messages.expiries.load(at, row, owner, times)
     }
 
-    /// The messages `first..end` may expire again. Their time may have ended while they could not.
+    /// Rechecks the expiry of `first..end` when they become ready: their time to live may have run out while they were not ready.
     pub(crate) fn recheck_expiry(
         &mut self,
         source: Source,
@@ -150,7 +149,7 @@ impl MessageStore {
         messages.expiries.look_again(first, end, now, owner, times);
     }
 
-    /// The message that expired first, among those that may. `next` finds the first of these at or after an offset.
+    /// The eligible message that expired first, as (expiry time, offset). `next` returns the first eligible message at or after an offset.
     pub(crate) fn first_expired(
         &mut self,
         source: Source,

@@ -15,7 +15,7 @@ use crate::data::row::{Run, StreamRow};
 use crate::data::settings::QueueSettings;
 use crate::data::view::{QueueView, StreamView};
 
-/// The number of runs per [`Mark`] of a stream, and so the most that a search unpacks.
+/// The number of runs between two [`Mark`]s in a stream's sparse index. It bounds how many runs a search unpacks.
 const RUNS_PER_MARK: u32 = 256;
 
 /// The extra state that the [`Messages`] of a stream have.
@@ -25,28 +25,28 @@ pub(crate) struct Stream {
     pub(super) freed_below: Offset,
     /// See [`StreamRow::last_cut_time`].
     last_cut_time: Option<WallTime>,
-    /// The expiry times of messages with their own time to live. Nothing happens at that time: a group skips them.
+    /// The expiry times of messages that have their own time to live. An expired message stays in the stream, but groups skip it.
     pub(crate) expiries: Spans<WallTime>,
-    /// How many groups it has.
+    /// The number of the stream's consumer groups.
     pub(crate) groups: u64,
-    /// How many groups have leased each cut message.
+    /// For each message that the stream has trimmed, how many groups still have it leased.
     pub(super) held: Spans<u32>,
     /// The time of the oldest kept message, if there is any.
     first_time: WallTime,
-    /// The time of the newest one.
+    /// The time of the newest message.
     last_time: WallTime,
-    /// Its place in [`MessageStore::aging`].
+    /// When the oldest message reaches the maximum age, as registered in [`MessageStore::aging`].
     ages_at: Option<WallTime>,
-    /// Bytes before the oldest kept message. Such sums begin anew with a restore, so only their differences mean anything.
+    /// The running byte total at the oldest retained message. Running totals restart at a restore, so only their differences are meaningful.
     bytes_before_first: u128,
-    /// Bytes before the end.
+    /// The running byte total at the end of the stream.
     bytes_before_end: u128,
     /// A sparse index of the kept messages, ascending. It differs between nodes, and no answer depends on it.
     marks: VecDeque<Mark>,
     runs_since_mark: u32,
 }
 
-/// A kept message from which a search goes on.
+/// An item of a stream's sparse index: a starting point for searches by offset, time or bytes.
 #[derive(Clone, Copy)]
 struct Mark {
     offset: Offset,
@@ -55,7 +55,7 @@ struct Mark {
 }
 
 impl Stream {
-    /// Counts messages of one run that follow the last ones.
+    /// Updates the byte total, the newest time and the sparse index for an appended run.
     fn note_run(&mut self, offset: Offset, time: WallTime, bytes: u64) {
         if self.runs_since_mark == RUNS_PER_MARK {
             self.runs_since_mark = 0;
@@ -74,9 +74,9 @@ impl Stream {
         self.bytes_before_end - self.bytes_before_first
     }
 
-    /// The last mark that is not beyond what is sought, or else the oldest kept message, which is at `first`.
+    /// The last mark for which `is_before` holds. If there is none, a mark for the oldest retained message, which is at `first`.
     fn last_mark(&self, first: Offset, is_before: impl Fn(&Mark) -> bool) -> Mark {
-        // Most cuts take a few messages.
+        // Check the first mark before the binary search: most trims remove only a few messages, and end before it.
         let passed = match self.marks.front().is_some_and(&is_before) {
             true => self.marks.partition_point(is_before),
             false => 0,
@@ -110,13 +110,13 @@ impl Messages {
         }
     }
 
-    /// Whether a message of this time or a later one was cut.
+    /// Whether the stream has trimmed a message with a timestamp at or after `time`.
     pub(crate) fn has_cut(&self, time: WallTime) -> bool {
         let stream = self.stream.as_deref();
         stream.is_some_and(|stream| stream.last_cut_time >= Some(time))
     }
 
-    /// The first kept message of this time or a later one, or else the end.
+    /// The offset of the first retained message with a timestamp at or after `time`, or the end offset if there is none.
     pub(crate) fn offset_at(&self, time: WallTime) -> Offset {
         let mut found = self.next_offset;
         if let Some(stream) = self.stream.as_deref()
@@ -154,14 +154,14 @@ impl Messages {
         limits.fold(self.first_offset, Offset::max)
     }
 
-    /// The first message with at least `bytes` bytes before it, or else the newest one. The oldest kept one has fewer.
+    /// The first message at which the running byte total is at least `bytes`, or else the newest one. `bytes` must exceed `bytes_before_first`.
     fn offset_after(&self, stream: &Stream, bytes: u128) -> Offset {
         let from = stream.last_mark(self.first_offset, |mark| mark.bytes_before < bytes);
         let mut missing = bytes - from.bytes_before;
         let mut found = Offset(self.next_offset.0.saturating_sub(1));
         self.runs.each_run_in(from.offset, found, |start, run| {
             let (count, whole) = (run.count, u128::from(run.bytes));
-            // Only the first run may begin before the mark.
+            // The first run may begin before the mark. Add its bytes before the mark to `missing`, which then counts from the run's start.
             let passed = saturating_u32(from.offset.0.saturating_sub(start.0));
             missing += u128::from(RunPart { start, run, count }.bytes(start, passed));
             if missing > whole {
@@ -175,7 +175,7 @@ impl Messages {
         found
     }
 
-    /// Cuts the kept messages below an offset, which is not beyond the end.
+    /// Trims the retained messages before `below`, which must not exceed the end offset.
     fn cut(&mut self, below: Offset) {
         let Some(stream) = self.stream.as_deref() else {
             return;
@@ -231,7 +231,7 @@ impl Messages {
         })
     }
 
-    /// Finds the times and bytes of the kept messages, after a restore. False if their times go back.
+    /// Rebuilds a stream's times, byte totals and sparse index after a restore. Returns false if the timestamps are out of order.
     pub(super) fn weigh(&mut self) -> bool {
         let Some(stream) = self.stream.as_deref_mut() else {
             return false;
@@ -265,7 +265,7 @@ impl MessageStore {
         source
     }
 
-    /// Adds messages at the end of a stream. Their time is not before that of the last one.
+    /// Appends a run to a stream. Its timestamp must not be earlier than that of the stream's last message.
     pub(crate) fn keep(&mut self, source: Source, run: Run, expires_at: Option<WallTime>) {
         let first = self.append(source, run, PRIORITY_DEFAULT, true);
         let messages = &mut self[source];
@@ -295,7 +295,7 @@ impl MessageStore {
         count
     }
 
-    /// The place in `aging` of a stream that still keeps a message past its age.
+    /// The stream's (deadline, id) item in `aging`, if the stream still retains a message that has reached the maximum age.
     #[inline]
     pub(crate) fn overdue(&self, source: Source, now: WallTime) -> Option<(WallTime, QueueId)> {
         let messages = &self[source];
@@ -303,7 +303,7 @@ impl MessageStore {
         (place.0 <= now && self.aging.contains(&place)).then_some(place)
     }
 
-    /// Notes in `aging` when the oldest kept message has this age.
+    /// Schedules the stream in `aging` for the time at which its oldest message reaches `max_age_ms`; `None` unschedules it.
     pub(crate) fn watch_age(&mut self, source: Source, max_age_ms: Option<u64>) {
         let messages = &mut *self.slots[source.slot()];
         let age = max_age_ms.filter(|_| messages.kept() > 0);

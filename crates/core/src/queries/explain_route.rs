@@ -90,7 +90,7 @@ impl State {
         })
     }
 
-    /// A target by its name.
+    /// Converts a target's id to its name.
     fn destination(&self, to: RouteTarget) -> Option<Destination> {
         Some(match to {
             RouteTarget::Queue(id) => Destination::Queue((*self.queues.get(&id)?.name).into()),
@@ -100,7 +100,7 @@ impl State {
         })
     }
 
-    /// A binding by the names of its ends.
+    /// Converts a stored binding to its public form, which has names instead of ids.
     pub(crate) fn named_binding(&self, exchange: &str, binding: &BindingRow) -> Option<Binding> {
         Some(Binding {
             exchange: exchange.into(),

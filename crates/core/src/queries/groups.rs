@@ -9,7 +9,7 @@ use crate::messages::store::Source;
 use crate::state::State;
 
 impl State {
-    /// The groups of one stream or of a whole namespace, by stream and name; those after the joined name `after` if given.
+    /// The consumer groups of `stream`, or of the whole namespace, sorted by stream and name. Starts after `after`, a name from `join_group`.
     pub fn groups<'a>(
         &'a self,
         namespace: &str,
@@ -20,7 +20,7 @@ impl State {
         named.filter_map(|(_, id)| self.queue_by_id(id))
     }
 
-    /// The own names of a stream's groups, ascending. Much cheaper than `groups`.
+    /// The names of a stream's groups, without the stream prefix, ascending. Much cheaper than `groups`.
     pub fn group_names<'a>(
         &'a self,
         namespace: &str,
@@ -36,8 +36,8 @@ impl State {
         self.group_count
     }
 
-    /// What [`crate::command::SeekGroup`] would answer now for the group of this joined name. It counts the group's exceptions before
-    /// the new position, and looks at no other message.
+    /// Returns what [`crate::command::SeekGroup`] would answer now, without seeking. `name` comes from `join_group`. It scans only the
+    /// messages below the new position that the group has passed but not finished.
     ///
     /// # Errors
     /// The rejections that the command would get.
@@ -59,7 +59,7 @@ impl State {
         queue.preview_seek(to, &self.context).ok_or(not_a_group)
     }
 
-    /// The offset of a position in what a stream keeps.
+    /// Resolves a stream position to an offset. Fails if it is outside the retained range.
     pub(crate) fn offset_of(&self, kept: Source, at: StreamPosition) -> Result<Offset, Rejection> {
         let kept = &self.context.messages[kept];
         let (first_offset, end_offset) = (kept.first_offset, kept.next_offset);

@@ -11,7 +11,7 @@ use crate::data::row::LeaseRow;
 use crate::group::ConsumerGroup;
 use crate::state::State;
 
-/// Somebody who holds messages.
+/// A summary of the leases of one consumer or receive attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HolderView {
     /// The holder; `None` for receive attempts that are no longer remembered.
@@ -20,9 +20,9 @@ pub struct HolderView {
     pub client: Option<SocketAddr>,
     /// How many messages it holds.
     pub messages: u64,
-    /// When it got the first of them; none where that was not recorded.
+    /// When the holder's oldest lease was granted; `None` if that was not recorded.
     pub since: Option<LeaseTime>,
-    /// When the last of these leases ends, unless something renews it.
+    /// When the holder's last lease expires, unless it is renewed.
     pub until: LeaseTime,
 }
 
@@ -45,7 +45,7 @@ impl HolderView {
     }
 }
 
-/// How many lease ranges are searched for the oldest lease. Old leases are at the queue's front, since other messages move on.
+/// How many lease ranges are searched for the oldest lease. Old leases end up at the queue's front, as the messages around them are settled.
 const OLDEST_AMONG: usize = 200;
 
 impl State {
@@ -57,7 +57,7 @@ impl State {
         began.filter(|at| *at > LeaseTime(0)).min()
     }
 
-    /// The holders of a queue's messages, the largest first. If the call would block apply, use [`HolderCount`].
+    /// The lease holders of a queue, those with the most messages first. Use [`HolderCount`] where a long scan would hold up `apply`.
     #[must_use]
     pub fn holders(&self, queue: QueueId) -> Vec<HolderView> {
         let mut count = HolderCount::new(queue);
@@ -66,20 +66,20 @@ impl State {
     }
 }
 
-/// Counts who holds messages of a queue, in parts between which the state may change. Each message counts once at most, for whoever
-/// holds it when its turn comes.
+/// Counts a queue's leases by holder, in steps between which the state may change. Each message is counted at most once, for whoever
+/// holds it when the scan reaches it.
 #[derive(Debug)]
 pub struct HolderCount {
     queue: QueueId,
-    /// Messages before it are counted.
+    /// The offset at which the next step resumes.
     next: Offset,
-    /// Messages from here on came since the count began.
+    /// The queue's end offset when the count began. The scan stops there.
     end: Option<Offset>,
-    /// Attempts before this number are known.
+    /// The number of the first receive attempt that has not been added to `attempts` yet.
     next_attempt: u64,
-    /// The attempts by their last fence, each with its first one. An attempt's fences are consecutive.
+    /// The receive attempts, as a map from last fence to (first fence, totals). An attempt's fences are consecutive.
     attempts: BTreeMap<Fence, (Fence, HolderView)>,
-    /// Attempts that are not remembered.
+    /// The totals for leases whose receive attempt is no longer remembered.
     others: HolderView,
     sessions: BTreeMap<SessionId, HolderView>,
 }
@@ -161,7 +161,7 @@ impl HolderCount {
             .add(lease, until);
     }
 
-    /// One lease range may span several attempts.
+    /// Divides a lease range among the receive attempts that it was granted to; one range may span several.
     fn add_to_attempts(&mut self, lease: &LeaseRow) {
         let (from, to) = (lease.first_fence, lease.last_fence());
         let mut rest = *lease;

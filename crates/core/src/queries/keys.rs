@@ -7,7 +7,7 @@ use crate::data::view::KeyView;
 use crate::state::State;
 
 impl State {
-    /// Up to `max` keys that have messages aside or a held head, ascending by hash; those after `after` if given.
+    /// Up to `max` keys that have waiting messages or are blocked by a parked message, ascending by hash. Starts after `after`, if given.
     #[must_use]
     pub fn waiting_keys(&self, queue: QueueId, after: Option<KeyHash>, max: usize) -> Vec<KeyView> {
         let Some(keys) = self.queues.get(&queue).map(|queue| &queue.group.keys) else {
@@ -18,7 +18,7 @@ impl State {
         waiting.filter_map(|key| self.key(queue, key)).collect()
     }
 
-    /// One key, also if nothing waits behind its head. None if it is free.
+    /// The state of one key, even if it has only one message. `None` if it has no pending messages.
     #[must_use]
     pub fn key(&self, queue: QueueId, key: KeyHash) -> Option<KeyView> {
         let queue = self.queues.get(&queue)?;
@@ -36,7 +36,7 @@ impl State {
         })
     }
 
-    /// Whether a message is parked and keeps its place in its key. It goes to no dead-letter target by itself.
+    /// Whether a message is parked and blocks the later messages of its key. Such a message is never dead-lettered automatically.
     #[must_use]
     pub fn is_held(&self, queue: QueueId, offset: Offset) -> bool {
         let queue = self.queues.get(&queue);

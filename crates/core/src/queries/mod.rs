@@ -30,7 +30,7 @@ use crate::data::view::{
 use crate::state::State;
 
 impl State {
-    /// What is known of a node id; none where it was never taken.
+    /// The record of a node id; `None` if the id was never used.
     #[must_use]
     pub fn node(&self, id: NodeId) -> Option<NodeRow> {
         self.nodes.get(&id).copied()
@@ -41,7 +41,7 @@ impl State {
         self.nodes.iter().map(|(id, row)| (*id, *row))
     }
 
-    /// The TLS policy that was set last; none if none ever was. After [`State::take_over`] it is still that of the other cluster.
+    /// The most recently set TLS policy, if any. After [`State::take_over`], it is still the original cluster's policy.
     #[must_use]
     pub fn tls_rule(&self) -> Option<TlsRule> {
         self.tls_rule.get(&()).copied()
@@ -58,14 +58,14 @@ impl State {
         self.namespaces.get(namespace)?.row.created_at
     }
 
-    /// The queue of this name, or the group of this joined name.
+    /// Looks up a queue by name, or a consumer group by its name from `join_group`.
     #[must_use]
     pub fn queue(&self, namespace: &str, name: &str) -> Option<QueueView<'_>> {
         let id = self.namespaces.get(namespace)?.find(name)?;
         self.queue_by_id(id)
     }
 
-    /// The queue of this incarnation.
+    /// Looks up a queue by id.
     #[must_use]
     pub fn queue_by_id(&self, id: QueueId) -> Option<QueueView<'_>> {
         self.queues.get(&id).map(|queue| queue.view(&self.context))
@@ -101,8 +101,8 @@ impl State {
         space.flat_map(move |space| space.queues.range::<str, _>((from, Unbounded)))
     }
 
-    /// Queues and groups of all namespaces in the order in which they were made, those after `after` if given:
-    /// an order that nothing but a deletion changes.
+    /// The queues and groups of all namespaces in creation order, starting after `after` if given.
+    /// The order is stable: only a deletion changes it.
     pub fn queues_in_order(&self, after: Option<QueueId>) -> impl Iterator<Item = QueueView<'_>> {
         let from = after.map_or(Unbounded, Excluded);
         let queues = self.queues.range((from, Unbounded));
@@ -149,8 +149,8 @@ impl State {
         named.filter_map(|(_, id)| self.exchange_by_id(*id))
     }
 
-    /// Bindings of a namespace in the order in which exchanges and bindings were made, from a place on. None for names that are
-    /// not there.
+    /// A namespace's bindings, starting at `from`, in the creation order of their exchanges and then their own. Empty if the namespace or
+    /// the name in `filter` does not exist.
     pub fn bindings<'a>(
         &'a self,
         namespace: &'a str,
@@ -202,8 +202,8 @@ impl State {
         })
     }
 
-    /// Up to `limit` messages of a queue from offset `from` on, in order; all or those of one
-    /// state. Nothing if the queue is gone. Of a stream those that it keeps, and its delayed ones only for `Delayed`.
+    /// Up to `limit` messages of a queue from offset `from`, in order, optionally `only` those in one state. Empty if the queue is gone.
+    /// For a stream, returns the retained messages, or the delayed ones if `only` is `Delayed`.
     #[must_use]
     pub fn peek(
         &self,
@@ -222,7 +222,7 @@ impl State {
                 context.messages[kept].peek_kept(in_age, limit)
             }
             Some(_) => queue.peek(only, from, limit, context),
-            // A lease outlasts the age of its message.
+            // Messages past the stream's maximum age are hidden, unless they are still leased.
             None if from < in_age && is_asked(MessageState::InFlight) => {
                 let mut peeked = queue.peek(Some(MessageState::InFlight), from, limit, context);
                 peeked.retain(|message| message.offset < in_age);
@@ -256,7 +256,7 @@ impl State {
         })
     }
 
-    /// The messages that a job sent to where they are, from a place on, including leased and returned ones. Examines up to `looks_max`
+    /// The messages that `job` redrove, scanning from `from`, including those delivered since. Examines up to `looks_max`
     /// queues and current or former dead letters. Also returns where to continue (`None` at the end).
     #[must_use]
     pub fn redriven_by(
@@ -353,15 +353,15 @@ impl State {
             .unwrap_or_default()
     }
 
-    /// Does any message refer to a body in the log entries `first_index..=last_index`? May say
-    /// yes for a neighbour within [`crate::data::limits::BODY_BUCKET_INDEXES`], never no wrongly.
+    /// Whether any message refers to a body in the log entries `first_index..=last_index`. There are no false negatives, but a live body in the
+    /// same bucket of [`crate::data::limits::BODY_BUCKET_INDEXES`] entries can cause a false positive.
     #[must_use]
     pub fn body_is_live(&self, first_index: u64, last_index: u64) -> bool {
         self.context.messages.live.any_live(first_index, last_index)
     }
 
-    /// The log entries, as first and last index, in which live bodies are; ascending, and whole
-    /// buckets of [`crate::data::limits::BODY_BUCKET_INDEXES`]. Outside of them none is live.
+    /// The ranges of log entries that contain all live bodies, as ascending (first index, last index) pairs. The ranges are rounded out to
+    /// whole buckets of [`crate::data::limits::BODY_BUCKET_INDEXES`].
     #[must_use]
     pub fn live_bodies(&self) -> Vec<(u64, u64)> {
         self.context.messages.live.live_runs()

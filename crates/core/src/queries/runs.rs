@@ -1,4 +1,4 @@
-//! The messages of a queue by runs, for those who go through millions of them. A run costs as much as one message of [`State::peek`].
+//! Lists a queue's messages a run at a time, for callers that scan millions. A whole run costs as much as one message in [`State::peek`].
 
 use alloc::vec::Vec;
 
@@ -20,8 +20,8 @@ pub struct MessageRun {
 }
 
 impl State {
-    /// The first `limit` runs among the offsets `from..end` of a queue, in order. Of a stream those that it keeps; of a group those
-    /// of its stream, without its corrections. Nothing if the queue is gone.
+    /// The first `limit` runs within the offsets `from..end` of a queue, in order; empty if the queue is gone. A stream returns its retained
+    /// messages. A group returns the stream's original messages, even where they were replaced for that group.
     #[must_use]
     pub fn runs(&self, queue: QueueId, from: Offset, end: Offset, limit: usize) -> Vec<MessageRun> {
         let mut found = Vec::new();

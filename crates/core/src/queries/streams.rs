@@ -10,8 +10,8 @@ use crate::messages::Messages;
 use crate::state::State;
 
 impl State {
-    /// A number under which each offset of a stream means one message for ever. It is another one after a restore, and for a stream that
-    /// is created again. Readers store it, so it must never be computed differently.
+    /// An id such that (id, offset) always identifies the same message. It changes when the cluster is restored from a backup or the stream
+    /// is recreated. Readers persist it, so the formula must never change.
     #[must_use]
     pub fn stream_id(&self, stream: QueueId) -> u64 {
         word(word(0, self.context.hash_seed), stream.0)
@@ -47,7 +47,7 @@ impl State {
 }
 
 impl Messages {
-    /// The messages that a stream keeps at or after an offset.
+    /// The range of a stream's retained messages at or after `at`, as (first offset, count).
     pub(super) fn kept_range(&self, at: Offset) -> Option<(Offset, u64)> {
         let first = at.max(self.first_offset);
         (first < self.next_offset).then(|| (first, self.next_offset.0 - first.0))

@@ -12,30 +12,30 @@ use crate::data::view::LiveBodies;
 use crate::messages::Messages;
 use crate::state::State;
 
-/// Neighbouring messages of one publish that are all live, in equally many queues: items `body.item` and on.
+/// Consecutive live messages of one publish, starting at item `body.item`, that are all in the same number of queues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LiveRun {
     /// Where the body of the first message is.
     pub body: BodyRef,
     /// The number of messages, at least 1.
     pub count: u32,
-    /// Their bytes together.
+    /// The total bytes of the messages.
     pub bytes: u64,
     /// How many queues have them. The survey reports them once for each queue.
     pub copies: u32,
 }
 
-/// Where a survey goes on.
+/// The position at which a survey (a scan for live message bodies) resumes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SurveyCursor {
     queue: QueueId,
-    /// The offset is among the kept messages of a stream, and not among its delayed ones.
+    /// Whether `offset` refers to a stream's retained messages rather than its delayed ones.
     is_in_kept: bool,
     offset: Offset,
 }
 
 impl State {
-    /// Begins a survey; the one before, if it has not ended, is cut off.
+    /// Begins a scan for live message bodies. Any unfinished earlier survey is abandoned.
     pub fn begin_survey(&mut self) -> SurveyCursor {
         self.context.messages.live.watch_moves();
         SurveyCursor::default()
@@ -58,7 +58,7 @@ impl State {
                     ..SurveyCursor::default()
                 };
             }
-            // A group's other messages are reported with its stream.
+            // For a consumer group, report only its corrections (replacement messages). The rest are reported with its stream.
             while left > 0
                 && let Some((offset, run)) = queue.next_correction(at.offset)
             {
@@ -71,7 +71,7 @@ impl State {
                 let next = |at| queue.group.state_range(at);
                 at.offset = self.survey_ranges(messages, next, at.offset, &mut left, tell);
             }
-            // These come last, so that a delayed message which gets its offset meanwhile is not missed.
+            // Scan a stream's retained messages after its delayed ones, so that a message whose delay ends in between is not missed.
             if let Some(kept) = queue.kept.filter(|_| left > 0) {
                 if !at.is_in_kept {
                     (at.is_in_kept, at.offset) = (true, Offset(0));
@@ -88,7 +88,7 @@ impl State {
         None
     }
 
-    /// Reports the ranges of messages that `next` finds from an offset on, while looks are left. Returns where to continue.
+    /// Reports the ranges of messages that `next` finds from `at` on, until the budget `left` is used up. Returns where to continue.
     fn survey_ranges(
         &self,
         messages: &Messages,
@@ -114,7 +114,7 @@ impl State {
             if *left == 0 {
                 break;
             }
-            // Without a run the messages would be reported again and again; a broken state stops the node.
+            // Always advance, or a range without a run would loop for ever. Such a broken state stops the node anyway.
             at = at.max(end);
         }
         at

@@ -13,8 +13,8 @@ impl State {
         ids.filter_map(|id| self.session(*id))
     }
 
-    /// What is left of `count` leases that were granted from `first` and `first_fence` on. For each range of leases on these messages it gives
-    /// how many are still under those fences. That is 0 for messages that were granted again.
+    /// Checks which of `count` leases, granted from `first` and `first_fence` on, are still held. For each current lease range that overlaps
+    /// those messages, yields how many still have their original fence: 0 if they have been granted again since.
     pub fn still_leased(
         &self,
         queue: QueueId,

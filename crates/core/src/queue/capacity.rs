@@ -1,4 +1,4 @@
-//! How much a queue may contain. `dead_letters/overflow.rs` gives up what is too much.
+//! Checks a queue's size limits. `dead_letters/overflow.rs` evicts the excess.
 
 use crate::data::id::{Offset, QueueId};
 use crate::data::outcome::Rejection;
@@ -29,13 +29,13 @@ impl Load {
     }
 }
 
-/// What a queue holds.
+/// A queue's usage, for checks against its size limits.
 #[derive(Clone, Copy)]
 pub(crate) struct Held {
     all: Load,
     /// The part of the load that is parked.
     parked: Load,
-    /// How many are ready.
+    /// The number of ready messages.
     ready: u64,
 }
 
@@ -99,14 +99,14 @@ impl Queue {
         held
     }
 
-    /// Whether the queue accepts the published load `coming` while it holds `held`.
+    /// Whether a queue with the usage `held` accepts a publish of size `coming`.
     pub(crate) fn has_capacity(&self, held: Held, coming: Load, is_delayed: bool) -> bool {
-        // Ready messages are evicted, but the last one stays.
+        // Delayed messages need enough ready ones to displace: only ready messages are evicted, and never the last one.
         let may_push = !is_delayed || coming.messages < held.ready;
         self.settings.allows(self.counted(held).plus(coming)) || may_push && self.evicts(held)
     }
 
-    /// Whether the queue is no further over any limit than now, if `coming` replaces a message. `held` excludes that message.
+    /// Whether replacing a message with `coming` would avoid causing or worsening any excess over a limit. `held` excludes the replaced message.
     pub(crate) fn is_no_fuller(&self, store: &MessageStore, held: Held, coming: Load) -> bool {
         let now = self.counted(self.held(store));
         let mut then = self.counted(held).plus(coming);
@@ -143,9 +143,9 @@ impl Queue {
         }
     }
 
-    /// Whether the queue accepts a dead letter of `from`. The queue's own letters need no capacity. Other letters are accepted while there
-    /// is any capacity, whatever their size: a waiting letter would block all behind it, and for ever if it is larger than the limit.
-    /// Parked messages take no capacity here, or two queues would wait for each other for ever.
+    /// Whether the queue accepts a dead letter from the queue `from`. Its own dead letters always fit. Others are accepted at any size while
+    /// some room is left: a waiting dead letter would block all behind it, and for ever if it is larger than the limit.
+    /// Parked messages are not counted here, or two queues that dead-letter to each other could deadlock.
     pub(crate) fn takes_letter(&self, store: &MessageStore, from: QueueId) -> bool {
         self.takes_letter_with(self.held(store), from)
     }
@@ -155,7 +155,7 @@ impl Queue {
         self.id == from || self.settings.allows(held.unparked().plus(LETTER)) || self.evicts(held)
     }
 
-    /// Whether a parked message can be ready again. Where it would make the queue hold too much, it would be the first one to be given up.
+    /// Whether a parked message can be made ready again. False if that would overfill an evicting queue, which would just evict it again.
     pub(crate) fn takes_back(&self, store: &MessageStore, parked: Offset) -> bool {
         let (settings, load) = (&self.settings, self.load_of(store, parked));
         settings.overflow == Overflow::RejectPublish
@@ -172,7 +172,7 @@ impl Queue {
         holds_too_much.then(|| self.group.ready.lowest()).flatten()
     }
 
-    /// The limits of these settings that the queue's current contents would exceed.
+    /// Returns a `LimitTooLow` rejection if `wanted` lowers a limit below what the queue currently holds.
     pub(crate) fn limit_too_low(
         &self,
         store: &MessageStore,
@@ -205,7 +205,7 @@ const ONE: Load = Load {
     bytes: 0,
 };
 
-/// What a dead letter needs: any capacity at all.
+/// The load assumed for a dead letter: the smallest possible, so that it is accepted while any room is left.
 const LETTER: Load = Load {
     messages: 1,
     bytes: 1,

@@ -1,7 +1,7 @@
-//! Messages that somebody corrected for one group of a stream. [`crate::command::Publish::takes`] has the rules.
+//! Messages that an operator replaced for one consumer group of a stream. [`crate::command::Publish::takes`] has the rules.
 //!
-//! A stream does not change. So the group notes a *correction* under the message's offset: another id and other bytes. It hides the
-//! stream's message until the group is done with that offset. Key, time and place stay, and credit counts the bytes of the stream's message.
+//! A stream is immutable, so the group stores a *correction* at the message's offset: a new id and body. It hides the original until the group
+//! is done with that offset. The key, time and offset stay the same, and consumers' byte limits count the original's size.
 
 use crate::context::ApplyContext;
 use crate::data::id::Offset;
@@ -12,7 +12,7 @@ use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 
 impl Queue {
-    /// The message at an offset, as this queue has it. A run still lists messages that have left.
+    /// The message at `at`, or this group's replacement for it. May also return a message that has already left the queue.
     pub(crate) fn message(&self, store: &MessageStore, at: Offset) -> Option<Message> {
         let Some(run) = self.correction(at) else {
             return store[self.source].get(at);
@@ -31,7 +31,7 @@ impl Queue {
         self.group.cursor.as_ref()?.corrections.get(&at)
     }
 
-    /// The first correction at or after an offset.
+    /// The group's first replacement message (correction) at or after `from`, with its offset.
     #[inline]
     pub(crate) fn next_correction(&self, from: Offset) -> Option<(Offset, &Run)> {
         let (at, run) = self.group.cursor.as_ref()?.corrections.first_in(from..)?;
@@ -48,7 +48,7 @@ impl Queue {
         self.make_ready_as(at, run, context);
     }
 
-    /// Makes a message that is in no state ready at its old place, as the single message of this run: the stream's own, or a correction.
+    /// Makes offset `at`, which must have no delivery state, ready with the one message in `run`: the stream's original or a replacement.
     pub(crate) fn make_ready_as(&mut self, at: Offset, run: Run, context: &mut ApplyContext) {
         let kept = context.messages[self.source].get(at);
         if let Some(cursor) = &mut self.group.cursor
@@ -83,7 +83,7 @@ impl Queue {
         }
     }
 
-    /// Counts the bodies of corrections as live, after a restore. Returns false if the group lacks the message of a correction.
+    /// Marks the bodies of the group's corrections as live after a restore. Returns false if the group has no message at a correction's offset.
     pub(super) fn revive_corrections(&self, store: &mut MessageStore) -> bool {
         self.group.corrections().all(|(at, run)| {
             store.live.add(&EntryPart::of(run));

@@ -20,7 +20,7 @@ struct Bytes {
     most: u64,
     /// The overhead that each message adds to its own size.
     besides: u64,
-    /// Nothing is held yet: the first message may be larger than the bound.
+    /// True while no message is held: the first message is accepted even if it exceeds the limit.
     takes_any: bool,
 }
 
@@ -35,7 +35,7 @@ impl Credit {
         }
     }
 
-    /// Credit for a number of messages, limited to what fits into an answer. The first message always fits.
+    /// Credit for up to `messages` messages, limited to the bytes that fit in a `Receive` response. The first message always fits.
     pub(crate) fn in_an_answer(turn: Turn, messages: u64) -> Self {
         let bytes = Bytes {
             held: 0,
@@ -68,7 +68,7 @@ impl Credit {
         self.bytes.as_ref().map(|bytes| bytes.held)
     }
 
-    /// Takes the credit that messages of a run need, from `first` on, or as many of `count` as there is credit for.
+    /// Spends credit on up to `count` messages of a run, starting at `first`. Returns how many fit within the byte limit.
     pub(crate) fn take(&mut self, run_part: &RunPart, first: Offset, count: u32) -> u32 {
         let fitting = match &mut self.bytes {
             Some(bytes) => bytes.take(run_part, first, count),

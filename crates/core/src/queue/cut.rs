@@ -9,7 +9,7 @@ use crate::data::limits::{EXPIRIES_PER_ENTRY_MAX, HANDED_OUT_PER_ENTRY_MAX};
 use crate::queue::Queue;
 
 impl Queue {
-    /// Removes cut messages before the group's position, within the entry's sweep budget. The stream holds the leased ones instead.
+    /// Drops unfinished messages below the group's position that the stream has trimmed, within the entry's budget. Leased ones are pinned.
     pub(crate) fn sweep(&mut self, context: &mut ApplyContext) {
         let kept_from = context.messages[self.source].first_offset;
         while context.sweep_left > 0
@@ -31,7 +31,7 @@ impl Queue {
         }
     }
 
-    /// Drops the cut messages `first..end`, which share one state, within the sweep budget. Returns the end of those dropped.
+    /// Drops as many of the trimmed messages `first..end`, all in the same state, as the entry's budget allows. Returns where it stopped.
     fn drop_exceptions(
         &mut self,
         first: Offset,
@@ -40,7 +40,7 @@ impl Queue {
     ) -> Offset {
         let end = self.charge_sweep(first, end, context);
         let ready = self.group.ready.at_or_after(first);
-        // Cut messages that were ready have blocked all grants, so waiting receivers must be woken.
+        // A group delivers nothing while a trimmed message is still marked ready, so wake waiting receivers when one is dropped.
         self.group.became_ready |= ready.is_some_and(|(found, _)| found == first);
         let count = end.0 - first.0;
         if self.take_out(first, count, context) != count {
@@ -66,7 +66,7 @@ impl Queue {
         cut
     }
 
-    /// The leases of `first..end` have ended: the stream need not hold those of them that are cut.
+    /// Called when the leases of `first..end` have ended. Unpins those that the stream has already trimmed, so that they can be freed.
     pub(crate) fn let_go(&self, first: Offset, end: Offset, context: &mut ApplyContext) {
         if let Some(cursor) = self.group.cursor.as_deref()
             && first < cursor.row.cut_below
@@ -86,14 +86,14 @@ impl Queue {
         leases.map(move |(first, lease)| (*first, first.plus(lease.count.into()).min(below)))
     }
 
-    /// If the group's stream is late for a cut by age: when that cut was due, and the stream's id. See `timers/retention.rs`.
+    /// Returns (deadline, stream id) if age-based retention is overdue in the group's stream. See `timers/retention.rs`.
     #[inline]
     pub(crate) fn overdue_stream(&self, context: &ApplyContext) -> Option<(WallTime, QueueId)> {
         self.group.cursor.as_ref()?;
         context.messages.overdue(self.source, context.wall_now)
     }
 
-    /// Whether a group must grant nothing until later entries have done their part of a seek or a sweep.
+    /// Whether a group must pause deliveries until later entries have finished its seek, or dropped the ready messages that its stream trimmed.
     pub(crate) fn waits_for_sweep(&self, context: &ApplyContext) -> bool {
         let Some(cursor) = self.group.cursor.as_deref() else {
             return false;
@@ -113,7 +113,7 @@ impl Queue {
         found.map_or(0, |(_, span)| span.count)
     }
 
-    /// How many of `max` neighbours of a group's stream come before the first one that has expired.
+    /// How many consecutive stream messages from `first`, up to `max`, have not expired.
     pub(crate) fn unexpired(&self, first: Offset, max: u32, context: &ApplyContext) -> u32 {
         let expiries = context.messages[self.source].stream_expiries();
         let (mut at, end) = (first, first.plus(max.into()));
@@ -144,7 +144,7 @@ impl Queue {
         None
     }
 
-    /// Lets a group skip its next messages that have expired or whose keys are busy. Returns whether there were any.
+    /// Advances a group past its next messages that have expired or must wait for their key. Returns whether there were any.
     pub(crate) fn pass_over_all(&mut self, context: &mut ApplyContext) -> bool {
         self.is_group() && self.pass_over(true, context) | self.pass_over(false, context)
     }
@@ -184,7 +184,7 @@ impl Queue {
             self.group.pass(end);
             self.counters.expired = self.counters.expired.saturating_add(count);
         }
-        // A caller of `Receive` may try again.
+        // The budget ran out while skipping, so wake waiting `Receive` calls to retry in a later entry.
         self.group.became_ready |= has_found && context.sweep_left == 0;
         has_found
     }

@@ -1,5 +1,5 @@
-//! When a queue ends by itself: with the consumer that it was made for, or after it was unused for long enough.
-//! `timers/idle_queues.rs` deletes it then.
+//! Schedules the automatic deletion of a queue: when its exclusive consumer's session ends, or when it has been idle for too long.
+//! `timers/idle_queues.rs` performs the deletion.
 
 use alloc::boxed::Box;
 
@@ -10,7 +10,7 @@ use crate::data::row::QueueRow;
 use crate::data::version::PENDING_IS_USE;
 use crate::queue::Queue;
 
-/// When a queue ends by itself. Few queues do.
+/// The conditions under which a queue is deleted automatically. Most queues have none.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Ending {
     /// See [`QueueRow::exclusive`].
@@ -20,7 +20,7 @@ pub(crate) struct Ending {
 }
 
 impl Ending {
-    /// Reads the ending from a queue's row; `None` for most queues.
+    /// Reads the conditions for automatic deletion from a queue's row; `None` if there are none.
     pub(crate) fn of(row: &QueueRow) -> Option<Box<Self>> {
         let ending = Self {
             exclusive: row.exclusive,
@@ -42,7 +42,7 @@ impl Queue {
         self.ending.as_deref()?.unused_at
     }
 
-    /// Refuses an exclusive queue: only the consumer that it was made for gets its messages.
+    /// Fails if the queue is exclusive: only its owning consumer may get its messages.
     pub(crate) fn check_shared(&self) -> Result<(), Rejection> {
         match self.exclusive() {
             None => Ok(()),
@@ -52,7 +52,7 @@ impl Queue {
         }
     }
 
-    /// Restarts the queue's idle time, if it has one. An exclusive queue ends with its consumer, regardless of use.
+    /// Restarts the queue's idle timer, if it has one. Exclusive queues are skipped: they are deleted with their session, regardless of use.
     pub(crate) fn note_use(&mut self, context: &mut ApplyContext) {
         let idle_ms = self.settings.idle_expiry_ms;
         let unused_at = idle_ms.map(|ms| context.lease_now.plus_ms(ms));
@@ -61,7 +61,7 @@ impl Queue {
         }
     }
 
-    /// Called when a delay or a pause ends, or a dead letter arrives. Consumers get the full idle time to take the messages.
+    /// Restarts the idle timer when a delay or pause ends or a dead letter arrives, so consumers get the full idle time to take the messages.
     pub(crate) fn note_arrival(&mut self, context: &mut ApplyContext) {
         if context.has(PENDING_IS_USE) {
             self.note_use(context);
@@ -76,7 +76,7 @@ impl Queue {
         }
     }
 
-    /// Sets the time at which it is deleted.
+    /// Schedules the queue's automatic deletion for `unused_at`; `None` cancels it.
     fn end_at(&mut self, unused_at: Option<LeaseTime>, context: &mut ApplyContext) {
         if let Some(before) = self.unused_at() {
             context.ends.remove(&(before, self.id));

@@ -1,4 +1,4 @@
-//! Times to live in one queue: when a message expires, and which one is first. `dead_letters/expiry.rs` gives it up.
+//! Computes when a queue's messages expire, and finds the first expired one. `dead_letters/expiry.rs` removes expired messages.
 
 use crate::context::ApplyContext;
 use crate::data::id::{Offset, WallTime};
@@ -6,7 +6,7 @@ use crate::data::limits;
 use crate::queue::Queue;
 
 impl Queue {
-    /// When a message that is ready from `from` on expires, with a time to live of its own or the queue's.
+    /// The expiry time of a message that becomes ready at `from`, using the shorter of its own time to live and the queue's.
     pub(crate) fn expires_at(&self, own_ttl_ms: Option<u64>, from: WallTime) -> Option<WallTime> {
         let ttl = [own_ttl_ms, self.settings.message_ttl_ms];
         let shortest = ttl.into_iter().flatten().min()?;
@@ -25,7 +25,7 @@ impl Queue {
             .first_expired(self.source, context.wall_now, next_ready)
     }
 
-    /// Whether the queue must grant nothing until later entries have finished its expiries, its seek or its sweep.
+    /// Whether the queue must pause deliveries until later entries have removed its expired or trimmed messages, or finished its seek.
     pub(crate) fn is_behind(&mut self, context: &mut ApplyContext) -> bool {
         self.waits_for_sweep(context)
             || context.expired_left == 0

@@ -1,4 +1,4 @@
-//! Notes the failed deliveries of a queue's messages, and shows them. `group/failed.rs` keeps them.
+//! Records and reports the failed deliveries of a queue's messages. `group/failed.rs` stores the records.
 
 use crate::context::ApplyContext;
 use crate::data::failure::{FailureKind, Failures};
@@ -14,18 +14,18 @@ use crate::queue::Queue;
 #[derive(Clone, Copy)]
 pub(crate) struct Cause<'a> {
     pub(crate) kind: FailureKind,
-    /// A text that is not empty, and where it is in the entry.
+    /// The reason that the consumer gave, as (non-empty text, its location in the entry).
     pub(crate) reason: Option<(&'a str, ReasonAt)>,
 }
 
-/// Which delivery failed.
+/// Classifies a failed delivery by what happens to the message next.
 #[derive(Clone, Copy)]
 pub(crate) enum Delivery {
     /// The delivery with this count failed, and the queue retries.
     Retried(u32),
     /// The delivery with this count failed, and the queue gives the message up.
     Last(u32),
-    /// The last delivery, with this count, failed. Another message may have crashed the consumer, so it is repeated alone.
+    /// The last allowed delivery, with this count, failed. The message is retried alone, since another message may have crashed the consumer.
     Spared(u32),
     /// The delivery had already ended: a reject came late.
     Ended,
@@ -71,7 +71,7 @@ impl Queue {
         });
     }
 
-    /// Changes or removes the records of those messages of `first..end` that have one.
+    /// Applies `change` to each existing failure record in `first..end`. A result of `None` removes the record.
     pub(crate) fn change_failures(
         &mut self,
         first: Offset,

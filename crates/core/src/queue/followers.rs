@@ -13,16 +13,16 @@ use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 use crate::queue::credit::Credit;
 
-/// What the holder of a head can get of its line.
+/// The further messages of a key that can be granted to the holder of the key's first message.
 enum AvailableFollowers {
-    /// Nothing, until the line changes.
+    /// No message is available until the key's messages or their states change.
     Nothing,
-    /// Nothing, for the next message is granted alone. A change of the settings may end that.
+    /// The key's next message must be delivered alone, so it is not available. A change of settings may lift that.
     NextIsAlone,
     Next(Followers),
 }
 
-/// Neighbours that wait aside, and are next in an open line.
+/// Consecutive waiting messages of one key that can be granted next to the key's current holder.
 #[derive(Clone, Copy)]
 struct Followers {
     key: KeyHash,
@@ -31,7 +31,7 @@ struct Followers {
 }
 
 impl Queue {
-    /// The line of this head has changed, and may be open now.
+    /// Called when the key whose first message is `head` has changed. Notes that its holder may now be able to take more of its messages.
     pub(super) fn note_open(&mut self, head: Offset, context: &ApplyContext) {
         let holder = self.group.lease_of(head);
         if let Some(id) = holder.and_then(|(_, lease)| lease.session)
@@ -42,7 +42,7 @@ impl Queue {
         }
     }
 
-    /// Hands the consumers in line what they can get of their open lines. Returns false if the group's stream must be cut first.
+    /// Gives waiting consumers further messages of the keys that they hold. Returns false if the group's stream must apply retention first.
     #[inline]
     pub(super) fn hand_out_followers(&mut self, context: &mut ApplyContext) -> bool {
         let mut next = self.group.keys.to_serve.first().copied();
@@ -103,13 +103,13 @@ impl Queue {
             if context.sessions.get(&id).is_some_and(|s| s.credit() == 0) {
                 self.group.leave_line(id, context);
             }
-            // If the rate allows no more, this schedules another try.
+            // Called for its side effect: if the rate limit is exhausted, it sets a timer to resume deliveries.
             self.may_grant(context);
         }
         true
     }
 
-    /// Grants a `Receive` what it can get behind the heads that it was just granted.
+    /// Grants a `Receive` further messages of the keys that it just got in `heads`, up to `key_prefetch` per key.
     pub(crate) fn grant_behind(
         &mut self,
         heads: &[Grant],
@@ -162,7 +162,7 @@ impl Queue {
         AvailableFollowers::Next(Followers { key, first, count })
     }
 
-    /// How many followers of a key are leased. They are its first ones.
+    /// How many messages are leased behind the key's first message. They always form a prefix of `followers_of(key)`.
     fn leased_followers(&self, key: KeyHash) -> usize {
         let followers = self.group.keys.followers_of(key);
         let is_leased = |at: &Offset| self.group.lease_of(*at).is_some();
@@ -172,7 +172,7 @@ impl Queue {
         }
     }
 
-    /// How many more followers may be leased.
+    /// How many more messages the queue may lease behind an earlier message of the same key.
     fn followers_left(&self) -> u64 {
         LEASED_FOLLOWERS_MAX.saturating_sub(self.group.keys.leased_followers)
     }
@@ -203,7 +203,7 @@ impl Queue {
         Some(grant)
     }
 
-    /// The leased messages behind a leased one in its line, in the order of the line.
+    /// The leased messages that follow the leased message at `at` in its key's order.
     pub(crate) fn leased_behind(&self, store: &MessageStore, at: Offset) -> Vec<Offset> {
         let Some(key) = self.key_of(store, at) else {
             return Vec::new();
@@ -214,8 +214,8 @@ impl Queue {
         leased.skip(found.map_or(0, |k| k + 1)).copied().collect()
     }
 
-    /// Returns `settler` if its older lease of the message at `at` may count, and how many of `max` messages share that answer. The lease
-    /// does not count for a keyed message if `key_prefetch` is above 1, since it may have been recalled.
+    /// Returns `settler` if it may settle the message at `at` under an older lease, and how many of `max` messages share that result. It may
+    /// not if the message has a key and the session's `key_prefetch` is above 1, since the older lease may have been revoked.
     pub(crate) fn late_settler(
         &self,
         at: Offset,

@@ -1,8 +1,8 @@
-//! Hands out messages: turns the leases of a consumer group into grants, which also describe the messages.
+//! Delivers messages: creates leases, and the grants that describe the leased messages to consumers.
 //!
-//! A grant covers neighbouring ready messages of one run with equal delivery counts, or one dead
-//! letter. A lease range may cover several grants that were made one after the other; what is held is
-//! reported again as grants.
+//! A grant covers consecutive ready messages of one run with equal delivery counts, or one dead
+//! letter. A lease range may span several successive grants, so it is split into grants again when
+//! existing leases are reported.
 
 use alloc::vec::Vec;
 
@@ -68,7 +68,7 @@ impl Queue {
         }
     }
 
-    /// Hands a consumer in line what it gets in its turn. `turns_left` are those of the present round.
+    /// Delivers one round-robin turn's messages to a waiting consumer. `turns_left` counts the turns that remain in the current round.
     fn take_turn(
         &mut self,
         id: SessionId,
@@ -94,13 +94,13 @@ impl Queue {
         self.group.join_line(id, context);
     }
 
-    /// The most messages of a turn while others wait for theirs: what can be granted, divided by the turns that the round has left.
+    /// A consumer's maximum batch size while others are waiting: the deliverable messages, divided by the turns left in the round.
     fn share(&self, priority: i32, turns_left: &mut u64, context: &ApplyContext) -> u64 {
         let (quantum, ready) = (u64::from(limits::ROUND_ROBIN_QUANTUM), &self.group.ready);
         if !context.has(EVEN_TURNS) {
             return quantum;
         }
-        // A group does not know how many messages of its tail will wait for their keys.
+        // Give one message per turn: a stream's group cannot know how many of its unread messages will be blocked by their keys.
         if self.is_group()
             && let Some(next) = ready.next(false)
             && self.key_of(&context.messages, next.first).is_some()
@@ -118,7 +118,7 @@ impl Queue {
         share.clamp(1, quantum)
     }
 
-    /// When the leases end that a consumer is about to get.
+    /// The deadline for the leases that a consumer is about to get.
     pub(super) fn deadline_for(
         &mut self,
         id: SessionId,
@@ -135,13 +135,13 @@ impl Queue {
         deadline
     }
 
-    /// Lowers a consumer's credit to what the rate and the entry allow.
+    /// Caps a consumer's credit by the queue's rate limit and by the limit of deliveries per entry.
     pub(super) fn limit_turn(&self, credit: &mut Credit, context: &ApplyContext) {
         credit.messages = credit.messages.min(self.allowed(context.lease_now));
         credit.messages = credit.messages.min(self.left_to_hand_out(context));
     }
 
-    /// Tells a consumer what it was granted. `credit` is what it has left.
+    /// Emits the `Delivered` event for a grant. `credit` is the consumer's remaining credit after the grant.
     pub(super) fn deliver(
         &mut self,
         id: SessionId,
@@ -198,7 +198,7 @@ impl Queue {
         Some(grant)
     }
 
-    /// Takes credit for those of `max` ready neighbours that fit one grant. Returns the grant and its lease, which has not begun.
+    /// Builds one grant from up to `max` ready messages at `first`, and charges `credit`. The caller must begin the returned lease.
     #[inline]
     pub(super) fn next_grant(
         &self,
@@ -262,8 +262,8 @@ impl Queue {
         }
     }
 
-    /// Shows up to `max` of the ready messages of a priority at or after `from` that go together, as if granted
-    /// with no lease.
+    /// Builds one grant without leasing anything, from up to `max` consecutive ready messages of `priority`
+    /// at or after `from`.
     pub(crate) fn show(
         &self,
         priority: u8,

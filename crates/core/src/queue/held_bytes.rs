@@ -1,7 +1,7 @@
-//! How many bytes a consumer holds. They are counted only for consumers that have a byte limit.
+//! Tracks how many bytes each consumer holds, for consumers that have a byte limit.
 //!
-//! A consumer that has no credit for the next message leaves the line in its turn, so that it holds nobody up, and comes back when
-//! something that it holds ends.
+//! If the next message would exceed a consumer's limit, the consumer leaves the waiting line, so that it does not block others. It rejoins
+//! when one of its leases ends.
 
 use crate::context::ApplyContext;
 use crate::context::session::Session;
@@ -10,7 +10,7 @@ use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 
 impl Queue {
-    /// Whether a consumer in line may hold the message that is next, too.
+    /// Whether the next ready message fits within the consumer's byte limit.
     pub(crate) fn next_fits(&self, id: SessionId, alone: bool, context: &ApplyContext) -> bool {
         let session = context.sessions.get(&id);
         let Some(session) = session.filter(|session| session.row.prefetch_bytes.is_some()) else {
@@ -20,7 +20,7 @@ impl Queue {
         next.is_none_or(|next| self.fits(session, next.first, &context.messages))
     }
 
-    /// Whether a consumer may hold this message, too.
+    /// Whether the message at `at` fits within the session's byte limit. Any message fits if the session holds none.
     pub(super) fn fits(&self, session: &Session, at: Offset, store: &MessageStore) -> bool {
         let most = session.row.prefetch_bytes.filter(|_| session.held > 0);
         most.is_none_or(|most| {
@@ -28,7 +28,7 @@ impl Queue {
         })
     }
 
-    /// Bytes of all that a consumer holds.
+    /// The total bytes of the messages leased to a session.
     pub(crate) fn bytes_held(&self, store: &MessageStore, session: &Session) -> u128 {
         let leases = session.leases.iter();
         let leases = leases.filter_map(|first| Some((*first, self.group.leases.get(first)?)));

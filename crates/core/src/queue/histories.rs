@@ -1,7 +1,7 @@
 //! The histories of a queue's dead letters.
 //!
-//! A group of a stream shares its messages with other groups, so what happens to one of them in this group is kept apart. The dead
-//! letters that came to the stream are delivered with their histories, but they are no dead letters of a group.
+//! The groups of a stream share its messages, so each group stores its own histories separately. A message that was dead-lettered into the
+//! stream is delivered with its history, but does not count as a dead letter of any group.
 
 use crate::collections::tracked::Tracked;
 use crate::context::ApplyContext;
@@ -12,7 +12,7 @@ use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 
 impl Queue {
-    /// The histories that belong to this queue or group itself.
+    /// The queue's own dead-letter histories. For a consumer group, they exclude those stored with its stream.
     pub(crate) fn histories<'a>(&'a self, store: &'a MessageStore) -> &'a Tracked<Offset, History> {
         match &self.group.cursor {
             Some(cursor) => &cursor.histories,
@@ -30,7 +30,7 @@ impl Queue {
         }
     }
 
-    /// What a message went through, if it ever was a dead letter.
+    /// The dead-letter history of the message at `at`, if it has one.
     pub(crate) fn history<'a>(
         &'a self,
         store: &'a MessageStore,
@@ -61,7 +61,7 @@ impl Queue {
         }
     }
 
-    /// How many of `max` neighbours of one run go in one grant: a message with a history or a correction of this group goes by itself.
+    /// How many of `max` messages from `first` can share a grant. One that has a group-specific history or replacement needs its own grant.
     pub(crate) fn in_one_grant(&self, first: Offset, max: u32) -> u32 {
         let cursor = self.group.cursor.as_ref();
         let next = cursor.and_then(|cursor| cursor.histories.first_in(first..));
@@ -70,8 +70,8 @@ impl Queue {
         next.map_or(max, |at| saturating_u32(at.0 - first.0).clamp(1, max))
     }
 
-    /// The old place in this group of a dead letter that `from` has, if it can be ready there again: the stream keeps the message, it has not
-    /// expired, and the group is done with it.
+    /// The original offset in this group of the dead letter at `letter_at` in `from`, if it can be redelivered there: the stream still retains
+    /// the message, it has not expired, and the group is done with that offset.
     pub(crate) fn old_place(
         &self,
         from: &Self,
@@ -84,7 +84,7 @@ impl Queue {
             &store[self.source],
         );
         let (letter, kept) = (from.message(store, letter_at)?, stream.get(at)?);
-        // A stream that was created again has other messages at the same offsets.
+        // Check that the dead letter is this message or a correction of it: a recreated stream has different messages at the same offsets.
         let is_its_correction = context.has(GROUP_REPAIRS)
             && letter.id > kept.id
             && letter.published_at == kept.published_at

@@ -8,7 +8,7 @@ use crate::data::version::CAREFUL_DELIVERY;
 use crate::queue::Queue;
 
 impl Queue {
-    /// Whether the first of `first..end` is granted alone at this delivery count, and the end of the neighbours with the same answer.
+    /// Returns (whether the message at `first` must be delivered alone after `deliveries` deliveries, end of the range with the same result).
     #[inline]
     pub(crate) fn isolation(
         &self,

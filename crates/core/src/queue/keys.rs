@@ -1,6 +1,6 @@
-//! Order by key: how messages join and leave the lines of their keys. `group/keys.rs` has the rules, and `followers` grants several of a key.
+//! Maintains each key's *line*: its pending messages, in order. `group/keys.rs` has the rules; `followers` leases several of a key at once.
 //!
-//! A message joins in [`Queue::make_ready`], or in a group when the position passes it. It leaves in [`Queue::forget`] and [`Queue::park`].
+//! A message joins in [`Queue::make_ready`], or when a group's position passes it. It leaves in [`Queue::forget`] and [`Queue::park`].
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -15,7 +15,7 @@ use crate::messages::keys::KeyPart;
 use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 
-/// The place in its line of a held message that was deleted for another one. The line waits until it is filled.
+/// A position in a key's order, reserved for the replacement of a deleted parked message. The key stays blocked until `fill_place`.
 #[derive(Clone, Copy)]
 pub(crate) struct KeptPlace {
     key: KeyHash,
@@ -25,7 +25,7 @@ pub(crate) struct KeptPlace {
 }
 
 impl Queue {
-    /// How many keys are busy.
+    /// How many keys have pending messages.
     pub(crate) fn key_count(&self) -> u64 {
         self.group.keys.len()
     }
@@ -38,7 +38,7 @@ impl Queue {
         self.group.keys.line(key).is_some()
     }
 
-    /// How many messages are in the line of a key; 0 if it is free.
+    /// How many pending messages a key has.
     pub(crate) fn messages_of_key(&self, key: KeyHash) -> u64 {
         let keys = &self.group.keys;
         let followers = keys.followers_of(key).iter();
@@ -46,7 +46,7 @@ impl Queue {
         keys.line(key).map_or(0, |line| 1 + line.waiting + others)
     }
 
-    /// Whether a message that is given up for this reason is held.
+    /// Whether the message at `at`, if given up for `reason`, is parked so that it blocks its key (`OnKeyFailure::Hold`).
     pub(crate) fn holds(&self, store: &MessageStore, at: Offset, reason: DeathReason) -> bool {
         let keys = &self.group.keys;
         let line = || keys.line(self.key_of(store, at)?);
@@ -55,7 +55,7 @@ impl Queue {
             && line().is_some_and(|line| line.head == at || keys.is_follower(at))
     }
 
-    /// Makes messages ready that are in no state and may have keys. Heads and messages without a key can be granted; others wait aside.
+    /// Makes `first..end`, which have no delivery state, ready. Keyless messages and each key's first become deliverable; the rest wait.
     pub(super) fn join_lines(
         &mut self,
         first: Offset,
@@ -105,7 +105,7 @@ impl Queue {
         }
     }
 
-    /// Takes messages out of their state as the consumer group does ([`crate::group::ConsumerGroup::take_out`]).
+    /// Calls [`crate::group::ConsumerGroup::take_out`], and also removes the messages from the index of those that wait for their key.
     pub(crate) fn take_out(&mut self, at: Offset, max: u64, context: &mut ApplyContext) -> u64 {
         let count = self.group.take_out(at, max, context);
         if !self.group.keys.is_empty() {
@@ -116,14 +116,14 @@ impl Queue {
         count
     }
 
-    /// Takes messages that are in no state out of their lines, if they are in any.
+    /// Removes `first..end` from the order of their keys, if any. The caller has already removed them from their delivery state.
     #[inline]
     pub(super) fn leave_lines(&mut self, first: Offset, end: Offset, context: &ApplyContext) {
         if self.group.keys.is_empty() {
             return;
         }
         let (messages, end) = (&context.messages[self.source], self.before_tail(end));
-        // Followers first, or one of them might become a head.
+        // Remove the followers before the heads, or a follower that is leaving could be promoted to head of its key.
         while let Some((at, _)) = self.group.keys.places.at_or_after(first)
             && let Some(key) = messages.keys.get(at).filter(|_| at < end)
         {
@@ -134,7 +134,7 @@ impl Queue {
         }
     }
 
-    /// Messages have left a line: if its head was among them, the next one is the head.
+    /// Updates a key after the messages in `part` have left. If they included its first message, the next one is promoted.
     fn after_leaving(&mut self, part: KeyPart, context: &ApplyContext) {
         let Some(line) = self.group.keys.line(part.key) else {
             return;
@@ -160,7 +160,7 @@ impl Queue {
         }
     }
 
-    /// Reserves the place of a held message in its key's line, before a publish replaces it. `None` if it is not held, or in a group.
+    /// Reserves the position of a parked message that blocks its key, before a publish replaces it. `None` for other messages, and in a group.
     pub(crate) fn keep_place(
         &mut self,
         held: Offset,
@@ -177,7 +177,7 @@ impl Queue {
         })
     }
 
-    /// Gives a kept place to the first message that has joined the line since, or lets the line go on without it.
+    /// Gives a reserved position to the key's first message that arrived after the reservation. If there is none, drops the reservation.
     pub(crate) fn fill_place(&mut self, place: KeptPlace, context: &ApplyContext) {
         let (key, first, keys) = (place.key, place.held, &mut self.group.keys);
         if let Some((successor, _)) = keys.first_aside(key, place.next_offset) {
@@ -188,13 +188,13 @@ impl Queue {
         self.after_leaving(KeyPart { key, first, end }, context);
     }
 
-    /// This offset, or the position of a group if that is lower.
+    /// Clamps `end` to a consumer group's read position. Other queues return `end` unchanged.
     pub(super) fn before_tail(&self, end: Offset) -> Offset {
         let cursor = self.group.cursor.as_deref();
         cursor.map_or(end, |cursor| end.min(cursor.row.position))
     }
 
-    /// The neighbours at the beginning of a group's tail, if they are next, have not expired, and their key is busy.
+    /// The leading messages of `next`, if the group has not read them yet, they have not expired, and they must wait for their key.
     pub(super) fn busy_in_tail(&self, next: Next, context: &ApplyContext) -> Option<KeyPart> {
         if self.group.keys.is_empty() || next.first < self.group.cursor_row()?.position {
             return None;
@@ -207,20 +207,20 @@ impl Queue {
         if messages.stream_expiries().len() == 0 {
             return Some(part);
         }
-        // Each of them may expire at a time of its own.
+        // Stop at the first expired message. Bound the scan, since every message may have a different expiry time.
         let most = saturating_u32((part.end.0 - first.0).min(SPAN_CHUNK));
         let end = first.plus(self.unexpired(first, most, context).into());
         (first < end).then_some(KeyPart { end, ..part })
     }
 
-    /// Moves a group's position past neighbours whose key is busy. They wait aside from now on.
+    /// Moves a group's position past the messages in `part`, and queues them behind the earlier messages of their key.
     pub(super) fn pass_busy(&mut self, part: KeyPart, context: &ApplyContext) {
         self.group.ready.take_next(part.end.0 - part.first.0, false);
         self.group.pass(part.end);
         self.join_lines(part.first, part.end, false, context);
     }
 
-    /// How many of a group's next `max` messages can be granted before one whose key is busy, counting the keys of this grant.
+    /// How many of a group's next `max` messages can be granted before one whose key is in use, including by an earlier message of this grant.
     pub(super) fn with_free_keys(&self, store: &MessageStore, first: Offset, max: u32) -> u32 {
         let (end, mut seen) = (first.plus(max.into()), BTreeSet::new());
         for part in store[self.source].key_parts(first.max(self.before_tail(end)), end) {
@@ -235,7 +235,7 @@ impl Queue {
         max
     }
 
-    /// Records the just leased messages `first..end` as the heads of their keys. Those from a group's tail had no line before.
+    /// Records each newly leased message in `first..end` as the first of its key. A group does not track the keys of unread messages.
     pub(super) fn note_heads(&mut self, first: Offset, end: Offset, context: &ApplyContext) {
         for part in context.messages[self.source].key_parts(first, end) {
             self.group.keys.head_or(part.key, part.first);
@@ -265,7 +265,7 @@ impl Queue {
         end
     }
 
-    /// Builds the lines after a restore. False if the rows contradict each other.
+    /// Rebuilds each key's message order after a restore. Returns false if the rows are inconsistent.
     pub(crate) fn derive_lines(&mut self, context: &ApplyContext) -> bool {
         let (messages, group) = (&context.messages[self.source], &self.group);
         if group.seeking().is_some() {

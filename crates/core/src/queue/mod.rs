@@ -48,7 +48,7 @@ pub(crate) struct Arrival<'a> {
     pub(crate) priority: u8,
     /// When the messages become ready; `None` means at once.
     pub(crate) ready_at: Option<WallTime>,
-    /// When they expire, if they do.
+    /// When the messages expire; `None` means never.
     pub(crate) expires_at: Option<WallTime>,
 }
 
@@ -58,18 +58,18 @@ pub(crate) struct Queue {
     pub(crate) namespace: Box<str>,
     pub(crate) name: Box<str>,
     pub(crate) revision: u64,
-    /// Often the same as those of the queue before it: see `State::insert_queue`.
+    /// The queue's settings. Shared with the previously created queue if they are equal: see `State::insert_queue`.
     pub(crate) settings: Arc<QueueSettings>,
     /// See [`QueueRow::declarations`].
     pub(crate) declarations: Box<[QueueSettings]>,
     pub(crate) counters: Counters,
     pub(crate) created_at: Option<WallTime>,
-    /// The messages that it reads. A stream has only its delayed messages here.
+    /// The handle of the messages that this queue delivers. For a stream, it covers only the delayed messages.
     pub(crate) source: Source,
-    /// The messages that it keeps, if it is a stream. They are the `source` of its groups.
+    /// For a stream, the handle of its retained messages. Its consumer groups use this handle as their `source`.
     pub(crate) kept: Option<Source>,
     pub(crate) group: ConsumerGroup,
-    /// How it ends by itself, if it does.
+    /// The conditions under which the queue is deleted automatically, if any.
     pub(crate) ending: Option<Box<Ending>>,
     /// Whether a checkpoint has the queue's row, which a deletion must then remove.
     pub(crate) stored: bool,
@@ -163,7 +163,7 @@ impl Queue {
         came == Some(store[self.source].next_offset.0) && came == left
     }
 
-    /// Adds messages at the end, ready or waiting for their time.
+    /// Appends messages to the queue, either ready or delayed until `arrival.ready_at`.
     pub(crate) fn append(&mut self, run: Run, arrival: &Arrival<'_>, context: &mut ApplyContext) {
         if let (Some(kept), None) = (self.kept, arrival.ready_at) {
             return self.keep(kept, run, arrival.expires_at, arrival.keys, context);
@@ -190,8 +190,8 @@ impl Queue {
         }
     }
 
-    /// Makes messages that are in no state ready at their old places, each among those of its priority. They are granted alone where
-    /// `isolation` says so. Those that have a key join its line.
+    /// Makes messages that currently have no delivery state ready, at their own offsets and priorities. `isolation` decides whether they must
+    /// be delivered alone. A message with a key waits behind the earlier messages of that key.
     pub(crate) fn make_ready(
         &mut self,
         first: Offset,
@@ -215,7 +215,7 @@ impl Queue {
             .recheck_expiry(self.source, first, end, now);
     }
 
-    /// Ends leases as the consumer group does ([`ConsumerGroup::end_leases`]).
+    /// Calls [`ConsumerGroup::end_leases`], restarts the idle timer, and releases any of the messages that the stream has trimmed.
     pub(crate) fn end_leases(
         &mut self,
         start: Offset,
@@ -231,7 +231,7 @@ impl Queue {
         let ended = self.group.end_leases(start, from, count, &bytes, context)?;
         let end = from.plus(count.into());
         if let Some(cursor) = self.group.cursor.as_deref() {
-            // Leave the lines first: `let_go` may free the cut messages, and their keys with them.
+            // Update the per-key order before `let_go`, which may free the trimmed messages and with them the record of their keys.
             self.leave_lines(from, end.min(cursor.row.cut_below), context);
         }
         self.let_go(from, end, context);
@@ -282,7 +282,7 @@ impl Queue {
         context.messages.close(self.source);
     }
 
-    /// Traces what becomes of a message that is still here.
+    /// Adds `what` to the entry's trace for the message at `at`. Must be called before the message is removed.
     pub(crate) fn trace(&self, at: Offset, what: Happened, context: &mut ApplyContext) {
         if let Some(message) = self.message(&context.messages, at) {
             context.trace_message(self.id, at, message.id, what);

@@ -8,7 +8,7 @@ use crate::data::version::DEAD_LETTERS;
 use crate::data::view::{MessageState, Peeked};
 use crate::queue::Queue;
 
-/// A message found: where, in what state, when that ends, and deliveries.
+/// A message that a peek found, as (offset, state, when its delay or lease ends, delivery count).
 type Found = (Offset, MessageState, Option<LeaseTime>, u32);
 
 impl Queue {
@@ -34,8 +34,8 @@ impl Queue {
         peeked
     }
 
-    /// The dead letters from an offset on: those of other queues that were not sent back, and parked ones. Examines up to `looks_max`
-    /// current or former dead letters. Returns up to `limit` letters, and where to continue.
+    /// Lists the dead letters from offset `from`: parked messages, and those dead-lettered into this queue. Examines up to `looks_max`
+    /// current or former dead letters. Returns up to `limit` dead letters, and where to continue.
     pub(crate) fn dead_letters(
         &self,
         from: Offset,
@@ -78,7 +78,7 @@ impl Queue {
         let history = self.history(&context.messages, offset);
         let mut history = history.cloned().unwrap_or_default();
         if let Some(parked) = self.group.parked.get(offset) {
-            // Show the history as it will be once the message moves on.
+            // For a parked message, include the history record that it will get when it is dead-lettered.
             let in_order = context.has(DEAD_LETTERS);
             self.note_death(&mut history, offset, (parked.reason, parked.at), in_order);
         }
@@ -97,7 +97,7 @@ impl Queue {
         })
     }
 
-    /// The first message at or after an offset, in any state or one.
+    /// The first message at or after `at`, restricted to the state `only` if given.
     fn next_message(
         &self,
         only: Option<MessageState>,
@@ -118,7 +118,7 @@ impl Queue {
         };
         let scheduled = || {
             let (first, _, at) = group.scheduled.at_or_after(at)?;
-            // Assume that both clocks advance equally from now on.
+            // Convert the wall time to lease time, assuming that both clocks advance equally from now on.
             let left = at.0.saturating_sub(context.wall_now.0);
             let due = Some(context.lease_now.plus_ms(left));
             Some((first, MessageState::Delayed, due, 0))

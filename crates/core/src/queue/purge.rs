@@ -14,7 +14,7 @@ use crate::queue::Queue;
 pub(crate) struct PurgeScope {
     pub(crate) delayed: bool,
     pub(crate) parked: bool,
-    /// The deduplication ids of the messages. A queue that is deleted loses all at once.
+    /// Whether to forget the messages' deduplication ids. Not needed when deleting a queue, which drops all its ids at once.
     pub(crate) ids: bool,
 }
 
@@ -46,7 +46,7 @@ impl Queue {
                 return (messages, true);
             };
             let count = count.min(max);
-            // Each line that changes is as much work as a span.
+            // End this step after the first range that has a key: updating a key's order costs as much as removing a span.
             let keyed = context.messages[self.source].key_part(first, first.plus(count));
             let count = keyed.map_or(count, |part| part.end.0 - first.0);
             if count == 0 {
@@ -66,8 +66,8 @@ impl Queue {
         (messages, rest.is_none())
     }
 
-    /// Frees the deduplication ids of messages that somebody is about to remove. Otherwise a message that is published in the place of one
-    /// would be dropped as its duplicate.
+    /// Frees the deduplication ids of messages that are about to be removed on request. Otherwise a replacement that is published with the
+    /// same id would be dropped as a duplicate.
     pub(crate) fn withdraw_ids(&self, first: Offset, end: Offset, context: &mut ApplyContext) {
         if !context.has(WITHDRAWN_IDS) || context.deduplication.count_of(self.id) == 0 {
             return;
@@ -80,7 +80,7 @@ impl Queue {
                 messages.push(id(start.max(first))..id(start.plus(run.count.into()).min(end)));
                 true
             });
-        // Messages that moved here keep their ids, which may lie in the range of others.
+        // Sort and merge the id ranges: messages moved from other queues keep their ids, so the ranges may be unordered or overlap.
         messages.sort_unstable_by_key(|range| range.start);
         messages.dedup_by(|next, range| {
             let joins = next.start <= range.end;
@@ -94,7 +94,7 @@ impl Queue {
 }
 
 impl ConsumerGroup {
-    /// The first neighbours below an offset that a purge removes.
+    /// The next range before `below` that a purge removes, as (first offset, count).
     fn purgeable(&self, below: Offset, wanted: PurgeScope) -> Option<(Offset, u64)> {
         let cut = |(first, count): (Offset, u64)| {
             let there = below.0.checked_sub(first.0)?;

@@ -12,7 +12,7 @@ use crate::queue::Queue;
 const DELIVERY: u64 = 1_000_000;
 
 impl Rate {
-    /// The most that can be saved up.
+    /// The capacity of the token bucket, in tokens.
     fn burst(self) -> u64 {
         self.0.saturating_mul(RATE_BURST_MS).max(DELIVERY)
     }
@@ -32,8 +32,8 @@ impl Queue {
         allowance.map_or(rate.burst(), |allowance| allowance.left(rate, now))
     }
 
-    /// How many messages the queue may grant now. It is 0 while anybody waits for the rate, until the timer fires, so that a request
-    /// in that very entry is not served before the consumers in line.
+    /// How many messages the rate limit allows now. Returns 0 while the rate timer is pending, so that a `Receive` in the entry in which
+    /// the timer fires cannot overtake the consumers that were already waiting.
     pub(crate) fn allowed(&self, now: LeaseTime) -> u64 {
         let Some(rate) = self.settings.rate else {
             return u64::MAX;
@@ -45,7 +45,7 @@ impl Queue {
         }
     }
 
-    /// Charges granted messages to the allowance.
+    /// Deducts the tokens for `messages` deliveries from the rate limit's bucket.
     pub(crate) fn spend(&mut self, messages: u64, now: LeaseTime) {
         let Some(rate) = self.settings.rate else {
             return;

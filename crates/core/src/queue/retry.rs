@@ -1,4 +1,4 @@
-//! Puts messages back after a delivery that failed or was released, at once or after a backoff. `delivery/retry.rs` gives up the others.
+//! Requeues messages after a failed or released delivery, at once or after a backoff. `delivery/retry.rs` handles those with no retry left.
 
 use crate::context::ApplyContext;
 use crate::data::digest;
@@ -52,7 +52,7 @@ impl Queue {
         if max == 0 || deliveries < max || self.group.seeking().is_some() {
             return (Delivery::Retried(deliveries), end);
         }
-        // A limit of 1 asks for at most one try.
+        // With a delivery limit of 1 there is no extra, isolated retry: the user asked for at most one attempt.
         if kind.is_answer() || max == 1 || !context.has(ISOLATION_AFTER_SILENCE) {
             return (Delivery::Last(deliveries), end);
         }
@@ -104,7 +104,7 @@ impl Queue {
         self.put_back(first, count, last, delay_ms, context);
     }
 
-    /// The input from which a message's jitter is drawn, and the end of the neighbours that share it. In version 1 each had its own.
+    /// Returns (jitter seed of the message at `at`, end of the range that shares this seed). In version 1, each message has its own seed.
     fn jitter_of(&self, at: Offset, context: &ApplyContext) -> Option<(u64, Offset)> {
         if context.has(CAREFUL_DELIVERY) {
             let draw = at.0 / JITTER_OFFSETS;
@@ -115,7 +115,7 @@ impl Queue {
         Some((message.id.0, at.plus(1)))
     }
 
-    /// Puts messages that are in no state back, to be ready after a delay or now. What a stream has cut does not come back.
+    /// Requeues messages whose leases have ended, to be ready after `delay_ms`. Any that the stream has trimmed are dropped instead.
     pub(crate) fn put_back(
         &mut self,
         first: Offset,
@@ -162,7 +162,8 @@ impl Queue {
         if last.deliveries > 0 {
             self.group.returned.insert(first, count, last.deliveries);
         }
-        // A follower must not be settled late, since an earlier message of its key may be redelivered. Followers come here one at a time.
+        // Do not remember a lease granted behind an earlier message of its key: that message may be redelivered, so a late settlement must fail.
+        // Such leases arrive here one at a time, so checking `first` is enough.
         if context.has(CAREFUL_DELIVERY) && !self.group.keys.is_follower(first) {
             self.group
                 .left
@@ -172,12 +173,12 @@ impl Queue {
 }
 
 impl RetryBackoff {
-    /// Whether a message waits after delivery `delivery_count` of it failed.
+    /// Whether the retry is delayed after delivery number `delivery_count` has failed.
     pub(crate) fn waits_after(&self, delivery_count: u32) -> bool {
         self.base_ms > 0 && !(self.first_at_once && delivery_count <= 1)
     }
 
-    /// The delay after delivery `delivery_count` (from 1) of a message failed, in ms. Those with an equal `draw` have equal jitter.
+    /// The delay in ms after delivery number `delivery_count` (from 1) has failed. `draw` seeds the jitter: equal values give equal jitter.
     #[must_use]
     pub fn delay_ms(&self, delivery_count: u32, hash_seed: u64, draw: u64) -> u64 {
         if !self.waits_after(delivery_count) {
@@ -190,12 +191,12 @@ impl RetryBackoff {
         delay - hash % jitter.saturating_add(1)
     }
 
-    /// Uses fixed point with 32 fractional bits, so that small delays grow by small factors too.
+    /// Computes the exponential delay in fixed point, with 32 fractional bits, so that rounding does not stop a small delay from growing.
     fn delay_before_jitter_ms(&self, delivery_count: u32) -> u64 {
         let max = u128::from(self.max_ms) << 32;
         let mut delay = (u128::from(self.base_ms) << 32).min(max);
         let next = |delay: u128| (delay * u128::from(self.factor_percent) / 100).min(max);
-        // Ends early: a factor above 1 reaches the longest delay soon, and 1 changes nothing.
+        // The loop is short even for a large count: it stops once the delay reaches the maximum, or at once if the factor is 1.
         for _ in 1..delivery_count {
             let grown = next(delay);
             if grown == delay {

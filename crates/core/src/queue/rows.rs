@@ -77,7 +77,7 @@ impl Queue {
         true
     }
 
-    /// Builds what is derived from the rows of its messages. False if they contradict each other.
+    /// Rebuilds the queue's derived state after its rows are loaded. Returns false if the rows are inconsistent.
     pub(crate) fn derive(&mut self, store: &mut MessageStore, reasons: &mut Reasons) -> bool {
         if !self.derive_stream(store) {
             return false;
@@ -130,7 +130,7 @@ impl Queue {
             && self.is_conserved(store)
     }
 
-    /// Whether each ready message is among those of its priority, and none that is gone has one.
+    /// Checks that each ready message is filed under its own priority, and that no priority is stored for a message that has left.
     fn priorities_agree(&self, store: &MessageStore) -> bool {
         let (messages, group) = (&store[self.source], &self.group);
         let mut agree = true;

@@ -1,7 +1,7 @@
-//! Moves a group of a stream. [`crate::command::SeekGroup`] has the rules.
+//! Seeks: moving a consumer group to another position in its stream. [`crate::command::SeekGroup`] has the rules.
 //!
-//! A seek takes effect at once: the old leases are void, and nothing is granted. A group may have a million exceptions, so they are cleared
-//! away in bounded steps, and the counts add up after each of them. `delivery/readers.rs` ends the leases first.
+//! A seek takes effect at once: the old leases are void, and deliveries pause. A group may track a million unfinished messages, so they are
+//! cleared in bounded steps, each of which leaves the counters consistent. `delivery/readers.rs` ends the leases first.
 
 use crate::context::ApplyContext;
 use crate::data::id::Offset;
@@ -10,11 +10,11 @@ use crate::data::outcome::Outcome;
 use crate::queue::Queue;
 
 impl Queue {
-    /// What a seek to an offset that the stream has, or to its end, would do.
+    /// Predicts the outcome of a seek to `to`, which must be a retained offset or the stream's end.
     pub(crate) fn preview_seek(&self, to: Offset, context: &ApplyContext) -> Option<Outcome> {
         let (cursor, view) = (self.group.cursor_row()?, self.group_view(context)?);
         let (group, stream) = (&self.group, &context.messages[self.source]);
-        // Count the tail as if the group had caught up.
+        // Count the pending messages below `end`, including those published since the group last caught up with its stream.
         let below =
             |end: Offset| group.pending_below(end) + end.0.saturating_sub(cursor.seen_end.0);
         let before = below(to);
@@ -28,7 +28,7 @@ impl Queue {
         })
     }
 
-    /// Begins a seek, or gives the one that is not finished another goal.
+    /// Begins a seek, or changes the target of the seek in progress.
     pub(crate) fn begin_seek(&mut self, to: Offset) {
         if let Some(cursor) = &mut self.group.cursor {
             cursor.row.seeking = Some(to);
@@ -39,7 +39,7 @@ impl Queue {
         }
     }
 
-    /// Makes messages ready whose lease, delay or parking a seek has ended; its later steps skip or replay them. Cut messages are dropped.
+    /// Marks messages as ready after a seek ended their lease, delay or parking; later steps skip or replay them. Trimmed ones are dropped.
     pub(crate) fn put_back_for_seek(
         &mut self,
         first: Offset,
@@ -85,7 +85,7 @@ impl Queue {
         true
     }
 
-    /// Drops the first ready neighbours before the goal.
+    /// Skips the first range of ready messages before the seek target `to`. Returns false if there is none.
     fn skip_some(&mut self, to: Offset, context: &mut ApplyContext) -> bool {
         let ready = self.group.ready.at_or_after(Offset(0));
         let Some((first, count)) = ready.filter(|(first, _)| *first < to) else {
@@ -102,7 +102,7 @@ impl Queue {
         true
     }
 
-    /// Turns messages from the goal on that are parked, granted alone or aside into ordinary ready ones.
+    /// Makes one range of parked, isolated or key-blocked messages at or after `to` plainly ready. Returns false if there is none.
     fn ready_an_exception(&mut self, to: Offset, context: &mut ApplyContext) -> bool {
         let parked = self.group.parked.first_in(to..).map(|(at, _)| (at, 1));
         let alone = || {
@@ -139,7 +139,7 @@ impl Queue {
         true
     }
 
-    /// Resets messages from the goal on, as if they had never been granted.
+    /// Clears the delivery records of one range of messages at or after the seek target `to`. Returns false if there are none.
     fn forget_some_deliveries(&mut self, to: Offset, context: &mut ApplyContext) -> bool {
         let Some(first) = self.group.first_known(to) else {
             return false;
@@ -152,7 +152,7 @@ impl Queue {
         true
     }
 
-    /// Clears one range of followers, or unholds one parked message. Returns false if neither is left.
+    /// Clears one piece of per-key state: a range of follower positions, or a parked message's hold on its key. Returns false if none is left.
     fn forget_some_places(&mut self, context: &mut ApplyContext) -> bool {
         let group = &mut self.group;
         if let Some((first, span)) = group.keys.places.first() {

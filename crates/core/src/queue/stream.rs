@@ -1,6 +1,6 @@
-//! A queue that is a stream: how a message gets its offset, and what retention cuts. It delivers nothing itself.
+//! Streams: appending messages and applying retention. A stream delivers nothing itself; its consumer groups do.
 //!
-//! Its own `source` and `group` have only its delayed messages, which wait there as in a work queue.
+//! A stream's own `source` and `group` fields hold only its delayed messages, which wait there as in a work queue.
 
 use crate::context::ApplyContext;
 use crate::data::history::History;
@@ -13,7 +13,7 @@ use crate::messages::store::{MessageStore, Source};
 use crate::queue::Queue;
 
 impl Queue {
-    /// A work queue or a stream, with a place for its messages in the store.
+    /// Creates a work queue or a stream from its row, and allocates its message storage in `store`.
     pub(crate) fn open(id: QueueId, row: QueueRow, store: &mut MessageStore) -> Self {
         let source = store.open(id, row.next_offset);
         let kept = row.stream.map(|stream| store.open_stream(id, &stream));
@@ -48,7 +48,7 @@ impl Queue {
         self.retain(context);
     }
 
-    /// Keeps a message that left another queue.
+    /// Appends to the stream a message that was moved from another queue.
     pub(crate) fn keep_moved(
         &mut self,
         kept: Source,
@@ -60,7 +60,7 @@ impl Queue {
         let messages = &mut context.messages[kept];
         let offset = messages.next_offset;
         if !history.deaths.is_empty() {
-            // A message cannot be removed from the middle of a stream, so an undo must not find this one.
+            // Clear `redriven_by`, so that an undo skips this message: nothing can be removed from the middle of a stream.
             let history = History {
                 redriven_by: None,
                 ..history.clone()
@@ -74,7 +74,7 @@ impl Queue {
         }
     }
 
-    /// Keeps a delayed message whose time has come, and that is in no state now.
+    /// Appends a message to the stream when its delay ends. The caller has already removed it from the scheduled set.
     pub(crate) fn keep_delayed(&mut self, kept: Source, at: Offset, context: &mut ApplyContext) {
         let delayed = &context.messages[self.source];
         let Some(message) = delayed.get(at) else {
@@ -93,7 +93,7 @@ impl Queue {
         self.keep(kept, run, expires_at, &[key], context);
     }
 
-    /// Cuts what is over the limits of a stream.
+    /// Applies a stream's retention limits, trimming its oldest messages.
     pub(crate) fn retain(&mut self, context: &mut ApplyContext) {
         if let Some(kept) = self.kept {
             let below = context.messages[kept].first_to_keep(&self.settings, context.wall_now);
@@ -102,7 +102,7 @@ impl Queue {
         }
     }
 
-    /// Cuts all messages that a stream keeps. Returns how many.
+    /// Purges all retained messages of a stream. Returns how many.
     pub(crate) fn purge_kept(&mut self, context: &mut ApplyContext) -> u64 {
         let Some(kept) = self.kept else {
             return 0;
@@ -121,7 +121,7 @@ impl Queue {
         count
     }
 
-    /// What came to a stream is kept or delayed, or was cut, purged or cancelled.
+    /// Checks that every message that entered the stream is still retained or delayed, or was counted as trimmed, purged or cancelled.
     pub(super) fn stream_is_conserved(&self, kept: &Messages) -> bool {
         let sum = |counts: &[u64]| counts.iter().copied().map(u128::from).sum::<u128>();
         let (c, delayed) = (&self.counters, self.group.messages());
@@ -129,7 +129,7 @@ impl Queue {
             == sum(&[kept.kept(), delayed, c.cut, c.purged, c.moved])
     }
 
-    /// Builds what is derived from the rows of its kept messages, if it is a stream. False if they contradict each other or its kind.
+    /// Rebuilds a stream's derived state after a restore. Returns false if the rows are inconsistent, or do not match the queue's kind.
     pub(super) fn derive_stream(&self, store: &mut MessageStore) -> bool {
         let Some(kept) = self.kept else {
             return self.settings.kind == QueueKind::Work;

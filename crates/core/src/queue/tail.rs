@@ -20,7 +20,7 @@ const EMPTY_GROUP_EFFORT: u64 = 5;
 #[derive(Clone, Copy, Default)]
 struct StreamDelta {
     published: u64,
-    /// How many messages of the group's tail were cut, including new ones.
+    /// How many of the group's unread messages the stream has trimmed, including any counted in `published`.
     cut: u64,
 }
 
@@ -39,12 +39,12 @@ impl StreamDelta {
 }
 
 impl Queue {
-    /// Whether it is a consumer group of a stream.
+    /// Whether this queue is a consumer group of a stream.
     pub(crate) fn is_group(&self) -> bool {
         self.group.cursor.is_some()
     }
 
-    /// Whether it is neither a stream nor a group, so that any of its messages can be removed.
+    /// Whether this queue is neither a stream nor a consumer group. Only such a queue can remove arbitrary messages.
     pub(crate) fn is_work_queue(&self) -> bool {
         !self.is_stream() && !self.is_group()
     }
@@ -95,7 +95,7 @@ impl Queue {
         not_ready.saturating_add(self.ready_count(store))
     }
 
-    /// The first offset at or after `at` that is not cut. Only leases outlast a cut.
+    /// For a group, raises `at` to the stream's first retained offset; below that, only leased messages remain. Other queues return `at`.
     pub(crate) fn uncut(&self, store: &MessageStore, at: Offset) -> Offset {
         match self.is_group() {
             true => at.max(store[self.source].first_offset),
@@ -131,7 +131,7 @@ impl Queue {
         booked.or_else(|| self.ready_at_or_after(store, uncut))
     }
 
-    /// Whether it has a message at this offset, in any state.
+    /// Whether the queue has a message at `at`, in any state.
     pub(crate) fn has_offset(&self, store: &MessageStore, at: Offset) -> bool {
         let found = self.state_range(store, at);
         found.is_some_and(|(first, _)| first == at)
@@ -159,7 +159,7 @@ impl Queue {
         })
     }
 
-    /// When a group's stream must wake or sweep it; `None` for other queues.
+    /// The conditions under which the stream must wake or update this consumer group; `None` for other queues.
     pub(crate) fn needs(&self) -> Option<ReaderIndexEntry> {
         let (cursor, group) = (self.group.cursor_row()?, &self.group);
         let waits = !group.line.is_empty() && !self.settings.paused;

@@ -1,4 +1,4 @@
-//! The rows of the audit log. [`crate::Entry::acts`] says how they come to be.
+//! The rows of the audit log. [`crate::Entry::acts`] describes how they are created.
 
 use alloc::boxed::Box;
 
@@ -7,7 +7,7 @@ use crate::data::limits::AUDIT_ROWS_MAX;
 use crate::state::State;
 
 impl State {
-    /// The rows of the audit log with lower numbers, the newest first. `u64::MAX` gives all.
+    /// The audit rows numbered below `before_number`, newest first. Pass `u64::MAX` to get all.
     pub fn audit(&self, before_number: u64) -> impl Iterator<Item = &AuditRow> {
         let before = |number: u64| self.audit.last_in(..number).map(|(_, row)| &**row);
         core::iter::successors(before(before_number), move |row| before(row.number))
@@ -20,7 +20,7 @@ impl State {
     }
 
     pub(crate) fn add_to_audit(&mut self, act: &Act) {
-        // The newest row is never dropped, so the count needs no row of its own.
+        // Derive the next number from the newest row. That row is never dropped, so no separate counter needs to be stored.
         let newest = self.audit.last_in(..).map_or(0, |(number, _)| *number);
         let row = AuditRow {
             number: newest.saturating_add(1),

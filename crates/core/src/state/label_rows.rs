@@ -1,4 +1,4 @@
-//! The labels of a cluster. They are rows of their own: the row of a queue is written again whenever a message comes or goes.
+//! The labels of a cluster. They are stored in separate rows, because a queue's row is rewritten whenever a message arrives or leaves.
 
 use crate::collections::tracked::Tracked;
 use crate::data::labels::{Labelled, Labels};
@@ -10,7 +10,7 @@ use crate::state::State;
 #[derive(Default)]
 pub(crate) struct LabelRows {
     rows: Tracked<LabelsOf, Labels>,
-    /// The sum of their [`Labels::weight`].
+    /// The sum of [`Labels::weight`] over all rows.
     weight: usize,
 }
 
@@ -30,7 +30,7 @@ impl LabelRows {
         }
     }
 
-    /// Whoever removes a namespace, queue, exchange or binding calls this.
+    /// Removes an object's labels. Must be called whenever a namespace, queue, exchange or binding is removed.
     pub(crate) fn remove(&mut self, of: &LabelsOf) {
         self.weight -= self.rows.remove(of).map_or(0, |gone| gone.weight());
     }
@@ -70,7 +70,7 @@ impl State {
         !self.labels.rows.is_empty()
     }
 
-    /// The labels of something by its name.
+    /// Looks up the labels of a namespace, queue, exchange or binding by name.
     ///
     /// # Errors
     /// `NamespaceNotFound`, `QueueNotFound`, `ExchangeNotFound`, `BindingNotFound`.
@@ -97,7 +97,7 @@ impl State {
         })
     }
 
-    /// Whether all labels belong to something that is there.
+    /// Whether every row of labels belongs to an existing object.
     pub(crate) fn labels_have_owners(&self) -> bool {
         self.labels.rows.keys().all(|of| match of {
             LabelsOf::Namespace(name) => self.has_namespace(name),

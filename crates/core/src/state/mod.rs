@@ -1,6 +1,6 @@
-//! The state of a cluster: its queues, exchanges, namespaces, producers, jobs and users, and how to find one.
+//! The state of a cluster: its queues, exchanges, namespaces, producers, jobs and users, and the lookups for them.
 //!
-//! Later folders add what changes it. `apply/entry.rs` has [`State::apply`].
+//! The methods that change the state are in other folders. `apply/entry.rs` has [`State::apply`].
 
 mod audit;
 pub(crate) mod label_rows;
@@ -44,14 +44,14 @@ use crate::state::users::Users;
 pub struct State {
     pub(crate) applied_index: u64,
     pub(crate) digest: u64,
-    /// Cluster id and seed.
+    /// The pair (cluster id, hash seed); `None` before bootstrap.
     pub(crate) bootstrap: Option<(u128, u64)>,
     pub(crate) next_queue: QueueId,
     pub(crate) next_exchange: ExchangeId,
     pub(crate) next_message_id: MessageId,
     pub(crate) unroutable: u64,
     pub(crate) namespaces: Tracked<String, Namespace>,
-    /// Work queues, streams, and the groups of these.
+    /// All work queues, streams and consumer groups.
     pub(crate) queues: BTreeMap<QueueId, Box<Queue>>,
     /// The groups of each stream that has any.
     pub(crate) readers: BTreeMap<QueueId, Readers>,
@@ -63,7 +63,7 @@ pub struct State {
     /// Bindings of all exchanges.
     pub(crate) binding_count: u64,
     pub(crate) labels: LabelRows,
-    /// Node ids that were ever taken.
+    /// Every node id that is or was in use.
     pub(crate) nodes: Tracked<NodeId, NodeRow>,
     /// Empty until a policy is set.
     pub(crate) tls_rule: Tracked<(), TlsRule>,
@@ -75,19 +75,19 @@ pub struct State {
     pub(crate) producer_uses: BTreeSet<(WallTime, ProducerId)>,
     /// Producers with a name.
     pub(crate) named_producers: usize,
-    /// How many named producers are resting. They are not in `producer_uses`.
+    /// How many named producers have been idle for so long that most of their records were dropped. They are not in `producer_uses`.
     pub(crate) resting_producers: usize,
-    /// Publishes that are known by the ids of their requests.
+    /// Recent publishes by request id, for recognising retries.
     pub(crate) requests: Requests,
-    /// Transactions that are known by the ids of their requests.
+    /// Recent transactions by request id, for recognising retries.
     pub(crate) transactions: RequestLog<TransactionRow>,
     /// Queues whose parked dead letters can move or be dropped now.
     pub(crate) unparking: BTreeSet<QueueId>,
     /// Queues whose parked dead letters go to an exchange.
     pub(crate) forwarding: BTreeSet<QueueId>,
-    /// Queues that hold more than they should, and have something to give up.
+    /// Queues that exceed a size limit and have messages to evict.
     pub(crate) overfull: BTreeSet<QueueId>,
-    /// Work on dead letters.
+    /// The jobs that redrive or delete dead letters, or undo a redrive.
     pub(crate) jobs: Tracked<JobId, Box<JobRow>>,
     pub(crate) next_job: JobId,
     pub(crate) meta_dirty: bool,
@@ -108,7 +108,7 @@ impl State {
         }
     }
 
-    /// A queue that is about to change, and what it shares with the others.
+    /// Borrows a queue for modification, together with the shared context, and marks the queue as changed.
     pub(crate) fn change(&mut self, id: QueueId) -> Option<(&mut Queue, &mut ApplyContext)> {
         let queue = self.queues.get_mut(&id)?;
         queue.catch_up(&self.context.messages);

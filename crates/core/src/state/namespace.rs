@@ -1,4 +1,4 @@
-//! A namespace: what it has, by name.
+//! A namespace, and the lookup of its queues, groups and exchanges by name.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -20,12 +20,12 @@ use crate::state::State;
 pub(crate) struct Namespace {
     pub(crate) row: NamespaceRow,
     pub(crate) queues: BTreeMap<String, QueueId>,
-    /// The groups of its streams, by their joined names. They are apart, so that nothing is routed to one.
+    /// The consumer groups, by their names from `join_group`. Kept separate from `queues`, so that no message is routed to a group.
     pub(crate) groups: BTreeMap<String, QueueId>,
     pub(crate) exchanges: BTreeMap<String, ExchangeId>,
     /// How many bindings its exchanges have.
     pub(crate) bindings: u64,
-    /// Counts the bytes in its queues, once it has had any.
+    /// Counts the bytes in the namespace's queues; `None` until its first queue is created.
     pub(crate) meter: Option<Meter>,
     pub(crate) producers: BTreeSet<ProducerId>,
     pub(crate) producer_names: BTreeMap<String, ProducerId>,
@@ -62,7 +62,7 @@ impl State {
         self.namespaces.get(name).ok_or_else(missing)
     }
 
-    /// The work queue or group, which have consumers and dead letters. A stream has neither.
+    /// Finds a work queue or consumer group. Rejects a stream, which has neither consumers nor dead letters of its own.
     pub(crate) fn find_consumed(&self, namespace: &str, name: &str) -> Result<QueueId, Rejection> {
         let id = self.find_queue(namespace, name)?;
         match self.queues.get(&id).is_some_and(|queue| queue.is_stream()) {
@@ -74,7 +74,7 @@ impl State {
         }
     }
 
-    /// The stream, and the messages that it keeps.
+    /// Finds a stream by name. Returns its id and the handle of its retained messages.
     pub(crate) fn find_stream(
         &self,
         namespace: &str,
@@ -89,7 +89,7 @@ impl State {
         Ok((id, kept))
     }
 
-    /// The joined names and ids of the groups of one stream or of all, after a joined name if given.
+    /// The consumer groups of `stream`, or of all streams, as (name from `join_group`, id). Starts after the name `after`, if given.
     pub(crate) fn named_groups<'a>(
         &'a self,
         namespace: &str,
@@ -139,7 +139,7 @@ impl State {
         Ok((id, number.ok_or(Rejection::BindingNotFound)?))
     }
 
-    /// A binding as it is kept, with its ends as they are now.
+    /// Converts a binding to its stored form: resolves the destination's name to its current id, and sorts the headers.
     pub(crate) fn binding_row(
         &self,
         namespace: &str,
@@ -164,7 +164,7 @@ impl State {
 }
 
 impl Namespace {
-    /// The queue of a name, or the group of a joined name.
+    /// Looks up a queue by name, or a consumer group by its name from `join_group`.
     pub(crate) fn find(&self, name: &str) -> Option<QueueId> {
         self.queues
             .get(name)

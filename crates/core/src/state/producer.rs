@@ -15,14 +15,14 @@ const FORGOTTEN: Remembered = Remembered {
     message_id: MessageId(0),
 };
 
-/// The stored part and its chunks.
+/// An idempotent producer: its stored row, and the digests and ids of its recent messages, in chunks.
 pub(crate) struct Producer {
     pub(crate) row: ProducerRow,
     /// Sequence `s` is entry `(s - 1) % PRODUCER_CHUNK` of chunk `(s - 1) / PRODUCER_CHUNK`.
     pub(crate) chunks: Tracked<u64, Vec<Remembered>>,
 }
 
-/// Last use as it is stored.
+/// Rounds `now` down to the precision with which a producer's last use is stored.
 pub(crate) fn rounded_use(now: WallTime) -> WallTime {
     WallTime(now.0 - now.0 % limits::PRODUCER_USE_STEP_MS)
 }
@@ -33,7 +33,7 @@ pub(crate) fn forgotten_at(used_at: WallTime) -> WallTime {
     WallTime(step.saturating_add(limits::PRODUCER_IDLE_MS))
 }
 
-/// How many stored messages each of `producers` may remember.
+/// How many stored messages each producer may remember, given the total number of producers.
 pub(crate) fn window(producers: usize) -> u64 {
     let fair = limits::PRODUCER_WINDOWS_TOTAL / producers.max(1);
     fair.clamp(limits::PRODUCER_WINDOW_MIN, limits::PRODUCER_WINDOW_MAX) as u64
@@ -53,14 +53,14 @@ impl Producer {
         }
     }
 
-    /// The epoch that a request with this id opened, if that is still known. The producer's own
-    /// id opened the first.
+    /// The epoch that the `OpenProducer` request with this `fresh_id` opened, if it is still remembered.
+    /// For the first epoch, `fresh_id` is the producer's own id.
     pub(crate) fn opened_by(&self, fresh_id: ProducerId) -> Option<u32> {
         let found = self.row.openers.iter().find(|(id, _)| *id == fresh_id);
         found.map(|(_, epoch)| *epoch)
     }
 
-    /// Notes who opened the present epoch.
+    /// Records that the request with this `fresh_id` opened the current epoch.
     pub(crate) fn note_opener(&mut self, fresh_id: ProducerId) {
         self.row.openers.push((fresh_id, self.row.epoch));
         if self.row.openers.len() > limits::PRODUCER_OPENERS_MAX {
@@ -68,7 +68,7 @@ impl Producer {
         }
     }
 
-    /// What is remembered of a stored message. For a landmark that is only its digest.
+    /// The digest and id of the message with this sequence, if remembered. For an old message kept as a landmark, only the digest is known.
     pub(crate) fn remembered(&self, sequence: u64) -> Option<Remembered> {
         if sequence >= self.row.first_remembered {
             let (chunk, entry) = place(sequence);
@@ -82,7 +82,7 @@ impl Producer {
         })
     }
 
-    /// Sets landmarks for those of the next messages that are among its first ones.
+    /// Given the digests of the next messages, permanently keeps those that are among the producer's first `LANDMARKS` messages.
     pub(crate) fn set_landmarks(&mut self, digests: &[u64]) {
         let firsts = (self.row.last_sequence.saturating_add(1)..).zip(digests);
         let firsts = firsts.take_while(|(sequence, _)| *sequence <= LANDMARKS);
@@ -93,13 +93,13 @@ impl Producer {
         self.row.landmarks.extend(landmarks);
     }
 
-    /// Forgets the producer's openers and stored messages, except for landmarks.
+    /// Shrinks an idle producer: forgets which requests opened its epochs, and its messages, except for the first and last few digests.
     pub(crate) fn rest(&mut self) {
         let end = self.row.last_sequence.saturating_add(1);
         let last = end.saturating_sub(LANDMARKS).max(1);
         let landmarks = &mut self.row.landmarks;
         landmarks.retain(|landmark| landmark.sequence <= LANDMARKS || landmark.sequence >= last);
-        // First messages that were stored in version 1 have no landmarks yet.
+        // Check the producer's first messages too: state version 1 stored them without recording landmarks.
         let first = 1..last.min(LANDMARKS.saturating_add(1));
         for sequence in first.chain(last..end) {
             let landmarks = &self.row.landmarks;
@@ -134,7 +134,7 @@ impl Producer {
             match self.chunks.get_mut(&chunk) {
                 Some(entries) => entries.extend(remembered),
                 None => {
-                    // The chunk's earlier messages were forgotten when the producer rested, but each needs its slot.
+                    // Pad the chunk with placeholders for its earlier messages, which were forgotten while the producer was idle.
                     let forgotten = core::iter::repeat_n(FORGOTTEN, entry);
                     let entries = forgotten.chain(remembered).collect();
                     self.chunks.insert(chunk, entries);

@@ -1,4 +1,4 @@
-//! What a namespace uses of its quota. Every count is kept as things come and go, so no command walks through a namespace.
+//! Quota usage of namespaces. The counts are updated incrementally, so no command has to scan a namespace.
 
 use crate::data::id::{ExchangeId, QueueId};
 use crate::data::outcome::Rejection;
@@ -35,7 +35,7 @@ impl State {
         check_count(namespace, "max_routes", quota.max_routes, used.routes)
     }
 
-    /// Counts the messages of a new or restored queue for its namespace, from now on. A group has none of its own.
+    /// Starts counting a new or restored queue's messages towards its namespace's quota. Skips consumer groups, which own no messages.
     pub(crate) fn meter_queue(&mut self, id: QueueId) {
         let Some(queue) = self.queues.get(&id).filter(|queue| !queue.is_group()) else {
             return;
@@ -50,7 +50,7 @@ impl State {
         }
     }
 
-    /// Counts bindings of an exchange that came or went, for the cluster and for its namespace.
+    /// Adds `more` (negative for removals) to the binding counts of the cluster and of the exchange's namespace.
     pub(crate) fn count_bindings(&mut self, exchange: ExchangeId, more: i64) {
         self.binding_count = self.binding_count.saturating_add_signed(more);
         if let Some(exchange) = self.exchanges.get(&exchange)

@@ -1,6 +1,6 @@
-//! Indexes of the groups that a stream must wake or sweep. A group that is in no index causes no work.
+//! Indexes of the consumer groups that a stream must wake or clean up. A group that is in no index causes no work.
 //!
-//! All of this follows from the rows, so a restored state does the same work in the same entries. `delivery/readers.rs` does it.
+//! The indexes are derived from the rows, so a restored state does the same work in the same entries. That work is in `delivery/readers.rs`.
 
 use alloc::collections::BTreeSet;
 
@@ -13,20 +13,20 @@ use crate::state::State;
 /// The groups of one stream, which has at least one. [`ReaderIndexEntry`] explains the indexes.
 #[derive(Default)]
 pub(crate) struct Readers {
-    /// The group that has waited longest comes first.
+    /// The groups that wait for new messages, longest-waiting first.
     pub(crate) waiting: BTreeSet<(Offset, QueueId)>,
     pub(crate) exceptions: BTreeSet<(Offset, QueueId)>,
     pub(crate) seeking: BTreeSet<QueueId>,
 }
 
 impl Readers {
-    /// The groups that wait for messages which the stream has.
+    /// The waiting groups for which the stream now has messages.
     pub(crate) fn to_wake(&self, stream: &Messages) -> impl Iterator<Item = QueueId> {
         let behind = self.waiting.range(..(stream.next_offset, QueueId(0)));
         behind.map(|(_, id)| *id)
     }
 
-    /// The next group that has a seek to finish, or exceptions that are cut.
+    /// The next group to clean up: one with an unfinished seek, or with unfinished messages that retention has removed.
     pub(crate) fn to_sweep(&self, stream: &Messages) -> Option<QueueId> {
         let first = self.exceptions.first();
         let cut = first.filter(|(at, _)| *at < stream.first_offset);
@@ -56,7 +56,7 @@ impl Readers {
 }
 
 impl State {
-    /// Puts a group that may have changed into the indexes of its stream. Nothing happens for another queue.
+    /// Updates a consumer group's entries in its stream's indexes. Does nothing if `id` is not a group.
     pub(crate) fn list_group(&mut self, id: QueueId) {
         let Some(queue) = self.queues.get_mut(&id) else {
             return;
@@ -73,7 +73,7 @@ impl State {
         }
     }
 
-    /// A stream has one group more, which is in no index yet.
+    /// Counts a new consumer group of the stream whose messages are in `kept`. Does not index the group yet.
     pub(crate) fn count_group(&mut self, kept: Source) {
         let kept = &mut self.context.messages[kept];
         if let Some(stream) = &mut kept.stream {
@@ -83,7 +83,7 @@ impl State {
         }
     }
 
-    /// A group is gone.
+    /// Removes a deleted consumer group from its stream's indexes and from the group counts.
     pub(crate) fn unlist_group(&mut self, kept: Source, id: QueueId, listed: ReaderIndexEntry) {
         let kept = &mut self.context.messages[kept];
         if let (Some(readers), Some(stream)) = (self.readers.get_mut(&kept.owner), &mut kept.stream)
@@ -97,13 +97,13 @@ impl State {
         }
     }
 
-    /// The groups of a stream and what it keeps; none if it has no group.
+    /// A stream's group indexes and its retained messages, or `None` if the stream has no group.
     pub(crate) fn readers_of(&self, stream: QueueId) -> Option<(&Readers, &Messages)> {
         let kept = self.queues.get(&stream)?.kept?;
         Some((self.readers.get(&stream)?, &self.context.messages[kept]))
     }
 
-    /// The lowest offset of an unswept exception in any group of a stream. Messages from there on must stay, even if they are cut.
+    /// The lowest delivered offset that any group of the stream still tracks. Messages from there on must not be freed, even past retention.
     pub(crate) fn needed_from(&self, stream: QueueId) -> Option<Offset> {
         let (first, _) = self.readers.get(&stream)?.exceptions.first()?;
         Some(*first)

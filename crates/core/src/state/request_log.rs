@@ -1,6 +1,6 @@
-//! What was answered to requests with an id, in the order of the answers. `requests` and `transactions` say for how long.
+//! A log of the answers to requests that have an id. The modules `requests` and `transactions` decide when an answer expires.
 //!
-//! Answers are kept in chunks, and forgotten chunk by chunk. The newest chunk stays: it determines the next request's number.
+//! Answers are stored and forgotten in whole chunks. The newest chunk is always kept: it determines the next request's number.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -86,7 +86,7 @@ impl<R: Answered> RequestLog<R> {
         let rows = self.chunks.remove(&chunk)?;
         let first = chunk.saturating_mul(REQUEST_CHUNK);
         for (row, number) in rows.iter().map(R::request).zip(first..) {
-            // The same id may have come again since.
+            // Keep the index entry if a newer request has reused the id.
             if self.by_id.get(&row.id) == Some(&number) {
                 self.by_id.remove(&row.id);
             }
@@ -114,7 +114,7 @@ impl<R: Answered> RequestLog<R> {
         rows.get((number % REQUEST_CHUNK) as usize)
     }
 
-    /// Whether `max` requests are remembered. Expired ones do not count, forgotten or not.
+    /// Whether the log holds at least `max` unexpired requests. Expired requests do not count, even if they are still stored.
     fn is_full(&self, max: u64, is_over: impl Fn(&R) -> bool) -> bool {
         let Some((first, _)) = self.chunks.first() else {
             return false;

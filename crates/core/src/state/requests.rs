@@ -1,7 +1,8 @@
-//! Recognises repeated publishes by the id of their request.
+//! Recognises repeated publishes by their request id.
 //!
-//! They are forgotten by wall time, since lease time stands still in a quiet cluster. Nobody can repeat a request during an outage, so whatever
-//! was known before one gets a [`Reprieve`]. An outage shows as a leap of wall time: while requests are known, a leader makes entries more often.
+//! Request ids expire by wall time, since lease time does not advance in an idle cluster. Clients cannot retry during an outage,
+//! so the ids known before it get extra time: a [`Reprieve`]. An outage is detected as a jump in wall time between two entries;
+//! to make that possible, the leader writes entries more often while any request id is remembered.
 
 use alloc::vec::Vec;
 
@@ -16,7 +17,7 @@ use crate::state::request_log::{Answered, RequestLog};
 #[derive(Default)]
 pub(crate) struct Requests {
     pub(crate) log: RequestLog<RequestRow>,
-    /// The reprieve from the last outage.
+    /// The extra time for which requests from before the last outage are remembered.
     pub(crate) reprieve: Option<Reprieve>,
 }
 

@@ -1,6 +1,6 @@
-//! Recognises repeated transactions by the id of their request.
+//! Recognises repeated transactions by their request id.
 //!
-//! They are forgotten by lease time, as settled leases are. So no outage makes the cluster forget one before its client can ask again.
+//! Like settled leases, the ids expire by lease time, which stops during an outage. So no outage expires an id before its client can retry.
 
 use alloc::vec::Vec;
 
@@ -19,7 +19,7 @@ impl Answered for TransactionRow {
 }
 
 impl State {
-    /// What a transaction was answered, if it is known in a namespace that was `created_at` this time.
+    /// The earlier answer to this transaction, if remembered. Ignores answers from before `created_at`, the namespace's creation time.
     pub(crate) fn known_transaction(
         &self,
         request: PublishRequest,

@@ -11,9 +11,9 @@ use crate::data::id::{SecretId, UserId};
 use crate::data::user::{ANONYMOUS, Secret, SecretKind, UserRow};
 use crate::state::State;
 
-/// The rows, and what is derived from them.
+/// The stored users, and the indexes derived from them.
 pub(crate) struct Users {
-    /// `anonymous` is among them once it was changed. Change them only by the methods here.
+    /// The stored users; `anonymous` is included only once it has been changed. Modify this map only through the methods of `Users`.
     pub(crate) rows: Tracked<UserId, Arc<UserRow>>,
     /// The highest id that was given out.
     pub(crate) last_id: UserId,
@@ -85,12 +85,12 @@ impl Users {
         self.certificates.get(name).copied()
     }
 
-    /// Whether this user is the only lasting administrator.
+    /// Whether this user is the only administrator whose login does not expire.
     pub(crate) fn is_last_admin(&self, id: UserId) -> bool {
         self.lasting_admins.len() == 1 && self.lasting_admins.contains(&id)
     }
 
-    /// Adds a user, or replaces the one of its id. Its name and its secrets are no other user's.
+    /// Adds a user, or replaces the user with the same id. The caller ensures that no other user has the same name or secrets.
     pub(crate) fn put(&mut self, user: Arc<UserRow>) {
         self.unindex(user.id);
         self.index(&user);
@@ -115,7 +115,7 @@ impl Users {
         self.rows.get(&id).or(unchanged)
     }
 
-    /// False if its name or one of its secrets was taken.
+    /// Adds a user to the indexes. Returns false if its name or one of its secrets was already taken.
     fn index(&mut self, user: &UserRow) -> bool {
         let mut is_alone = self.names.insert(user.name.clone(), user.id).is_none();
         for secret in &user.secrets {

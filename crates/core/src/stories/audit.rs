@@ -18,7 +18,7 @@ fn act(action: &str) -> Act {
 }
 
 impl Script {
-    /// An entry at wall time 500 in which each command has an act.
+    /// Applies one entry at wall time 500. Each command is paired with the `Act` to record in the audit log.
     fn audited(&mut self, commands: Vec<(Command, Act)>) {
         let (commands, acts): (Vec<_>, Vec<_>) = commands.into_iter().unzip();
         let stamps = Stamps {

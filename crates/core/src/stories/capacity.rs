@@ -1,4 +1,4 @@
-//! Stories of queues that hold no more than they should.
+//! Tests of queue capacity limits.
 
 use std::vec;
 use std::vec::Vec;
@@ -191,7 +191,7 @@ fn only_a_full_queue_refuses_messages_for_its_dead_letters() {
     script.run(create("q", to_dead(2)));
     script.run(publish("q", 4));
     assert_eq!(script.counts("q"), [2, 0, 0, 2]);
-    // They would fit if its target was there.
+    // These messages are refused only because the queue's dead-letter target does not exist.
     let all = refused(script.run(publish("q", 3)));
     assert_eq!(all[0], (0, full("q", false)));
     script.receive("q", 2, "a");
@@ -223,7 +223,7 @@ fn dead_letters_wait_until_their_queue_has_capacity() {
     script.settle(vec![ack(0)]);
     assert_eq!(script.counts("q"), [0, 0, 0, 1]);
     assert_eq!(script.counts("dead"), [1, 0, 0, 0]);
-    // A higher limit is capacity, too.
+    // Lifting the limit of `dead` also makes room for the waiting dead letter.
     let changes = QueueChanges {
         max_messages: Some(None),
         ..QueueChanges::default()
@@ -311,7 +311,7 @@ fn a_dead_letter_that_is_larger_than_the_limit_holds_up_none_behind_it() {
     script.run(publish("q", 1));
     script.receive("q", 2, "a");
     script.settle(vec![range(0, 2, 1, SettleKind::Reject)]);
-    // 5 bytes are free for the first one, and none for the second.
+    // `dead` has 5 bytes free, so it accepts the oversized dead letter. That leaves no room for the second one, which stays parked.
     assert_eq!(script.counts("q"), [0, 0, 0, 1]);
     script.receive("dead", 2, "b");
     let ack = SettleRange {
@@ -357,7 +357,7 @@ fn queues_whose_dead_letters_wait_for_the_same_capacity_have_their_turns() {
         changes,
         revision: None,
     }));
-    // As many as one entry moves.
+    // The entry has moved its maximum number of dead letters, so some are still parked.
     assert_eq!(parked(&script), [1, 1, 1]);
     // The queue whose turn it was is deleted, so the next one gets the turn.
     script.run(Command::DeleteQueue(DeleteQueue {
@@ -379,7 +379,7 @@ fn queues_that_push_each_others_messages_out_come_to_rest() {
     script.run(create("other", to("q")));
     script.run(publish("other", 30));
     script.run(publish("q", 90));
-    // One entry does not do everything.
+    // One entry cannot finish moving the messages, so another entry is needed immediately.
     assert_eq!(script.state.next_deadline(), Some(script.state.lease_now()));
     let mut entries = 0;
     while script.state.next_deadline().is_some() {

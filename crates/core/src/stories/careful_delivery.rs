@@ -1,4 +1,4 @@
-//! What holds from version 2 on, in stories: no message is lost to a default, a look, a slow worker or a crash.
+//! Tests that, from state version 2 on, no message is lost through a default setting, an inspection, a slow worker or a crash.
 
 use std::vec;
 use std::vec::Vec;
@@ -22,7 +22,7 @@ fn a_slow_worker_that_settles_in_order_keeps_what_it_has_not_begun() {
     let mut script = with_queue(impatient());
     script.run(publish("q", 100));
     script.run(attach("q", 1, 100));
-    // 5 s a message: the last one is begun long after the first lease.
+    // At 5 s per message, the worker starts the last message long after its original lease would have expired.
     for n in 0..100 {
         script.pass(5_000);
         assert_eq!(script.settle(vec![range(n, 1, n + 1, ACK)]), vec![""; 0]);
@@ -38,7 +38,7 @@ fn a_job_that_hangs_among_others_comes_back_alone_one_lease_after_it_was_renewed
     script.run(publish("q", 16));
     script.run(attach("q", 1, 16));
     script.pass(10_000);
-    // 3 hangs; 0 renews it, and all that follow do not.
+    // The work on message 3 hangs. Acking earlier messages renews its lease; acking later ones does not.
     script.settle(vec![range(0, 1, 1, ACK)]);
     script.settle(vec![range(1, 2, 2, ACK)]);
     for n in 4..16 {
@@ -58,7 +58,7 @@ fn who_let_a_lease_end_gets_one_message_and_only_while_nobody_else_has_credit() 
     script.run(attach("q", 1, 10));
     script.run(attach("q", 2, 20));
     assert_eq!(script.pass(LEASE_MS).last().unwrap(), "s2 gets 9@20 x2");
-    // The other one has credit.
+    // Consumer 1 let its leases expire, so it gets nothing while consumer 2 has credit.
     script.run(publish("q", 5));
     assert_eq!(script.events, vec!["s2 gets 10-14@21 x1"]);
     script.run(publish("q", 9));
@@ -66,7 +66,7 @@ fn who_let_a_lease_end_gets_one_message_and_only_while_nobody_else_has_credit() 
         script.events,
         vec!["s2 gets 15-19@26 x1", "s1 gets 20@31 x1", "q1 ready"]
     );
-    // It settles what it got long ago: so it works, and gets its share.
+    // This late ack fails, but proves that consumer 1 is alive, so it gets its full share again.
     assert_eq!(
         script.settle(vec![range(0, 1, 1, ACK)]),
         vec!["0 LeaseLost"]
@@ -83,7 +83,7 @@ fn who_takes_longer_than_two_leases_is_heard_of_on_its_stream() {
     script.run(prefetch(1, 16));
     script.settle(vec![range(1, 1, 2, ACK)]);
     script.run(prefetch(2, 0));
-    // The first one works on message 0, and gets it two more times meanwhile.
+    // While consumer 1 works on message 0, the lease expires twice, and each time the message is redelivered to it.
     let again = vec![
         "s1 loses 0",
         "s1 gets 0@3 x2",
@@ -93,7 +93,7 @@ fn who_takes_longer_than_two_leases_is_heard_of_on_its_stream() {
     assert_eq!(script.pass(2 * LEASE_MS), again);
     script.run(publish("q", 20));
     let done = || vec![range(0, 1, 1, ACK)];
-    // The holder of fence 1 is no longer known.
+    // An ack without a session fails: the state no longer knows who held the first lease (fence 1).
     assert_eq!(script.settle(done()), vec!["0 LeaseLost"]);
     assert_eq!(script.events, vec![""; 0]);
     assert_eq!(script.settle_as(Some(1), done()), vec![""; 0]);
@@ -121,7 +121,7 @@ fn a_job_that_outlasts_its_lease_is_done_once() {
     assert_eq!(script.settle(done()), vec!["0 AlreadySettled"]);
     let again = vec![range(0, 1, 3, ACK)];
     assert_eq!(script.settle(again), vec!["0 LeaseLost"]);
-    // Of the second one it let the same lease lapse, and is heard of since: its stream tells who it is.
+    // Message 1's lease expired too. The consumer has settled since, so this late reject is accepted only if it names the session.
     let done = vec![range(1, 1, 2, SettleKind::Reject)];
     assert_eq!(script.settle(done.clone()), vec!["1 LeaseLost"]);
     assert_eq!(script.settle_as(Some(1), done), vec![""; 0]);
@@ -158,7 +158,7 @@ fn a_message_of_many_deliveries_is_granted_alone_and_stops_nobody() {
     });
     script.run(create("dead", QueueSettings::default()));
     script.run(publish("q", 6));
-    // Message 0 breaks its consumer, which takes the others down each time.
+    // Message 0 crashes each consumer, so the messages delivered with it fail too.
     let mut granted = Vec::new();
     for n in 1..=20 {
         script.run(attach("q", n, 100));
@@ -174,7 +174,6 @@ fn a_message_of_many_deliveries_is_granted_alone_and_stops_nobody() {
         if script.queue("dead").ready > 0 {
             break;
         }
-        // A healthy message succeeds whenever it is delivered alone.
         let _ = n;
     }
     let alone = granted.iter().filter(|event| event.contains("gets 0@"));
@@ -188,11 +187,11 @@ fn messages_that_are_granted_alone_and_the_others_take_turns() {
     let mut script = with_queue(impatient());
     script.run(publish("q", 4));
     script.isolate("q", 2);
-    // 0 and 1 were granted four times.
+    // Messages 0 and 1 have had four leases expire, so each is now delivered alone.
     assert_eq!(in_words(&script.receive("q", 9, "a")), vec!["2-3@9 x1"]);
     assert_eq!(in_words(&script.receive("q", 9, "b")), vec!["0@11 x5"]);
     assert_eq!(in_words(&script.receive("q", 9, "c")), vec!["1@12 x5"]);
-    // A consumer that holds others is kept free for it.
+    // Message 0 must be delivered alone, so the consumer gets nothing new until it has settled the messages that it holds.
     script.settle(vec![range(0, 1, 11, NACK), range(1, 1, 12, ACK)]);
     script.settle(vec![range(2, 2, 9, ACK)]);
     script.run(publish("q", 2));
@@ -208,7 +207,7 @@ fn messages_that_are_granted_alone_and_the_others_take_turns() {
     assert_eq!(script.events, vec!["s1 gets 6-8@16 x1", "q1 ready"]);
 }
 
-/// Consumer 1 holds message 0, a job of an hour. The next `count` messages were granted four times: from now on alone.
+/// Consumer 1 holds message 0 on a one-hour lease. The next `count` messages have had four leases expire, so each is delivered alone.
 fn with_long_job(count: u32) -> Script {
     let mut script = with_queue(impatient());
     script.run(publish("q", 1));
@@ -225,12 +224,12 @@ fn with_long_job(count: u32) -> Script {
 fn one_long_job_holds_a_queue_up_for_a_moment() {
     let mut script = with_long_job(1);
     script.run(prefetch(1, 16));
-    // It is kept free for message 1, as its job may be over soon.
+    // Message 1 must be delivered alone. The consumer gets nothing for a while, in case its current job ends soon.
     script.run(publish("q", 1_000));
     assert_eq!(script.events, vec!["q1 ready"]);
     assert_eq!(script.pass(limits::KEPT_FREE_MS_MAX - 1), vec![""; 0]);
     assert_eq!(script.pass(1), vec!["s1 gets 1@6 x5"]);
-    // It may break its consumer: nothing is added to the two.
+    // Message 1 may crash the consumer, so nothing more is delivered while it holds messages 0 and 1.
     script.run(publish("q", 1));
     assert_eq!(script.events, vec!["q1 ready"]);
     script.settle(vec![range(1, 1, 6, ACK)]);
@@ -245,7 +244,7 @@ fn many_messages_that_are_granted_alone_cost_little_beside_a_long_job() {
     script.run(prefetch(1, 16));
     script.run(publish("q", 300));
     script.events = script.pass(limits::KEPT_FREE_MS_MAX);
-    // A consumer was kept free only for the first of these messages. The rest are granted at once, with others in between.
+    // Only the first isolated message waited for the consumer to become idle. The rest go out at once, alternating with normal batches.
     for n in 0..20 {
         let (alone, others, fence) = (1 + n, 21 + 15 * n, 82 + 16 * n);
         let told = std::format!("s1 gets {alone}@{fence} x5");
@@ -284,7 +283,7 @@ fn after_a_minute_a_consumer_is_kept_free_again() {
     script.pass(limits::KEPT_FREE_PAUSE_MS);
     script.settle(vec![range(1, 1, 7, NACK)]);
     assert_eq!(script.events, vec!["q1 ready"]);
-    // Its job is over sooner this time.
+    // This time the consumer finishes its long job before the wait ends, and gets message 1 immediately.
     script.settle(vec![range(0, 1, 1, ACK)]);
     assert_eq!(script.events, vec!["s1 gets 1@8 x7"]);
 }
@@ -296,7 +295,7 @@ fn who_extends_what_it_was_granted_alone_takes_others_again() {
     assert_eq!(script.events, vec!["s2 gets 1@6 x5"]);
     script.run(publish("q", 20));
     assert_eq!(script.events, vec!["q1 ready"]);
-    // It is a job of an hour, too.
+    // Message 1 also turns out to be a one-hour job. Once consumer 2 extends the lease, it gets other messages again.
     let lease_ms = 3_600_000;
     script.settle(vec![range(1, 1, 6, SettleKind::Extend { lease_ms })]);
     assert_eq!(script.events, vec!["s2 gets 2-16@7 x1"]);
@@ -314,7 +313,7 @@ fn a_hung_consumer_gets_nothing_while_a_healthy_one_has_credit() {
     script.run(attach("q", 2, 16));
     assert_eq!(script.pass(LEASE_MS), vec!["s1 loses 0", "s2 gets 0@2 x2"]);
     script.settle(vec![range(0, 1, 2, ACK)]);
-    // From now on the second one has a job of an hour.
+    // Give consumer 2 a one-hour job.
     script.run(publish("q", 1));
     let lease_ms = 3_600_000;
     script.settle(vec![range(1, 1, 3, SettleKind::Extend { lease_ms })]);
@@ -323,7 +322,7 @@ fn a_hung_consumer_gets_nothing_while_a_healthy_one_has_credit() {
     script.run(publish("q", 2));
     script.receive("q", 2, "crashes");
     script.pass(LEASE_MS);
-    // The next delivery of these is granted alone: it is kept free for them, and then has one beside its job.
+    // Messages 2 and 3 must now be delivered alone. The queue waits for consumer 2 to become idle, then gives it one despite its job.
     script.run(prefetch(2, 16));
     script.run(prefetch(1, 1));
     assert_eq!(script.events, vec![""; 0]);
@@ -333,7 +332,7 @@ fn a_hung_consumer_gets_nothing_while_a_healthy_one_has_credit() {
     assert_eq!(told, vec!["s2 gets 2@6 x2"]);
     script.settle(vec![range(2, 1, 6, ACK)]);
     assert_eq!(script.events, vec!["s2 gets 4@7 x1", "s2 gets 3@8 x2"]);
-    // Without credit it leaves the rest to the other one.
+    // The hung consumer 1 gets a message only once consumer 2 has no credit left.
     script.run(publish("q", 1));
     assert_eq!(script.events, vec!["q1 ready"]);
     script.run(prefetch(2, 3));

@@ -1,4 +1,4 @@
-//! Which consumer gets messages, and how many, in stories: priorities among consumers, bounds in bytes, and a single active one.
+//! Tests of which consumer gets messages, and how many: consumer priorities, byte limits, and the single active consumer.
 
 use std::vec;
 
@@ -16,7 +16,7 @@ fn with_queue() -> Script {
     script
 }
 
-/// What is wrong with a command.
+/// The field that an `InvalidField` rejection names.
 fn field(rejection: Rejection) -> &'static str {
     match rejection {
         Rejection::InvalidField { field, .. } => field,
@@ -24,7 +24,7 @@ fn field(rejection: Rejection) -> &'static str {
     }
 }
 
-/// Consumer `id`, which comes before those of a lower priority.
+/// A command that attaches consumer `id` to `q` with this prefetch and priority.
 fn of_priority(id: u64, prefetch: u32, priority: i32) -> Command {
     let Command::AttachConsumer(mut attach) = attach("q", id, prefetch) else {
         panic!("not an attach");
@@ -50,7 +50,7 @@ fn a_consumer_of_a_higher_priority_comes_first_while_it_has_credit() {
     script.run(of_priority(3, 2, 5));
     script.run(publish("q", 1));
     assert_eq!(script.events, vec!["s3 gets 0@1 x1"]);
-    // The others share the rest.
+    // Once consumer 3 has no credit left, the two lower-priority consumers share the remaining messages.
     script.run(publish("q", 20));
     let told = vec!["s3 gets 1@2 x1", "s1 gets 2-11@3 x1", "s2 gets 12-20@13 x1"];
     assert_eq!(script.events, told);
@@ -143,7 +143,7 @@ fn who_has_no_credit_in_bytes_holds_nobody_up() {
     script.run(attach("q", 3, 9));
     script.run(publish("q", 1));
     assert_eq!(script.events, vec!["s3 gets 2@3 x1"]);
-    // The first one would have credit for this one, but is not in line until something that it holds ends.
+    // Consumer 1 has enough byte credit for this small message, but is not considered again until one of its leases ends.
     script.run(prefetch(3, 0));
     script.run(publish_of(5));
     assert_eq!(script.events, vec!["q1 ready"]);
@@ -175,7 +175,7 @@ fn single(is_single: bool) -> Command {
     })
 }
 
-/// A queue with a single active consumer: 1, beside which 2 and 3 stand by.
+/// A queue in single-active-consumer mode: consumer 1 is active, and consumers 2 and 3 are on standby.
 fn with_active() -> Script {
     let mut script = with_queue();
     script.run(single(true));
@@ -193,7 +193,7 @@ fn one_consumer_gets_all_and_the_others_stand_by() {
     assert_eq!(script.events, vec!["s1 gets 0-1@1 x1"]);
     script.settle(vec![range(0, 2, 1, ACK)]);
     assert_eq!(script.events, vec!["s1 gets 2-3@3 x1"]);
-    // Nobody else is asked, and a closed one has no time to come back.
+    // A `Receive` gets nothing while a consumer is active. When that consumer closes, a standby takes over with no grace period.
     assert_eq!(script.receive("q", 1, "a"), vec![]);
     script.run(detach(1, true));
     let told = vec!["s1 loses 2-3", "s1 ends Closed", "s4 gets 2-4@5 x1"];
@@ -208,7 +208,7 @@ fn another_consumer_takes_over_in_the_entry_of_a_lost_connection() {
     script.run(detach(1, false));
     let told = vec!["s1 loses 0-1", "s1 ends GraceOver", "s2 gets 0-1@3 x2"];
     assert_eq!(script.events, told);
-    // A standby that is lost has its grace, and so has the last one.
+    // A disconnected standby gets its grace period. So does the active consumer, if no other consumer can take over.
     script.run(detach(3, false));
     assert_eq!(script.events, vec![""; 0]);
     script.run(detach(2, false));
@@ -234,7 +234,7 @@ fn when_a_node_dies_only_others_take_over() {
     script.run(publish("q", 1));
     script.run(lost(1));
     assert_eq!(script.events, vec![""; 0]);
-    // The first one is back, with what it had.
+    // Consumer 1 reattaches: it is still the active consumer, and keeps its lease.
     script.run(attach("q", 1, 2));
     script.run(publish("q", 1));
     assert_eq!(script.events, vec!["s1 gets 1@2 x1"]);
@@ -282,7 +282,7 @@ fn who_asks_once_gets_messages_only_while_nobody_has_any() {
     script.run(prefetch(1, 0));
     script.settle(vec![range(2, 1, 3, ACK)]);
     assert_eq!(script.receive("q", 1, "c"), vec![]);
-    // Somebody waits for the last message.
+    // Closing the consumer must announce that the queue is ready, since a `Receive` may be waiting for the last message.
     script.run(detach(1, true));
     assert_eq!(script.events, vec!["s1 ends Closed", "q1 ready"]);
     assert_eq!(in_words(&script.receive("q", 1, "c")), vec!["3@4 x1"]);
@@ -301,7 +301,7 @@ fn a_single_active_consumer_can_be_asked_for_in_the_middle() {
     );
     script.run(single(true));
     script.settle(vec![range(1, 1, 2, ACK)]);
-    // The first one that can take messages is active, as soon as the other one is done.
+    // Consumer 2 has credit first and becomes active, but gets nothing until consumer 1 has settled its message.
     assert_eq!(script.events, vec![""; 0]);
     script.settle(vec![range(0, 1, 1, ACK)]);
     assert_eq!(script.events, vec!["s2 gets 2@3 x1"]);

@@ -1,4 +1,4 @@
-//! Deduplication ids, one story for each rule. And the bound of keys, which a publish is judged by, too.
+//! Tests of deduplication ids, one for each rule, and of the limit on keys, which is also checked on publish.
 
 use std::format;
 use std::string::String;
@@ -12,12 +12,12 @@ use crate::outcome::{AcceptedRange, RefusedItem};
 use crate::stories::script::*;
 use crate::*;
 
-/// An atomic publish of one run.
+/// An atomic publish of `count` messages to one queue.
 pub(super) fn plain(queue: &str, count: usize) -> Publish {
     publish(queue, count as u32).publish().unwrap().clone()
 }
 
-/// A message for each id; 0 is none.
+/// A publish with one message per deduplication id; 0 means no id.
 pub(super) fn with_ids(queue: &str, ids: impl IntoIterator<Item = u64>) -> Publish {
     let hash = |id: u64| (id > 0).then(|| DeduplicationHash::new(id.into()));
     let deduplication_ids: Vec<_> = ids.into_iter().map(hash).collect();
@@ -28,7 +28,7 @@ pub(super) fn with_ids(queue: &str, ids: impl IntoIterator<Item = u64>) -> Publi
     }
 }
 
-/// A message for each key; 0 is none.
+/// A publish with one message per key; 0 means no key.
 pub(super) fn with_keys(queue: &str, keys: impl IntoIterator<Item = u64>) -> Publish {
     let hash = |key: u64| (key > 0).then(|| KeyHash::new(key));
     let keys: Vec<_> = keys.into_iter().map(hash).collect();
@@ -50,7 +50,7 @@ fn window(ms: u64) -> QueueSettings {
     }
 }
 
-/// The id of each message. `=` marks a duplicate, and `x2` one that was not stored in one queue.
+/// Formats the accepted message ids: `7` was stored in one queue, `7x2` in two queues, and `=7` is a duplicate.
 pub(super) fn ids_in_words(accepted: &[AcceptedRange]) -> String {
     let each = accepted.iter().flat_map(|range| {
         (0..u64::from(range.count)).map(|k| {
@@ -82,7 +82,7 @@ impl Script {
         }
     }
 
-    /// A publish of which all is accepted.
+    /// Publishes, asserts that no message is refused, and returns the message ids as text.
     pub(super) fn store_all(&mut self, publish: Publish) -> String {
         let (ids, refused) = self.offer(publish);
         assert_eq!(refused, []);

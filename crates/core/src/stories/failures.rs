@@ -41,7 +41,7 @@ fn failures(script: &Script, queue: &str) -> Vec<String> {
     all.into_iter().map(in_words).collect()
 }
 
-/// How many are failing, and the offset of the first.
+/// Returns (number of repeatedly failing messages, offset of the first one).
 fn failing(script: &Script, queue: &str) -> (u64, Option<u64>) {
     let queue = script.queue(queue);
     let first = queue.first_failing.map(|first| first.offset.0);
@@ -106,7 +106,7 @@ fn a_batch_that_fails_for_one_reason_takes_one_span_and_one_text() {
     let rows: Vec<_> = rows
         .filter(|(key, _)| *key >= RowKey::FailureSpans(QueueId(0), Offset(0)))
         .collect();
-    // None unanswered, one failure, reason 1, shown, nacked.
+    // `value` packs these fields: 0 unanswered deliveries, 1 failure, reason id 1, the "shown" flag, and the kind `Nacked`.
     let span = StoredSpan {
         at: 0,
         count: 1_000,
@@ -158,7 +158,7 @@ fn beyond_the_limit_of_all_reasons_only_count_and_kind_are_kept() {
     let expected = [told(fitting - 1), "1 Rejected ``".into(), told(0)];
     assert_eq!(failures(&script, "dead")[fitting - 1..], expected);
 
-    // Only the second letter had its text. The next text gets its place and its id.
+    // Only the second dead letter uses `reason(1)`, so acking it frees that text. The next new reason reuses its space and id.
     script.work("dead", 2, SettleKind::Ack, "");
     script.work("q", 1, SettleKind::Reject, &reason(99));
     assert_eq!(

@@ -1,4 +1,4 @@
-//! The dead letters of consumer groups: copies that find their way back to one group.
+//! Tests of the dead letters of consumer groups: copies of stream messages that can be sent back to a single group.
 
 use std::vec;
 
@@ -190,7 +190,7 @@ fn no_dead_letter_of_a_group_comes_to_its_own_stream() {
     );
 }
 
-/// Corrects a letter of `dead` for the group `g`.
+/// A publish that replaces a dead letter in the queue `dead` with a corrected message for the group `g`.
 fn correction(offset: u64, id: u64) -> Command {
     Command::Publish(Publish {
         takes: Some(Taken::Letter(MessageAt {

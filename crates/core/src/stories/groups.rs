@@ -1,4 +1,4 @@
-//! The corners of consumer groups: their names, waking, seeks, times to live and deletion. `group_letters` has their dead letters.
+//! Edge cases of consumer groups: names, waking, seeks, times to live and deletion. Dead letters are tested in `group_letters`.
 
 use std::format;
 use std::vec;
@@ -12,7 +12,7 @@ use crate::*;
 const ACK: SettleKind = SettleKind::Ack;
 const NOTHING: [&str; 0] = [];
 
-/// Leases of the first group of `s`.
+/// Like `range`, but for the first consumer group of the stream `s`.
 pub(super) fn of_first(first: u64, count: u32, fence: u64, kind: SettleKind) -> SettleRange {
     SettleRange {
         queue: QueueId(2),
@@ -20,7 +20,7 @@ pub(super) fn of_first(first: u64, count: u32, fence: u64, kind: SettleKind) -> 
     }
 }
 
-/// Settings that keep what is rejected.
+/// Queue settings that park rejected messages.
 pub(super) fn parking() -> QueueSettings {
     QueueSettings {
         on_reject: OnReject::Park,

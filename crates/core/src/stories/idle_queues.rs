@@ -1,4 +1,4 @@
-//! Stories of queues with an idle expiry in which something is still to come.
+//! Tests of the idle expiry of queues that still have pending work, such as a delayed message or a retry.
 
 use std::string::String;
 use std::vec;
@@ -11,7 +11,7 @@ use crate::*;
 const IDLE_MS: u64 = 3_000;
 const NOTHING: [&str; 0] = [];
 
-/// With the queue `r`, which ends when it is unused.
+/// A cluster with the queue `r`, which is deleted after `IDLE_MS` without use.
 fn with_queue(settings: QueueSettings) -> Script {
     let mut script = Script::newest();
     let settings = QueueSettings {
@@ -42,7 +42,7 @@ fn pause(paused: bool) -> Command {
     })
 }
 
-/// Lets both clocks run alike.
+/// Advances both lease time and wall time by `ms`. Returns the events as text.
 fn wait(script: &mut Script, ms: u64) -> Vec<String> {
     let mut told = Vec::new();
     for _ in 0..ms / 500 {

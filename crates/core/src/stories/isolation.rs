@@ -1,4 +1,4 @@
-//! Which failures make a message one that is granted alone.
+//! Tests of which failures cause a message to be delivered alone, without other messages.
 
 use std::vec;
 

@@ -1,4 +1,4 @@
-//! Stories of somebody who works on dead letters, and on leases that nobody will settle.
+//! Tests of operator actions: running jobs on dead letters, and ending leases that nobody will settle.
 
 use std::string::String;
 use std::vec;
@@ -53,7 +53,7 @@ fn dead_letters_go_back_to_where_each_came_from() {
     assert_eq!(script.job("dead", redrive(None), 2), (3, 0));
     assert_eq!(script.counts("q"), [2, 0, 0, 0]);
     assert_eq!(script.counts("p"), [1, 0, 0, 0]);
-    // It is new there, with its history, and no dead letter.
+    // Back in `q`, the message keeps its history, but its delivery count restarts and it is no longer a dead letter.
     let again = in_words(&script.receive("q", 1, "again"));
     assert_eq!(again, vec!["2@3 x1 q:Rejected*1"]);
     assert_eq!(script.job("q", redrive(None), 9), (0, 0));
@@ -134,7 +134,7 @@ fn an_undo_takes_back_what_nobody_had() {
     assert_eq!(script.job("dead", undo.clone(), 2), (2, 1));
     assert_eq!(script.counts("q"), [0, 0, 1, 0]);
     assert_eq!(script.counts("dead"), [2, 0, 0, 0]);
-    // They are what they were: dead letters of `q`.
+    // After the undo, the two messages are dead letters from `q` again, so they can be redriven.
     assert_eq!(script.job("dead", redrive(None), 9), (2, 0));
     let wrong = script.refused(start_job("q", undo));
     assert_eq!(wrong, Rejection::JobNotFound { job: JobId(1) });
@@ -192,7 +192,7 @@ fn when_a_parked_message_is_taken_the_next_one_is_looked_at() {
         ..lasting("q")
     };
     script.run(create("ring", full));
-    // One that a consumer rejected, and behind it one that expired in both queues.
+    // Park two messages in `q`: first a rejected one, then one that has expired in both `ring` and `q`.
     script.run(publish("q", 1));
     script.receive("q", 1, "a");
     script.settle(vec![range(0, 1, 1, SettleKind::Reject)]);
@@ -212,7 +212,7 @@ fn when_a_parked_message_is_taken_the_next_one_is_looked_at() {
     }));
     let job = start(&mut script, "q", JobTask::Delete);
     script.step(job, 1);
-    // It does not go round, and would not after a restart either.
+    // The expired message is dropped instead of looping back to `ring`, just as it would be after a restart.
     assert_eq!(script.counts("q"), [0, 0, 0, 0]);
 }
 
@@ -279,7 +279,7 @@ fn only_jobs_that_have_ended_are_forgotten() {
     assert!(matches!(too_many, Rejection::TooMany { what: "jobs", .. }));
 }
 
-/// Queue `q` sends its dead letters to an exchange with the key that each has, `red` to `a` and `b`, all others nowhere.
+/// Queue `q` dead-letters to an exchange, keeping each routing key. The exchange routes `red` to `a` and `b`, and other keys nowhere.
 fn with_exchange(ttl_ms: Option<u64>) -> Script {
     let mut script = Script::newest();
     for queue in ["a", "b"] {
@@ -368,7 +368,7 @@ fn an_exchange_sends_nothing_round_for_ever() {
     script.run(publish("q", 1));
     script.pass(1_000);
     assert_eq!(forward(&mut script, "red"), moved(1, 0).unwrap());
-    // Not back to `q`, but to the others.
+    // The expired message reaches the other bound queues, but does not loop back to `q`.
     assert_eq!(script.counts("q"), [0, 0, 0, 0]);
     assert_eq!(script.counts("a"), [1, 0, 0, 0]);
 }
@@ -415,7 +415,7 @@ fn leases_that_nobody_will_settle_are_seen_and_ended() {
     };
     assert_eq!(script.run(end(Some(attempt))), ended(5));
     assert_eq!(script.counts("q"), [7, 0, 2, 0]);
-    // A consumer that hangs gets one message at a time until it is heard of.
+    // A hung consumer gets one message at a time until it settles or extends a lease.
     assert_eq!(script.run(end(Some(session))), ended(2));
     assert_eq!(
         script.events,

@@ -1,4 +1,4 @@
-//! Order by key in a work queue: rules 1 to 7 of `group/keys.rs`. `keys_prefetch` and `keys_in_groups` have the others.
+//! Tests of per-key ordering in a work queue: rules 1 to 7 of `group/keys.rs`. `keys_prefetch` and `keys_in_groups` test the other rules.
 
 use std::format;
 use std::string::String;
@@ -24,7 +24,7 @@ pub(super) fn hash(key: char) -> KeyHash {
     KeyHash::new(key.into())
 }
 
-/// A message for each letter, which is its key; `-` has none.
+/// A publish with one message per character of `keys`. The character is the message's key; `-` means no key.
 pub(super) fn keyed(queue: &str, keys: &str) -> Command {
     keyed_with(queue, keys, |_| {})
 }
@@ -98,7 +98,7 @@ impl Script {
         order
     }
 
-    /// Keys, messages that wait for them, and held keys. A restored state has the same.
+    /// Returns the queue's `[keys, waiting_for_key, held_keys]`, and asserts that a restored state reports the same counts.
     pub(super) fn key_counts(&self, queue: &str) -> [u64; 3] {
         let counts = |state: &State| {
             let view = state.queue("default", queue).unwrap();
@@ -110,7 +110,7 @@ impl Script {
         counts(&self.state).0
     }
 
-    /// Goes on with a state that is restored from the rows.
+    /// Simulates a restart by restoring the state from its rows.
     pub(super) fn restart(&mut self) {
         self.state = State::restore(self.state.rows()).unwrap();
     }
@@ -148,7 +148,7 @@ impl Script {
     }
 }
 
-/// `q` holds, has the target `dead`, and has rejected the first of `aaab`.
+/// A queue `q` with the dead-letter target `dead` and messages keyed `aaab`. The first was rejected and parked, and blocks key `a`.
 fn with_held() -> Script {
     let mut script = with_q(holding(dead_to("dead", 2)));
     script.run(create("dead", impatient()));
@@ -207,7 +207,7 @@ fn a_key_stays_busy_across_retries_lapses_and_restarts() {
     assert_eq!(script.take("q", 9), [0]);
     script.pass(limits::LEASE_MS_DEFAULT);
     assert_eq!(script.key_counts("q"), [1, 1, 0]);
-    // Nobody else has got it, so a late ack counts.
+    // The message has not been delivered to anyone else, so a late ack is accepted.
     assert_eq!(script.settle(vec![range(0, 1, 2, ACK)]), NOTHING);
     assert_eq!(script.drain("q"), [1]);
 }
@@ -338,7 +338,7 @@ fn the_last_delivery_holds_too_and_others_go_to_the_target_past_it() {
     );
     assert_eq!(script.state.next_deadline(), None);
     assert!(script.state.is_held(QueueId(1), Offset(0)));
-    // The slow worker did it after all.
+    // A late ack from the slow worker removes the parked message and unblocks its key.
     assert_eq!(script.settle(vec![range(0, 1, 1, ACK)]), NOTHING);
     assert_eq!(script.drain("q"), [2]);
 }

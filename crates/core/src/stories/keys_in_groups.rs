@@ -11,7 +11,7 @@ use crate::stories::script::*;
 use crate::stories::streams::*;
 use crate::*;
 
-/// The stream `s` with these messages, and the joined name of its group.
+/// Creates the stream `s`, with one message per character of `keys`, and its group `g`. Also returns the group's internal queue name.
 fn with_group(stream: QueueSettings, settings: QueueSettings, keys: &str) -> (Script, String) {
     let mut script = Script::with_stream(stream, &[]);
     script.run(group("g", StreamPosition::Earliest, settings));
@@ -21,7 +21,7 @@ fn with_group(stream: QueueSettings, settings: QueueSettings, keys: &str) -> (Sc
     (script, of_s("g"))
 }
 
-/// Two keys by turns, more often than an entry passes over, and then a third one.
+/// Keys for a publish: `a` and `b` alternate for more messages than one entry can skip, followed by one `c`.
 fn many() -> String {
     "ab".repeat(limits::SWEPT_PER_ENTRY_MAX as usize + 50) + "c"
 }
@@ -139,7 +139,7 @@ fn a_group_holds_and_a_dead_letter_that_comes_back_joins_its_line() {
     assert_eq!(script.drain(&h), [0]);
 }
 
-/// A publish that corrects the letter at an offset of a group, for that group.
+/// A publish that replaces a group's dead letter at `offset` with a corrected message for that group.
 fn correction(script: &Script, group: &str, offset: u64, key: &str) -> Command {
     let (queue, offset) = (script.queue(group).id, Offset(offset));
     let message = script.state.peek(queue, None, offset, 1)[0].message_id;
@@ -151,7 +151,7 @@ fn correction(script: &Script, group: &str, offset: u64, key: &str) -> Command {
     keyed_with(group, key, |p| p.takes = Some(Taken::Letter(letter)))
 }
 
-/// The groups `g` and `h` of `aab`, of which `g` has held the first message and got a correction for it.
+/// A stream with messages keyed `aab` and the groups `g` and `h`. Group `g` has parked the first message and received a correction for it.
 fn with_correction(stream: QueueSettings) -> (Script, String) {
     let (mut script, g) = with_group(stream, holding(impatient()), "aab");
     script.run(group("h", StreamPosition::Earliest, impatient()));

@@ -1,4 +1,4 @@
-//! Several messages of a key at one holder: rules 8 to 11 of `group/keys.rs`.
+//! Tests of leasing several messages of one key to the same consumer: rules 8 to 11 of `group/keys.rs`.
 
 use std::vec;
 
@@ -15,7 +15,7 @@ pub(super) fn attach_several(queue: &str, id: u64, prefetch: u32, key_prefetch: 
     command
 }
 
-/// Session 1 has the first three of `aaaa`, under the fences 1 to 3.
+/// A queue with four messages of key `a`. Session 1 has leased the first three, with fences 1 to 3.
 fn with_three(settings: QueueSettings) -> Script {
     let mut script = with_q(settings);
     script.run(attach_several("q", 1, 9, 3));
@@ -102,7 +102,7 @@ fn when_one_fails_those_behind_it_come_back_uncounted() {
     script.restart();
     let again = ["s1 gets 0@4 x2", "s1 gets 1@5 x1", "s1 gets 2@6 x1"];
     assert_eq!(script.pass(500), again);
-    // Nor does it count when the same consumer has the message again, as the head.
+    // An ack of the revoked lease still fails when the same consumer holds the message again, now as the first of its key.
     script.end("q", 0, ACK);
     assert_eq!(
         script.settle_as(Some(1), vec![range(1, 1, 2, ACK)]),

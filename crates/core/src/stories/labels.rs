@@ -1,4 +1,4 @@
-//! Labels: who has them, who changes them, and how they end.
+//! Tests of labels: what can have them, and how they are changed and removed.
 
 use std::string::{String, ToString};
 use std::vec::Vec;

@@ -10,7 +10,7 @@ use crate::*;
 const SHOP: UserId = UserId(1);
 const STRANGER: UserId = UserId(2);
 
-/// A cluster with these two users and the queue `q`.
+/// A cluster with the users `shop` and `stranger`, and the queue `q`.
 fn with_users() -> Script {
     let mut script = Script::newest();
     script.run(create("q", QueueSettings::default()));

@@ -1,4 +1,4 @@
-//! Who gets which message first, in stories: priorities of messages and what keeps their order.
+//! Tests of message priorities: which message is delivered first, and when that order is preserved.
 
 use std::vec;
 use std::vec::Vec;
@@ -55,7 +55,7 @@ fn an_urgent_message_overtakes_ten_thousand_plain_ones() {
     assert_eq!(script.events, vec!["s1 gets 10000@1 x1"]);
     script.settle(vec![range(10_000, 1, 1, ACK)]);
     assert_eq!(script.events, vec!["s1 gets 0@2 x1"]);
-    // It left nothing behind.
+    // Once the urgent message is acked, no priority rows remain.
     let kept = |(key, _): &(RowKey, Row)| {
         matches!(key, RowKey::PrioritySpans(..) | RowKey::LevelSpans(..))
     };
@@ -65,7 +65,7 @@ fn an_urgent_message_overtakes_ten_thousand_plain_ones() {
 #[test]
 fn the_highest_priority_comes_first_and_equal_ones_in_their_order() {
     assert_eq!(order(&mut with_six(), "q"), [5, 1, 4, 0, 2, 3]);
-    // Looking changes nothing, and shows the same order.
+    // A `Receive` that only inspects messages changes nothing, and shows them in delivery order.
     let mut script = with_six();
     let Command::Receive(mut look) = receive("q", 4, "look") else {
         panic!("not a receive");
@@ -167,7 +167,7 @@ fn before_the_upgrade_all_messages_are_alike() {
     assert_eq!(order(&mut script, "q"), [2, 0, 1]);
 }
 
-/// Message 0, of this priority, was granted four times: from now on alone.
+/// A queue whose message 0 has this priority and has had four leases expire, so it is now delivered alone.
 fn with_worn_message(priority: u8) -> Script {
     let mut script = with_queue();
     script.run(publish_at("q", priority, 1));
@@ -181,7 +181,7 @@ fn what_is_granted_alone_comes_where_its_priority_is() {
     for priority in [6, 4, 9, 9] {
         script.run(publish_at("q", priority, 1));
     }
-    // All at once, but for message 2, which comes after that one.
+    // Messages 3, 4 and 1 arrive together. Message 2 has a lower priority, so it waits for message 0, which is delivered alone.
     assert_eq!(order(&mut script, "q"), [3, 4, 1]);
     assert_eq!(order(&mut script, "q"), [0]);
     assert_eq!(order(&mut script, "q"), [2]);
@@ -201,7 +201,7 @@ fn nobody_is_kept_free_from_something_more_urgent() {
     script.run(prefetch(1, 0));
     script.run(publish("q", 1));
     script.isolate("q", 1);
-    // It has a long job, and is kept free for message 1.
+    // The consumer is busy with a long job. It gets no normal messages, as it is reserved for message 1, which must be delivered alone.
     script.run(prefetch(1, 16));
     script.run(publish("q", 1));
     assert_eq!(script.events, vec!["q1 ready"]);
@@ -215,7 +215,7 @@ fn nobody_is_kept_free_from_something_more_urgent() {
 #[test]
 fn whatever_happened_the_next_one_is_the_first_of_the_highest_priority() {
     let mut script = Script::newest();
-    // Messages are granted together for as long as this takes.
+    // A high delivery limit keeps messages from being isolated (delivered alone) during this test.
     let settings = QueueSettings {
         max_deliveries: Some(10_000),
         ..impatient()

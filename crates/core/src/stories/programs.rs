@@ -1,4 +1,4 @@
-//! Stories of what the state machine does for programs that come back, ask again, leave in order and need queues for a while.
+//! Tests of what client programs rely on: resuming a producer, retrying a request, closing cleanly, and temporary queues.
 
 use std::string::String;
 use std::vec;
@@ -59,7 +59,7 @@ fn published(outcome: Outcome) -> (vec::Vec<AcceptedRange>, vec::Vec<Rejection>)
     }
 }
 
-/// A cluster that decides by the newest version, with the queue `q`.
+/// A cluster at the newest state version, with the queue `q`.
 fn newest() -> Script {
     let mut script = Script::newest();
     script.run(create("q", QueueSettings::default()));
@@ -81,7 +81,7 @@ fn who_comes_back_from_a_long_holiday_goes_on_where_it_stood() {
     script.run(open(1, None));
     script.run(Command::Publish(claimed(1, 1, 90, 0)));
     holiday(&mut script, 300);
-    // What it stored last is known by a few digests, and nothing else is kept.
+    // The idle producer keeps only the digests of its first and last few messages.
     let rows = script.state.rows();
     let chunks = rows.iter();
     let chunks = chunks.filter(|(key, _)| matches!(key, RowKey::ProducerChunk(..)));
@@ -102,7 +102,7 @@ fn who_comes_back_from_a_long_holiday_goes_on_where_it_stood() {
         opened(2, 90)
     );
     let mut go = |first, salt| published(script.run(Command::Publish(claimed(2, first, 1, salt))));
-    // The same input again is stored once, and another one under the old name is refused at its first message.
+    // Resent messages are recognised as duplicates. Different input under the same producer name is refused at its first message.
     for first in [1, 50, 90] {
         assert!(go(first, 0).0[0].duplicate, "{first}");
     }
@@ -110,7 +110,7 @@ fn who_comes_back_from_a_long_holiday_goes_on_where_it_stood() {
         let reused = Rejection::SequenceReused { sequence };
         assert_eq!(go(first, 7), (vec![], vec![reused]));
     }
-    // What it stores from now on is known by its id again.
+    // New messages are remembered in full again, so a duplicate is answered with the original message id.
     for duplicate in [false, true] {
         let accepted = go(91, 0).0.remove(0);
         let id = accepted.first_message_id;
@@ -141,7 +141,7 @@ fn what_its_owner_expects_of_a_name_is_so_or_nothing_is_opened() {
     };
     assert_eq!(script.refused(open(1, Some(ProducerPast::Known))), missing);
     assert_eq!(script.run(open(1, Some(ProducerPast::New))), opened(1, 0));
-    // Nothing was stored: whoever repeats the call is still right.
+    // The producer has stored nothing yet, so opening it as `New` again succeeds.
     assert_eq!(script.run(open(2, Some(ProducerPast::New))), opened(2, 0));
     script.run(Command::Publish(claimed(2, 1, 3, 0)));
     let known = Rejection::ProducerExists {
@@ -149,7 +149,7 @@ fn what_its_owner_expects_of_a_name_is_so_or_nothing_is_opened() {
         last_sequence: 3,
     };
     assert_eq!(script.refused(open(3, Some(ProducerPast::New))), known);
-    // The one that was refused fenced nobody.
+    // The refused open did not start a new epoch, so epoch 2 can still publish.
     let (accepted, _) = published(script.run(Command::Publish(claimed(2, 4, 1, 0))));
     assert_eq!(accepted.len(), 1);
     // A caller that missed the first answer gets it again.
@@ -424,7 +424,7 @@ fn who_says_goodbye_is_blamed_for_one_message_alone() {
     script.run(attach("q", 1, 4));
     script.settle_as(Some(1), vec![range(0, 1, 1, SettleKind::Ack)]);
     script.run(goodbye(1));
-    // It may come back until its grace is over, with all that it had.
+    // The consumer keeps its leases until its grace period ends, since it may reattach.
     assert_eq!(script.counts("q"), [0, 0, 4, 0]);
     script.pass(limits::SESSION_GRACE_MS);
     assert_eq!(script.counts("q"), [4, 0, 0, 0]);
@@ -485,7 +485,7 @@ fn a_queue_for_one_consumer_lives_as_long_as_that_and_is_its_alone() {
     let differs = vec!["exclusive"];
     let exists = Rejection::QueueExists { differs };
     assert_eq!(script.refused(attach_exclusive(name, 2)), exists);
-    // It comes back within its grace, and the queue is still there.
+    // The consumer reattaches within its grace period, so its exclusive queue survives.
     script.run(detach(1, false));
     script.pass(limits::SESSION_GRACE_MS - 1);
     script.run(attach(name, 1, 10));

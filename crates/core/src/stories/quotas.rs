@@ -67,7 +67,7 @@ impl Script {
         self.state.quota("default").unwrap().1
     }
 
-    /// The messages that are refused for themselves, and why.
+    /// Runs the command, and lists the refused messages with their reasons. Omits those that were refused only because their batch was.
     fn no_room(&mut self, command: Command) -> Vec<String> {
         let refused = match self.run(command) {
             Outcome::Published { refused, .. } => refused,

@@ -1,4 +1,4 @@
-//! Stories of what a stream takes, cuts and frees.
+//! Tests of stream retention: which messages a stream accepts, removes and frees.
 
 use std::collections::VecDeque;
 use std::vec;
@@ -21,7 +21,7 @@ fn at_most(count: u64) -> Command {
     update("s", changes)
 }
 
-/// The items of the bodies that a survey reports, one look at a time.
+/// Scans the live message bodies with `State::survey`, in the smallest steps, and returns their item numbers.
 fn surveyed(state: &mut State) -> Vec<u32> {
     let (mut from, mut items) = (Some(state.begin_survey()), Vec::new());
     while let Some(cursor) = from {
@@ -109,8 +109,8 @@ fn a_large_cut_takes_effect_at_once_and_is_freed_by_several_entries() {
     assert!(script.state.next_deadline() > Some(LeaseTime(1)));
 }
 
-/// `s` has the messages 0 to 2 past their age, and 3. The group `a` has leased the first one, and has given the second one back. Other
-/// streams are due before it, for this entry and two more.
+/// A stream `s` in which messages 0 to 2 are past the maximum age, and message 3 is not. Group `a` has leased message 0 and released 1.
+/// Retention has not reached `s` yet: other streams use up the budget of this entry and the next two.
 fn overdue() -> Script {
     let aging = || keeping(Some(1_000), None, None);
     let mut script = Script::with_stream(aging(), &["a", "b"]);
@@ -313,7 +313,7 @@ fn a_backup_tells_what_is_past_its_age_and_can_keep_it() {
     assert_eq!((script.kept(), script.queue("s").revision), ((0, 3), 2));
 }
 
-/// A stream searches by marks, which a restored one has elsewhere. Both must cut what a plain list of all messages does.
+/// A restored stream has its search marks at other offsets than the original. Both must remove the same messages as a naive list does.
 #[test]
 fn long_streams_cut_exactly_and_a_restored_one_alike() {
     let mut state = Script::with_stream(for_ever(), &[]).state;

@@ -78,7 +78,7 @@ pub(super) fn publish_to(runs: Vec<PublishRun>) -> Command {
     })
 }
 
-/// How many queues each accepted range reached, and who was refused.
+/// Returns (number of queues that each accepted range reached, refused messages).
 fn reached(outcome: Outcome) -> (Vec<u32>, Vec<RefusedItem>) {
     match outcome {
         Outcome::Published { accepted, refused } => {
@@ -90,7 +90,7 @@ fn reached(outcome: Outcome) -> (Vec<u32>, Vec<RefusedItem>) {
 }
 
 impl Script {
-    /// Queues, ready to be bound.
+    /// A cluster with these queues and no bindings yet.
     fn with_routing(queues: &[&str]) -> Self {
         let mut script = Self::newest();
         for name in queues {
@@ -341,7 +341,7 @@ fn a_publish_that_would_go_to_too_many_queues_is_refused() {
         script.run(create(&name, QueueSettings::default()));
         script.run(bind("x", Queue(name), ""));
     }
-    // Neighbours with the same routing count once.
+    // Consecutive messages with the same routing count only once towards `ROUTE_HOPS_MAX`.
     let (queues, refused) = reached(script.run(publish_to(vec![run_to("x", "", 900)])));
     assert_eq!((queues, refused.len()), (vec![100], 0));
     let runs = (0..6).map(|key| run_to("x", &std::format!("{key}"), 1));
@@ -397,7 +397,7 @@ fn what_is_known_by_its_sequence_is_not_routed() {
         reached(script.run(Command::Publish(publish)))
     };
     assert_eq!(publish(4), (vec![100], vec![]));
-    // Four of five were stored before.
+    // Four of the five messages are duplicates, so only the last one is routed.
     assert_eq!(publish(5), (vec![0, 100], vec![]));
 }
 
@@ -440,7 +440,7 @@ fn after_the_first_message_without_hops_left_nothing_is_looked_at() {
     assert_eq!(headers.0.get(), 5);
 }
 
-/// Item `n` has the header `n` of the value `n % 2`.
+/// Fake headers: item `i` has a header named `n` with the value `i % 2`.
 struct Numbered;
 
 impl MessageHeaders for Numbered {

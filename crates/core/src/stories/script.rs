@@ -1,8 +1,7 @@
-//! The one helper of this crate's tests: a state that is asked in scripts and answers in words.
+//! The test harness of this crate: runs commands against a state, and formats the results as short strings.
 //!
-//! After every entry it also checks what must hold always: the drained changes add up to the
-//! rows, a state restored from the rows has the same rows, deadline and digest, and the counts of
-//! every queue add up (the state itself checks that and would halt).
+//! After every entry it also checks the invariants: the drained changes add up to the rows, a state restored from the rows
+//! has the same rows, deadline and digest, and the counts of every queue add up (the state checks this itself, and halts otherwise).
 
 use alloc::collections::BTreeMap;
 use std::format;
@@ -21,7 +20,7 @@ pub(crate) struct Script {
     stored: BTreeMap<RowKey, Row>,
     /// Events of the last entry, in words.
     pub(crate) events: Vec<String>,
-    /// Its trace, in words.
+    /// The trace of the last entry, as text.
     pub(crate) trace: Vec<String>,
 }
 
@@ -119,13 +118,13 @@ impl Script {
         assert_eq!(restored.rows(), rows);
         check_use(&self.state);
         check_use(&restored);
-        // A deadline in wall time may be reported too early, once.
+        // The deadlines need not be equal: the live state may report a wall-time deadline too early, once.
         let deadline = |state: &State| state.next_deadline().unwrap_or(LeaseTime(u64::MAX));
         assert!(deadline(&restored) >= deadline(&self.state));
         restored.drain_changes(|key, _| panic!("{key:?} of a restored state has changed"));
     }
 
-    /// Lets time pass in ticks of at most a second; the events of all of them, in words.
+    /// Advances time by `ms`, in ticks of at most a second. Returns the events of all ticks, as text.
     pub(crate) fn pass(&mut self, ms: u64) -> Vec<String> {
         let mut events = Vec::new();
         let mut left = ms;
@@ -169,7 +168,7 @@ impl Script {
         }
     }
 
-    /// Settles by receipt, and returns the exceptions in words.
+    /// Settles without a session. Returns the ranges that were not settled normally, as text such as `0 LeaseLost`.
     pub(crate) fn settle(&mut self, ranges: Vec<SettleRange>) -> Vec<String> {
         self.settle_as(None, ranges)
     }
@@ -242,7 +241,7 @@ impl Script {
         self.state.queue("default", name).unwrap()
     }
 
-    /// Ready, delayed, in flight, parked.
+    /// The queue's message counts, as `[ready, delayed, in_flight, parked]`.
     pub(crate) fn counts(&self, name: &str) -> [u64; 4] {
         let queue = self.queue(name);
         [queue.ready, queue.delayed, queue.in_flight, queue.parked]
@@ -343,7 +342,7 @@ pub(crate) fn start_job(queue: &str, task: JobTask) -> Command {
     })
 }
 
-/// A letter that is not routed through an exchange.
+/// A dead letter that is not routed through an exchange.
 pub(crate) fn letter(at: MessageAt) -> Letter {
     Letter {
         at,
@@ -367,7 +366,7 @@ pub(crate) fn owner(connection: u64) -> Owner {
     }
 }
 
-/// Session `id`, on connection `id` of node 1.
+/// A command that attaches session `id` to the queue, on connection `id` of node 1.
 pub(crate) fn attach(queue: &str, id: u64, prefetch: u32) -> Command {
     Command::AttachConsumer(AttachConsumer {
         namespace: "default".into(),
@@ -429,7 +428,7 @@ pub(crate) fn settle_because(grants: &[Grant], kind: SettleKind, reason: &str) -
     })
 }
 
-/// Queue 1's leases from this offset and fence on.
+/// A range that settles `count` leases of queue 1, starting at offset `first` and at `fence`.
 pub(crate) fn range(first: u64, count: u32, fence: u64, kind: SettleKind) -> SettleRange {
     SettleRange {
         queue: QueueId(1),
@@ -448,7 +447,7 @@ fn span(first: Offset, count: u32) -> String {
     }
 }
 
-/// Offsets, first fence, delivery: `0-2@1 x1`, and how they died before.
+/// Formats a grant as `0-2@1 x1` (offsets, first fence, delivery count), followed by its dead-letter history.
 pub(crate) fn grant_in_words(grant: &Grant) -> String {
     let Grant {
         first_offset,
@@ -472,7 +471,7 @@ pub(crate) fn in_words(grants: &[Grant]) -> Vec<String> {
     grants.iter().map(grant_in_words).collect()
 }
 
-/// Queue, offsets, the first id if the trace has it, and what happened: `q1 0-2 #1 to s7 x1`.
+/// Formats a trace item as `q1 0-2 #1 to s7 x1`: queue, offsets, first message id if known, and what happened.
 fn traced_in_words(traced: &Traced, entry: &Entry) -> String {
     let what = match traced.what {
         Happened::Delivered { delivery_count, to } => match to {

@@ -104,7 +104,7 @@ fn moved_messages_are_ready_with_their_ids_and_histories_and_without_failures() 
         [(1, 1, 0, false), (2, 0, 0, false), (4, 0, 0, false)]
     );
 
-    // Back in the queue that gave it up, it is no dead letter.
+    // A message that is moved back to the queue where it failed no longer counts as a dead letter.
     script.run(remove("other", &[(0, 1)], Some("q")));
     assert_eq!(script.counts("q"), [1, 0, 1, 0]);
     assert_eq!(

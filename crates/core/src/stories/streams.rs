@@ -1,4 +1,4 @@
-//! The promises of streams, one story for each sentence. `retention` has the corners of cuts.
+//! Tests of the guarantees of streams, one for each guarantee. Edge cases of retention are tested in `retention`.
 
 use std::format;
 use std::string::String;
@@ -24,7 +24,7 @@ pub(super) fn for_ever() -> QueueSettings {
     keeping(None, None, None)
 }
 
-/// The joined name of a group of `s`.
+/// The internal queue name of a consumer group of the stream `s`.
 pub(super) fn of_s(group: &str) -> String {
     join_group("s", group)
 }

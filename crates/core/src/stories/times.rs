@@ -1,4 +1,4 @@
-//! Stories of messages that wait for their time, that expire, and of queues that grant no faster than they may.
+//! Tests of delayed messages, message expiry and delivery rate limits.
 
 use std::string::String;
 use std::vec;
@@ -106,7 +106,7 @@ fn a_time_that_is_past_is_now_and_one_too_far_ahead_is_a_year() {
 fn a_cluster_that_was_off_is_right_at_once() {
     let mut script = with(impatient());
     script.run(delayed("q", 3_600_000));
-    // Lease time goes on by a second at most, the clock on the wall by a day.
+    // Lease time advances by at most a second, while wall time jumps by a day.
     let stamps = Stamps {
         lease_now: LeaseTime(u64::MAX),
         wall_now: WallTime(86_400_000),
@@ -246,7 +246,7 @@ fn what_expires_in_a_circle_is_dropped_unless_a_consumer_had_a_hand_in_it() {
     script.run(create("q", to("wait")));
     script.run(create("wait", to("q")));
     script.run(publish("q", 1));
-    // Rejected, it waits and comes back, as often as somebody rejects it.
+    // Each reject sends the message to `wait`, where it expires and returns to `q`. This loop may repeat without limit.
     for fence in 1..4 {
         let at = fence - 1;
         assert_eq!(script.receive("q", 1, &std::format!("{fence}")).len(), 1);
@@ -255,7 +255,7 @@ fn what_expires_in_a_circle_is_dropped_unless_a_consumer_had_a_hand_in_it() {
         script.pass(1_000);
         assert_eq!(script.counts("q"), [1, 0, 0, 0]);
     }
-    // Nobody takes it now: it does not go round.
+    // This time the message expires in `q` with no consumer involved, so it is dropped instead of looping.
     let told = script.pass(1_000);
     assert_eq!(told, vec!["q1 gives up 1: Expired, Dropped"]);
     assert_eq!(script.counts("wait"), [0, 0, 0, 0]);
@@ -278,7 +278,7 @@ fn a_queue_that_has_more_to_let_expire_than_one_entry_does_grants_nothing_until_
     assert_eq!(outcomes[0], Outcome::Received { grants: vec![] });
     assert_ne!(outcomes[1], Outcome::Received { grants: vec![] });
     assert_eq!(script.counts("q"), [6, 0, 0, 0]);
-    // More is to be done at once.
+    // Expired messages remain, so another entry is needed immediately.
     assert_eq!(script.state.next_deadline(), Some(LeaseTime(1_000)));
     script.entry(stamps, vec![]);
     assert_eq!(script.events.last().unwrap(), "q1 ready");
@@ -324,7 +324,7 @@ fn a_purge_removes_what_waits_for_its_time_if_asked() {
 
 #[test]
 fn a_queue_grants_no_faster_than_its_rate() {
-    // Two a second.
+    // Two deliveries per second.
     let rate = Some(Rate(2_000));
     let mut script = with(QueueSettings {
         rate,
@@ -339,7 +339,7 @@ fn a_queue_grants_no_faster_than_its_rate() {
     assert_eq!(script.events, vec!["s1 gets 1@2 x1"]);
     assert_eq!(script.pass(500), vec!["s1 gets 2@3 x1"]);
     assert_eq!(script.pass(500), vec!["s1 gets 3@4 x1"]);
-    // Nothing is saved up for longer than a moment.
+    // Unused rate does not accumulate: after 20 idle seconds, only one message is delivered.
     script.run(prefetch(1, 0));
     script.pass(20_000);
     script.run(prefetch(1, 9));

@@ -1,4 +1,4 @@
-//! A cluster is told to require TLS, step by step, and takes that back.
+//! Tests of the cluster's TLS policy: requiring TLS step by step, and reverting that.
 
 use std::vec::Vec;
 
@@ -39,7 +39,7 @@ fn a_cluster_has_no_rule_and_no_row_until_it_is_given_a_policy() {
     assert_eq!(script.state.tls_rule(), None);
     assert_eq!(stored(&script), []);
 
-    // Even this policy is a change: it replaces the nodes' settings.
+    // Even `AllowPlain` counts as a change, since a cluster policy overrides the nodes' own settings.
     assert!(set(&mut script, CLUSTER, AllowPlain));
     let first = rule(CLUSTER, AllowPlain, 1);
     assert_eq!(script.state.tls_rule(), Some(first));

@@ -16,7 +16,7 @@ use crate::*;
 const NACK: SettleKind = SettleKind::Nack { delay_ms: None };
 const RELEASE: SettleKind = SettleKind::Release { delay_ms: 0 };
 
-/// Settles the first leases of these offsets of queue 1, if it granted in their order.
+/// A transaction that publishes, and settles the first leases of these offsets in queue 1. Assumes that they were leased in offset order.
 fn transaction(settlements: &[(u64, SettleKind)], publish: Publish) -> Transact {
     let one = |(offset, kind): &(u64, SettleKind)| range(*offset, 1, offset + 1, *kind);
     Transact {
@@ -59,7 +59,7 @@ fn leased(settings: QueueSettings, messages: Publish) -> Script {
 }
 
 impl Script {
-    /// The ids of the messages, or what was wrong. What is refused must change nothing.
+    /// Runs the transaction, and returns the message ids or the errors as text. Asserts that a refused transaction changes nothing.
     fn commit(&mut self, transaction: Transact) -> String {
         let before = self.state.rows();
         match self.run(Command::Transact(transaction)) {

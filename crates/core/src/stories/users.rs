@@ -52,7 +52,7 @@ fn certificate(id: u64, name: &str) -> NewSecret {
     }
 }
 
-/// A user with one token, whose id is also the user's key.
+/// A command that creates a user with one token. `secret` is used both as the token's id and as the command's `key`.
 pub(super) fn create(name: &str, secret: u64, permissions: &[Permission]) -> Command {
     Command::CreateUser(CreateUser {
         name: name.into(),
@@ -93,7 +93,7 @@ fn end(user: &str, secret: u64, after_ms: u64) -> Command {
     })
 }
 
-/// The ids and ends of its secrets.
+/// The user's secrets, as (id, expiry time).
 fn ends(user: &UserRow) -> Vec<(u64, Option<u64>)> {
     let end = |secret: &Secret| (secret.id.0, secret.ends_at.map(|end| end.0));
     user.secrets.iter().map(end).collect()
@@ -315,7 +315,7 @@ fn the_last_administrator_cannot_be_removed_or_weakened() {
     assert_eq!(script.refused(delete(ANONYMOUS)), Rejection::LastAdmin);
     script.changed(create("root", 1, &admin));
     assert_eq!(script.run(delete(ANONYMOUS)), Outcome::Done);
-    // An administrator whose only secret ends does not count.
+    // An administrator whose only secret has an expiry time does not count as a remaining administrator.
     script.changed(create("guest", 2, &admin));
     script.changed(add("guest", expiring(3), Some(0)));
     script.state = State::restore(script.state.rows()).unwrap();
@@ -434,7 +434,7 @@ fn a_full_list_of_secrets_refuses_no_login_and_no_replacement_and_stays_bounded(
     for id in 200..300 {
         script.changed(add("ada", password(id), Some(60_000)));
     }
-    // The sessions went with the first password.
+    // The session tokens were removed together with the first password, with which they were created.
     let user = script.changed(add("ada", password(300), Some(0)));
     assert_eq!(user.secrets.len(), 1 + 2 * SECRETS_MAX);
     let user = script.changed(add("ada", token(301), Some(0)));

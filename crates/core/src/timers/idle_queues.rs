@@ -1,4 +1,4 @@
-//! Deletes the queues whose time is over. `queue/ending.rs` sets that time.
+//! Deletes expired queues. Their expiry time is set in `queue/ending.rs`.
 
 use crate::data::event::Event;
 use crate::data::id::QueueId;
@@ -8,8 +8,8 @@ use crate::queue::Queue;
 use crate::state::State;
 
 impl State {
-    /// Deletes expired queues, the oldest first, until `left` messages were removed with them. If that leaves part of a queue, the
-    /// next entry continues.
+    /// Deletes expired queues, oldest first, within a budget of `left` removed messages. If a queue is only partly deleted, the
+    /// next entry continues with it.
     pub(crate) fn end_queues(&mut self, mut left: usize) {
         while left > 0
             && self.context.broken.is_none()
@@ -22,8 +22,8 @@ impl State {
         }
     }
 
-    /// Whether something in a queue is still to come: a delay, a retry, the end of a pause, the target of its dead letters, or a job on them.
-    /// A ready message does not count, or the reply queue of every client that died would stay for ever.
+    /// Whether a queue has pending work: a delay, a retry, a pause, dead letters that wait for their target, or a job on its dead letters.
+    /// A ready message does not count, or the reply queue of every crashed client would stay for ever.
     fn has_pending(&self, queue: &Queue) -> bool {
         let waits_for_target =
             queue.settings.dead_letter.is_some() && !queue.group.parked.unheld.is_empty();

@@ -1,7 +1,7 @@
-//! What happens at a time: leases and delays end, idle queues are deleted, and old answers are forgotten.
+//! Timers: they end leases and delays, delete idle queues, and forget old answers.
 //!
-//! This file fires the timers of lease time. `schedule` makes delayed messages ready by wall time. Messages expire before every
-//! hand-out instead: see `dead_letters/expiry.rs`. `retention` cuts streams by age, and frees what they have cut.
+//! This file fires the lease-time timers. `schedule` makes delayed messages ready by wall time. `retention` removes and frees old stream
+//! messages. Message expiry is not a timer: it runs before messages are handed out (see `dead_letters/expiry.rs`).
 
 pub(crate) mod idle_queues;
 mod retention;
@@ -19,9 +19,9 @@ use crate::queue::failures::Cause;
 use crate::state::{State, producer};
 
 impl State {
-    /// When the next entry is due even without commands. That is the earliest timer, delay, expiry or end of a deduplication window, or
-    /// [`State::lease_now`] while work is left over. Wall times are converted as if both clocks advanced equally, and may be too early.
-    /// Forgetting settlements, attempts and producers never makes an entry due, so that an idle cluster writes nothing.
+    /// When the leader must write the next entry, even without commands: at the earliest timer, delay, expiry or end of a deduplication window,
+    /// or at [`State::lease_now`] while work is left over. Wall times are converted as if both clocks advanced equally, and may be too early.
+    /// Cleanups of settlements, attempts and producers set no deadline, so that an idle cluster writes nothing.
     #[must_use]
     pub fn next_deadline(&self) -> Option<LeaseTime> {
         let now = self.context.lease_now;
@@ -50,15 +50,15 @@ impl State {
         Some(next.max(now))
     }
 
-    /// Whether requests are known by their ids. The next entry is then due after [`limits::REQUEST_TICK_MS`], or a quiet time would be taken for an
-    /// outage.
+    /// Whether any publish request ids are remembered. If so, the leader must write an entry every [`limits::REQUEST_TICK_MS`], or an idle
+    /// period would be mistaken for an outage.
     #[must_use]
     pub fn knows_requests(&self) -> bool {
         self.has(REQUESTS_OUTLAST_OUTAGES) && self.requests.any_known(self.context.wall_now)
     }
 
-    /// Fires due timers, oldest first, up to the entry's limit; then lets parked messages go. Queues end last, since a long one takes many
-    /// entries, and nothing else shall wait for that.
+    /// Fires expired timers, oldest first, up to the entry's limit, and then unparks messages. Expired queues are deleted last, since a long
+    /// queue takes many entries and must not delay the other work.
     pub(crate) fn fire_due(&mut self) {
         let mut left = limits::EXPIRIES_PER_ENTRY_MAX;
         while left > 0
@@ -141,7 +141,7 @@ impl State {
         }
     }
 
-    /// Extends a lease range that has reached its deadline, if its holder settled a message that it got earlier.
+    /// Renews a lease range at its deadline, if its holder has settled a message that was delivered earlier. Returns whether it did.
     fn renew_lease(&mut self, id: QueueId, first: Offset) -> bool {
         let lease = self.queues.get(&id);
         let Some(lease) = lease
@@ -232,7 +232,7 @@ impl State {
                 done.max(1)
             }
             Cleanup::Attempt(_, number) => {
-                // Each of its ranges is looked up, which takes a tenth of what a timer does.
+                // Charge for looking up each of the attempt's lease ranges: ten lookups cost as much as one timer.
                 let attempt = queue
                     .group
                     .attempts
@@ -319,7 +319,7 @@ mod tests {
         script.pass(1_000);
         assert_eq!(script.counts("q"), [1_000, 0, 800, 0]);
         assert_eq!(script.state.next_deadline(), Some(script.state.lease_now()));
-        // Nothing is granted twice meanwhile: what is left is still leased.
+        // No message is granted twice: the messages whose expiry has not been processed yet are still leased.
         let told = in_words(&script.receive("q", 1_000, "d"));
         assert_eq!(told, vec!["0-599@1801 x2", "600-999@2401 x2"]);
         assert_eq!(script.counts("q"), [800, 0, 1_000, 0]);

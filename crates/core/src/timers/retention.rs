@@ -1,7 +1,7 @@
-//! Streams cut their messages by age when an entry begins, and free what they have cut when it ends.
+//! Stream retention: messages past the maximum age are cut (removed) at the start of an entry, and cut messages are freed at its end.
 //!
-//! Both are bounded. A stream that has to wait for a later entry is *overdue*. Its old messages are shown to nobody, and it is cut out of
-//! turn before one of its groups grants.
+//! Both steps have a limit per entry. A stream whose cut must wait for a later entry is *overdue*: its old messages are hidden,
+//! and it is cut immediately if one of its groups is about to deliver.
 
 use crate::data::id::{Offset, QueueId, WallTime};
 use crate::data::limits::{AGE_TICK_MS, AGED_STREAMS_PER_ENTRY_MAX};
@@ -9,7 +9,7 @@ use crate::messages::freeing::FreeBudget;
 use crate::state::State;
 
 impl State {
-    /// When an entry is due for a cut by age.
+    /// When the next entry is needed to remove stream messages that are past their maximum age.
     pub(super) fn next_cut(&self) -> Option<WallTime> {
         let (due, _) = self.context.messages.aging.first()?;
         let tick = due.0.checked_next_multiple_of(AGE_TICK_MS);
@@ -27,7 +27,7 @@ impl State {
         }
     }
 
-    /// For an overdue stream or its group: the first offset that is not past `max_age_ms`. Otherwise 0.
+    /// For a stream whose age retention is lagging, or one of its groups: the first offset that is not past `max_age_ms`. Otherwise 0.
     pub(crate) fn first_within_max_age(&self, id: QueueId) -> Offset {
         let (store, now) = (&self.context.messages, self.context.wall_now);
         let queue = self.queues.get(&id);
@@ -39,7 +39,7 @@ impl State {
         overdue.unwrap_or(Offset(0))
     }
 
-    /// Frees cut messages that no group needs any more, as many as one entry may.
+    /// Frees messages that retention has removed and that no group needs any more, up to the entry's limit.
     pub(crate) fn free_cut(&mut self) {
         let mut budget = FreeBudget::ENTRY;
         let mut from = QueueId(0);

@@ -21,7 +21,7 @@ impl State {
             };
             let (scheduled, times) = (&mut queue.group.scheduled, &mut self.context.scheduled);
             let found = scheduled.first_due(now, Some, id, times);
-            // Another queue may be first now: this queue's due time was only an estimate.
+            // `due` was only an estimate. If the message's real time differs, loop again, since another queue may now come first.
             if let Some((at, offset)) = found
                 && at == due
                 && let Some((queue, context)) = self.change(id)

@@ -16,7 +16,7 @@ const HOW_TO_LOG_IN: &str =
 pub struct RequiredRight<'a> {
     /// The right.
     pub right: Right,
-    /// The namespace, spelled out.
+    /// The namespace. The default namespace is given by its name, not as an empty string.
     pub namespace: &'a str,
     /// The queue or exchange; empty if any would do.
     pub name: &'a str,
@@ -89,7 +89,8 @@ impl Problem {
         wanted.added_to(Self::new(Reason::NotAllowed, message), user)
     }
 
-    /// `anonymous` lacks this right, or has none at all. `remark` says why the client's certificate is no login.
+    /// The error for a client without a login: `anonymous` lacks the right `wanted`, or has no rights at all (`None`).
+    /// `remark` explains why the client's certificate did not count as a login.
     #[must_use]
     pub fn login_missing(wanted: Option<RequiredRight<'_>>, remark: Option<&str>) -> Self {
         let lacks = match wanted {
@@ -104,7 +105,7 @@ impl Problem {
         }
     }
 
-    /// Adds to the refusal of a declaration that a smaller right may suffice. The remedy stays at the end, where users copy it from.
+    /// Adds the hint that `watch` is enough to declare an existing object. The remedy stays at the end of the message, for users to copy.
     #[must_use]
     pub fn or_watch_if_it_exists(self) -> Self {
         let said = self.message();
@@ -117,7 +118,7 @@ impl Problem {
         self.reworded(message)
     }
 
-    /// A login that worked no longer does.
+    /// The error for a login that is no longer valid: its secret has expired, or the user was disabled or deleted.
     #[must_use]
     pub fn login_over(user: &str) -> Self {
         refused(format!(
@@ -126,7 +127,7 @@ impl Problem {
         ))
     }
 
-    /// A secret came over a connection that others may read.
+    /// The error for a token or password that was sent over an unencrypted connection.
     #[must_use]
     pub fn login_unencrypted() -> Self {
         let message = "a token or password came over a connection that is not encrypted, and is refused; others may have read it, so \
@@ -159,7 +160,7 @@ impl Problem {
         ))
     }
 
-    /// A token that is wrong or unknown, or of a disabled user.
+    /// The error for a token that is wrong, is unknown, or belongs to a disabled user.
     #[must_use]
     pub fn token_refused() -> Self {
         refused(
@@ -169,7 +170,7 @@ impl Problem {
         )
     }
 
-    /// The token has expired. Only for a caller that presents the whole token.
+    /// The error for an expired token. It names the user, so return it only to a caller that presented the whole token.
     #[must_use]
     pub fn token_ended(user: &str, end: WallTime) -> Self {
         let seconds = i64::try_from(end.0 / 1_000).unwrap_or(i64::MAX);
@@ -221,7 +222,7 @@ impl Problem {
         Self::new(Reason::Overloaded, message).with("user", user)
     }
 
-    /// The certificate of a node is used for more than its join.
+    /// The error for a node that uses its certificate for anything but reading the cluster's status, or adding and promoting itself.
     #[must_use]
     pub fn only_for_itself(node: u64) -> Self {
         let message = format!(
@@ -230,7 +231,7 @@ impl Problem {
         Self::new(Reason::NotAllowed, message)
     }
 
-    /// A client without a login would take `admin` from itself.
+    /// The error for an anonymous client that would lock itself out by revoking its own `admin` right.
     #[must_use]
     pub fn would_lock_out() -> Self {
         let message = "this call has no login, and would take `admin` from itself; first make an administrator (`ticketrail user create NAME`, \

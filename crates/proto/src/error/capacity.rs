@@ -1,10 +1,10 @@
-//! Refusals of a queue or a namespace that has no room, in a client's words.
+//! Client-facing errors for a queue or a namespace that is full.
 
 use std::time::Duration;
 
 use super::{Problem, Reason};
 
-/// Consumers remove messages all the time, so a producer retries soon. If that fails, its own backoff grows.
+/// The retry delay suggested when a queue is full. It is short, since consumers free space all the time; producers add their own backoff.
 const FULL_RETRY: Duration = Duration::from_millis(100);
 
 /// A queue has no capacity for a message. If the message `never_fits`, a retry cannot help.
@@ -84,7 +84,8 @@ pub(super) fn too_many_keys(queue: &str, limit: u64) -> Problem {
         .retry_after(FULL_RETRY)
 }
 
-/// The cluster or the namespace has no room for another deduplication id. Without a window the queue remembers until a message is done.
+/// The error for reaching the cluster's or namespace's limit on deduplication ids.
+/// `window_ms` is `None` if the queue remembers each id until its message is done.
 pub(super) fn too_many_deduplication_ids(
     queue: &str,
     window_ms: Option<u64>,
@@ -128,7 +129,7 @@ fn in_words(ms: u64) -> String {
     format!("{} {unit}", ms / unit_ms)
 }
 
-/// `field` is the limit's public name, and `there` is how much the queue holds now.
+/// The error for a limit below the queue's current contents. `field` is the limit's public name; `there` is how much the queue holds.
 pub(super) fn limit_too_low(field: &str, there: u64) -> Problem {
     let (what, key) = match field.ends_with("bytes") {
         true => ("bytes of messages", "bytes"),

@@ -10,9 +10,9 @@ use tonic_types::{ErrorDetails, StatusExt};
 use super::{DOMAIN, Reason};
 use crate::v1::{Refusal, TransactionRefusal};
 
-/// The prefix of the plain trailing metadata that a stub can read: the reason, how long to wait, and what the reason is about.
+/// The key prefix of the plain-text trailers, which any gRPC stub can read. They carry the reason, the retry delay and the error's metadata.
 const PLAIN_PREFIX: &str = "ticketrail-";
-/// Longer values are in the details alone: headers must be small.
+/// The longest value sent as a plain-text trailer. Longer values appear only in the status details, since headers must be small.
 const PLAIN_BYTES_MAX: usize = 256;
 
 /// Maximum bytes reported about further invalid fields: clients limit the size of the header that carries them.
@@ -23,14 +23,14 @@ const FURTHER_BYTES_MAX: usize = 2_048;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem(Box<ProblemData>);
 
-/// Boxed, so that a `Result` that nearly always is `Ok` stays small.
+/// The contents of a `Problem`. They are boxed, so that a `Result`, which is nearly always `Ok`, stays small.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct ProblemData {
     reason: Reason,
     message: String,
     metadata: BTreeMap<String, String>,
     field: Option<(String, String)>,
-    /// Other fields that are invalid, too.
+    /// Invalid fields after the first, as (path, description).
     further: Vec<(String, String)>,
     retry_after: Option<Duration>,
     quota: Option<(String, String)>,
@@ -48,7 +48,7 @@ impl ProblemData {
 }
 
 impl Problem {
-    /// A problem; `message` names the thing and says what to do.
+    /// Creates a problem. `message` should name the affected object and tell the user what to do.
     #[must_use]
     pub fn new(reason: Reason, message: impl Into<String>) -> Self {
         Self(Box::new(ProblemData {
@@ -79,7 +79,7 @@ impl Problem {
         Self::new(Reason::InvalidField, message).field(field, format!("must {must}"))
     }
 
-    /// A field, or a value of it, belongs to a later release.
+    /// The error for a field or value that only a later release supports.
     #[must_use]
     pub fn not_yet(field: impl Into<String>) -> Self {
         let field = field.into();
@@ -88,7 +88,7 @@ impl Problem {
         Self::new(Reason::NotYet, message).with("field", field)
     }
 
-    /// The cluster cannot do this before all of its nodes are upgraded; `what` begins the sentence, with the field between backticks if it is one.
+    /// The error for a feature that needs all nodes upgraded. `what` is the subject of the message; a name in backticks is taken as the field.
     #[must_use]
     pub fn being_upgraded(what: &str) -> Self {
         let message = format!(
@@ -106,7 +106,7 @@ impl Problem {
         Self::new(Reason::NamespaceNotFound, message).with("namespace", namespace)
     }
 
-    /// No such queue; or no such group, if that is what `queue` names.
+    /// The error for a missing queue, or for a missing consumer group if `queue` is a group's internal name.
     #[must_use]
     pub fn queue_not_found(namespace: impl Into<String>, queue: impl Into<String>) -> Self {
         let (namespace, queue) = (namespace.into(), queue.into());
@@ -233,7 +233,7 @@ impl Problem {
         self
     }
 
-    /// Also names the field of another problem, as far as it fits, so that a client can fix both at once.
+    /// Adds the invalid field of `other` to this problem, if space permits, so that a client can fix both at once.
     #[must_use]
     pub fn and(mut self, other: Self) -> Self {
         self.0.field = self.0.wrong();
@@ -278,7 +278,7 @@ impl Problem {
         self
     }
 
-    /// Names something that is not as it must be, as `PreconditionFailure`; may be called repeatedly.
+    /// Adds a failed precondition, as `PreconditionFailure`; may be called repeatedly.
     #[must_use]
     pub fn precondition(mut self, subject: impl Into<String>, text: impl Into<String>) -> Self {
         self.0.preconditions.push((subject.into(), text.into()));

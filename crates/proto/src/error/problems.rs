@@ -1,6 +1,6 @@
 use super::Problem;
 
-/// Collects everything that is wrong with a request: the first problem reports the others, too.
+/// Collects everything that is wrong with a request, by merging later problems into the first one.
 #[derive(Debug, Default)]
 pub struct Problems(Option<Problem>);
 

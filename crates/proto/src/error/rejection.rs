@@ -7,12 +7,12 @@ use super::{Problem, Reason, capacity, routing, streams, users};
 
 const AFTER_A_RESTORE: &str = "If the cluster was restored from a backup, open the producer again";
 
-/// A long wait: such a cap clears only when somebody removes something.
+/// The retry delay after a limit on the number of objects is reached. It is long, since somebody must first delete something.
 const TOO_MANY_RETRY: Duration = Duration::from_secs(60);
-/// A short wait: remembered requests expire by themselves, thousands each second at the cap.
+/// The retry delay at the limit of remembered request ids. It is short, since thousands of them then expire each second.
 pub(super) const REQUESTS_RETRY: Duration = Duration::from_secs(1);
 
-/// What the state machine refuses, in a client's words.
+/// Converts a rejection by the state machine into a client-facing error.
 impl From<&Rejection> for Problem {
     fn from(rejection: &Rejection) -> Self {
         match rejection {
@@ -98,7 +98,7 @@ impl From<&Rejection> for Problem {
                 format!("job {job} has ended and cannot be changed; begin another one, or take a redrive back with UndoRedrive"),
             )
             .with("job_id", job),
-            // Only the node that proposes a job's steps gets this, and it then rereads the job's place.
+            // Only the node that proposes a job's steps gets this error; it then rereads the job's progress.
             Rejection::JobElsewhere => Problem::new(
                 Reason::EtagMismatch,
                 "the job has advanced, or was stopped, since it was read; read it again",
@@ -226,7 +226,7 @@ pub fn public_field(field: &'static str) -> &'static str {
     }
 }
 
-/// The public name or path of a queue's setting, for its name or path in the core.
+/// Maps a queue setting's name or path in the core to its public name or path.
 fn public_setting(field: &str) -> Option<&'static str> {
     let rows = Setting::ALL.iter().map(|setting| setting.descriptor());
     rows.flat_map(|row| [(row.name, row.public_name), (row.path, row.public_path)])

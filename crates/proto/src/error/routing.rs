@@ -1,4 +1,4 @@
-//! Refusals about exchanges and bindings, in a client's words.
+//! Client-facing errors about exchanges and bindings.
 
 use super::{Problem, Reason};
 
@@ -34,7 +34,7 @@ pub(super) fn exchange_in_use(by: &[String], bindings: u64) -> Problem {
         .with("bindings", bindings)
 }
 
-/// `through` runs from the destination of the refused binding or alternate exchange to its source.
+/// The error for a binding or alternate exchange that would close a cycle. `through` is the path from its destination back to its source.
 pub(super) fn routing_cycle(through: &[String]) -> Problem {
     let names = quoted(through);
     let last = names.last().cloned();
@@ -54,7 +54,7 @@ pub(super) fn too_many_copies(limit: u64) -> Problem {
 }
 
 impl Problem {
-    /// A namespace's topology is too large for one answer, and for a declaration that deletes all else. `what` says what it has.
+    /// The error for a topology too large to return in one answer, or to declare with `delete_others`. `what` completes "the namespace has".
     #[must_use]
     pub fn topology_too_large(what: &str) -> Self {
         let message = format!(
@@ -64,7 +64,7 @@ impl Problem {
     }
 }
 
-/// No queue takes a message; an empty exchange is the default one. Other exchanges may ignore the key, so their error only mentions it.
+/// The error for a message that reaches no queue. It blames the routing key only for the default exchange (`""`): others may ignore the key.
 pub(super) fn unroutable(exchange: &str, routing_key: &str) -> Problem {
     let with_key = match routing_key {
         "" => String::new(),

@@ -1,4 +1,4 @@
-//! Refusals about streams and their groups, in a client's words.
+//! Client-facing errors about streams and their consumer groups.
 
 use super::problem::did_you_mean;
 use super::rejection::public_fields;
@@ -30,7 +30,7 @@ impl Problem {
             .with_optional("nearest_group", nearest)
     }
 
-    /// The call needs a group of the stream, and names none. `groups` are the first of the `total` that it has.
+    /// The error for a call on a stream that must name a group, but does not. `groups` lists the first few of the stream's `total` groups.
     #[must_use]
     pub fn group_required(namespace: &str, stream: &str, groups: &[String], total: u64) -> Self {
         let way_out = match some_of(groups, total) {
@@ -63,7 +63,7 @@ impl Problem {
             .with("queue", queue)
     }
 
-    /// A position is not in what a stream keeps, from `first` to before `end`. `what` begins the sentence: "offset 7 was cut".
+    /// The error for a position outside the stream's retained offsets `first..end`. `what` begins the message: "offset 7 was cut".
     #[must_use]
     pub fn position_out_of_range(what: &str, first: u64, end: u64) -> Self {
         Self::bad_position(
@@ -74,7 +74,7 @@ impl Problem {
         )
     }
 
-    /// A stored position has another id than the stream, which keeps `first` to before `end`.
+    /// The error for a saved position whose stream id does not match this stream. `first..end` are the offsets that this stream retains.
     #[must_use]
     pub fn position_of_another_stream(first: u64, end: u64) -> Self {
         let what = "the position is from before the stream was restored or created again, or from another stream";

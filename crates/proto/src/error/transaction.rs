@@ -1,4 +1,4 @@
-//! Refusals of a transaction, in a client's words.
+//! Client-facing errors for refused transactions.
 
 use std::time::Duration;
 
@@ -8,9 +8,9 @@ use super::rejection::REQUESTS_RETRY;
 use super::{Problem, Reason};
 use crate::v1::{RefusedItem, TransactionRefusal};
 
-/// Maximum number of refused items that are named from each list.
+/// Maximum refused settlements, and maximum refused messages, that a transaction's error lists.
 const NAMED_MAX: usize = 20;
-/// Many gRPC libraries accept 8 KiB of trailers. The remainder is for the server's other headers.
+/// The size limit for an error's trailers. Many gRPC libraries accept 8 KiB, and some of that is left for the server's other headers.
 const TRAILERS_BYTES_MAX: usize = 7_680;
 /// What HTTP/2 counts for each header besides its name and value (RFC 9113, section 6.5.2).
 const HEADER_OVERHEAD_BYTES: usize = 32;
@@ -27,10 +27,10 @@ struct RefusedPart {
 }
 
 impl Problem {
-    /// A transaction was refused because of these settlements and items, each with its index in the request.
+    /// The error for a transaction that was refused because of these settlements and items, each given as (index in the request, problem).
     ///
-    /// The first 20 of each list are named with their reasons. They have their error messages and metadata, too, as far as the status fits
-    /// into the trailers; the first item of each reason is preferred.
+    /// The error lists the first 20 of each kind, with their reasons. It includes their messages and metadata as long as the status fits
+    /// into the trailers, preferring the first item with each reason.
     #[must_use]
     pub fn transaction_refused(settlements: Vec<(u32, Self)>, items: Vec<(u32, Self)>) -> Self {
         let refused = settlements.len() + items.len();
@@ -76,7 +76,7 @@ impl Problem {
         Self::new(Reason::RequestIdReused, message)
     }
 
-    /// The cluster remembers the request ids of `limit` transactions.
+    /// The error for reaching the `limit` of transaction request ids that the cluster remembers.
     #[must_use]
     pub fn too_many_transactions(limit: u64) -> Self {
         let message = format!(
@@ -101,7 +101,7 @@ fn first_of(list: &'static str, all: Vec<(u32, Problem)>) -> impl Iterator<Item 
     })
 }
 
-/// The longest wait of these problems, if all of them may clear by themselves.
+/// The longest retry delay among these problems, or `None` unless all of them are temporary.
 fn common_wait<'a>(mut problems: impl Iterator<Item = &'a Problem>) -> Option<Duration> {
     problems.try_fold(None, |longest, problem| {
         let wait = problem
@@ -111,7 +111,7 @@ fn common_wait<'a>(mut problems: impl Iterator<Item = &'a Problem>) -> Option<Du
     })?
 }
 
-/// The indexes of `named`: the first item of each reason first, then the others.
+/// The indexes into `named`, most informative first: the first item with each distinct reason, then the rest.
 fn by_interest(named: &[RefusedPart]) -> Vec<usize> {
     let mut places: Vec<usize> = (0..named.len()).collect();
     places.sort_by_key(|place| {
@@ -154,7 +154,7 @@ fn refusal(
     })
 }
 
-/// Items with the same reason and sentence are named together.
+/// Formats the refused items for the error message, grouping those with the same reason and text.
 fn in_words(named: &[RefusedPart], explained: &[usize]) -> String {
     let mut groups: Vec<(String, String)> = Vec::new();
     for item in named {

@@ -1,4 +1,4 @@
-//! Refusals of commands on users, and of what belongs to another user, in a client's words.
+//! Client-facing errors for user management, and for access to objects that belong to another user.
 
 use ticketrail_core::SecretId;
 
@@ -33,7 +33,7 @@ pub(super) fn last_admin() -> Problem {
     )
 }
 
-/// Waiting does not help, so unlike the other caps this one suggests no retry.
+/// The error for reaching the limit on users. Unlike other limit errors it suggests no retry, since waiting does not help.
 pub(super) fn too_many_users(limit: u64) -> Problem {
     let message = format!("the cluster has {limit} users, its limit; delete some first");
     Problem::new(Reason::TooManyUsers, message)

@@ -8,24 +8,24 @@ use super::message::correction_of;
 use crate::store;
 use crate::store::command::Kind;
 
-/// The message bodies of one entry, found by the place of their command and their place in it. Holds
-/// slices of the entry's payload, and so keeps it in memory.
+/// The message bodies of one entry, addressed by `place` (the command's index in the entry) and `item` (the message's index in the
+/// command). Holds slices of the entry's payload, and so keeps the payload in memory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Bodies {
-    /// By ascending place of the command and item.
+    /// Sorted by the command's index in the entry, then by the index of the first message.
     publishes: Vec<PublishBodies>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct PublishBodies {
     place: u32,
-    /// Item index of the first message: above 0 if earlier ones were not kept.
+    /// The index in its publish of the first message stored here; above 0 if compaction dropped earlier messages.
     first_item: u32,
     runs: Vec<RunRoute>,
     messages: Vec<Bytes>,
 }
 
-/// How neighbouring messages of a publish were addressed.
+/// The exchange and routing key shared by a run of consecutive messages in a publish.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RunRoute {
     /// The index of the first message after the run, counted from the first one stored here.
@@ -57,7 +57,7 @@ impl StoredBody<'_> {
 }
 
 impl Bodies {
-    /// Item `item` of the publish or transaction at `place`; none where there is no such item.
+    /// Message number `item` of the publish or transaction at index `place` in the entry, if it exists.
     #[must_use]
     pub fn get(&self, place: u32, item: u32) -> Option<StoredBody<'_>> {
         let after = self
@@ -78,7 +78,7 @@ impl Bodies {
         })
     }
 
-    /// Each message, with the place of its command and its index in that command.
+    /// Iterates over the messages, as (command's index in the entry, message's index in the command, body).
     pub fn iter(&self) -> impl Iterator<Item = (u32, u32, StoredBody<'_>)> {
         self.publishes.iter().flat_map(move |publish| {
             let items = (publish.first_item..=u32::MAX).take(publish.messages.len());
@@ -93,7 +93,7 @@ impl Bodies {
         self.publishes.is_empty()
     }
 
-    /// Adds the publish at `place`; places come in ascending order.
+    /// Adds the messages of the command at index `place` in the entry. Commands must be added in ascending order.
     pub(crate) fn add(&mut self, place: u32, runs: Vec<RunRoute>, messages: Vec<Bytes>) {
         // A transaction may have only settlements, and no messages.
         if messages.is_empty() {
@@ -107,7 +107,7 @@ impl Bodies {
         });
     }
 
-    /// Adds what is kept of a publish, behind what was added before. False if it does not come in order.
+    /// Appends a run of messages that compaction kept. Returns false if the run is empty, out of range or out of order.
     pub(super) fn add_kept(&mut self, run: store::KeptRun) -> bool {
         let (place, first_item) = (run.place, run.first_item);
         let Ok(count) = u32::try_from(run.messages.len()) else {
@@ -134,7 +134,7 @@ impl Bodies {
     }
 }
 
-/// The bodies of an entry's payload, or of what is kept of it, without building the commands for the
+/// Decodes only the message bodies from an entry's payload, whether whole or compacted, without building the commands for the
 /// state machine.
 ///
 /// # Errors
@@ -173,13 +173,13 @@ pub(crate) fn take_bodies(
     Ok(Some((runs, std::mem::take(&mut publish.messages))))
 }
 
-/// How the runs of a publish were addressed, their ends checked against the number of messages.
+/// The exchange and routing key of each run of a publish. Fails unless the runs' counts add up to the number of messages.
 fn run_routes(publish: &store::Publish) -> Result<Vec<RunRoute>, DecodeError> {
     let mut end = 0_u64;
     let mut routes = Vec::with_capacity(publish.runs.len());
     for run in &publish.runs {
         end += u64::from(run.count);
-        // Past u32 the counts cannot match any number of messages that fits into an entry.
+        // Saturating is safe: no entry holds more than `u32::MAX` messages, so the check below then fails anyway.
         routes.push(RunRoute {
             end: u32::try_from(end).unwrap_or(u32::MAX),
             exchange: run.exchange.clone(),

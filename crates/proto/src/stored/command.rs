@@ -39,7 +39,7 @@ use crate::store::command::Kind;
 pub struct Origin {
     /// The node.
     pub node: NodeId,
-    /// The run of its process.
+    /// Identifies the run of the node's process; it changes with each restart.
     pub boot: BootId,
     /// A number that the process chose, and never uses twice.
     pub correlation: u64,
@@ -52,20 +52,20 @@ pub struct StoredCommand {
     pub origin: Option<Origin>,
     /// What the state machine sees.
     pub command: Command,
-    /// For a publish or a transaction: the encoded messages, as many as its runs count; else empty.
+    /// The encoded messages of a publish or a transaction, as many as the sum of its runs' counts. Empty for other commands.
     pub messages: Vec<Bytes>,
-    /// Who asked for it, for the audit log.
+    /// Who requested the command, for the audit log.
     pub act: Option<Box<Act>>,
 }
 
-/// Encodes a command. `messages` are the encoded messages of a publish or a transaction, as many as its runs
-/// count, and empty for any other command.
+/// Encodes a command. For a publish or a transaction, `messages` holds its encoded messages, as many as the sum of its runs' counts.
+/// For any other command it is empty.
 #[must_use]
 pub fn encode_command(command: &Command, origin: Option<Origin>, messages: &[Bytes]) -> Bytes {
     encode_command_with_act(command, origin, messages, None)
 }
 
-/// As `encode_command`, with an act for the audit log. Only as much of the act is encoded as the log keeps.
+/// Like `encode_command`, but also stores the audit record `act`, shortened to the size that the audit log keeps.
 #[must_use]
 pub fn encode_command_with_act(
     command: &Command,

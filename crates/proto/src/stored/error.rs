@@ -5,7 +5,7 @@ pub enum DecodeError {
     /// The bytes are not a protobuf encoding of this message.
     #[error("{what} does not decode: {source}")]
     Malformed {
-        /// The message.
+        /// The name of the protobuf message type.
         what: &'static str,
         /// The error from prost.
         source: prost::DecodeError,
@@ -13,21 +13,21 @@ pub enum DecodeError {
     /// A field that every writer sets is not there.
     #[error("`{field}` is missing")]
     Missing {
-        /// Message and field.
+        /// The missing field, as `Message.field`.
         field: &'static str,
     },
     /// A field has a value that no writer writes.
     #[error("`{field}` is out of range")]
     OutOfRange {
-        /// Message and field.
+        /// The invalid field, as `Message.field`.
         field: &'static str,
     },
     /// Written by a later release.
     #[error("{what} has version {found}, this program knows up to {known}: upgrade this node")]
     UnknownVersion {
-        /// The message.
+        /// The name of the protobuf message type.
         what: &'static str,
-        /// Its version.
+        /// The version found in the record.
         found: u32,
         /// The highest version that this program knows.
         known: u32,
@@ -35,20 +35,20 @@ pub enum DecodeError {
     /// A command of a later release.
     #[error("the command is not known to this program: upgrade this node")]
     UnknownCommand,
-    /// A message that is wanted is not in its entry.
+    /// A requested message body is not in its log entry.
     #[error("no message {item} in the command at place {place} of the entry")]
     MissingBody {
-        /// The command.
+        /// The command's index in the entry.
         place: u32,
-        /// The message.
+        /// The message's index in the command.
         item: u32,
     },
-    /// The runs of a publish do not add up to its messages.
+    /// The counts of a publish's runs do not add up to its number of messages.
     #[error("a publish holds {messages} messages, its runs count {counted}")]
     MessageCount {
-        /// How many messages it holds.
+        /// The number of messages in the publish.
         messages: usize,
-        /// How many its runs count.
+        /// The sum of the counts of the publish's runs.
         counted: u64,
     },
 }

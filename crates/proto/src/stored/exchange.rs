@@ -1,4 +1,4 @@
-//! Exchanges and bindings, and the headers that these look at.
+//! The stored form of exchanges and bindings, and access to the message headers that bindings match on.
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -90,7 +90,7 @@ pub fn header_value_bytes(value: &v1::HeaderValue) -> Option<Vec<u8>> {
     use v1::header_value::Value;
     match value.value.as_ref()? {
         Value::Real(real) if real.is_nan() => None,
-        // 0 has two forms, which are equal.
+        // `0.0` and `-0.0` are equal but encode differently, so encode both as `0.0`.
         Value::Real(0.0) => Some(v1::HeaderValue::from(Value::Real(0.0)).encode_to_vec()),
         _ => Some(value.encode_to_vec()),
     }
@@ -102,8 +102,8 @@ pub fn header_value_of(bytes: &[u8]) -> Option<v1::HeaderValue> {
     v1::HeaderValue::decode(bytes).ok()
 }
 
-/// The headers of the messages of an entry. A message that does not decode has none: a node encoded it, and the error surfaces
-/// when it is read for its consumer.
+/// Provides the headers of an entry's messages. An undecodable message is treated as having none. That should not happen, since a node
+/// encoded it, and the error surfaces when the message is read for a consumer.
 impl MessageHeaders for Bodies {
     fn headers(&self, place: u32, item: u32) -> Headers {
         headers_of(self.get(place, item).map(|stored| stored.message.clone()))

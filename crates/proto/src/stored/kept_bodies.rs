@@ -1,4 +1,4 @@
-//! What is left of an entry when only some of its messages are still wanted.
+//! The compacted form of an entry, which holds only the messages that are still needed.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::Message as _;
@@ -7,28 +7,28 @@ use super::bodies::{Bodies, decode_bodies};
 use super::error::{DecodeError, known_version};
 use crate::store::{KeptBodies, KeptRun};
 
-/// First byte of a payload that holds only what was kept.
+/// The first byte of a compacted payload, as written by `keep_bodies`.
 pub(super) const KEPT: u8 = 2;
 /// The version of `store.v1.KeptBodies` that this program writes, and the highest that it reads.
 const KEPT_VERSION: u32 = 1;
 
-/// Neighbouring messages of an entry's publish.
+/// A range of consecutive messages in one publish of an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Items {
-    /// Place of the publish in its entry.
+    /// The index of the publish among its entry's commands.
     pub place: u32,
-    /// The first message.
+    /// The index of the range's first message in the publish.
     pub first_item: u32,
     /// How many, at least 1.
     pub count: u32,
 }
 
-/// Returns the payload with only the `wanted` messages, which come in ascending order. They keep place and
-/// item, and [`decode_bodies`] finds no others. `payload` may itself be what was kept before.
+/// Returns a payload with only the `wanted` messages, which must be in ascending order. They keep their `place` and `item` indexes,
+/// and [`decode_bodies`] finds no others. `payload` may itself be the result of an earlier call.
 ///
 /// # Errors
-/// When `payload` is no entry of a known version, or one of the wanted messages is not in it: then it
-/// must not take the place of the old bytes.
+/// When `payload` is not an entry of a known version, or lacks one of the wanted messages. The caller
+/// must then keep the old bytes.
 pub fn keep_bodies(payload: Bytes, wanted: &[Items]) -> Result<Bytes, DecodeError> {
     let bodies = decode_bodies(payload)?;
     let mut kept = KeptBodies {

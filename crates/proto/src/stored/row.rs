@@ -31,7 +31,7 @@ use crate::store;
 use crate::store::binding_row::To;
 use crate::store::row::Kind;
 
-/// The incarnation that the first exchange gets.
+/// The id of the first exchange that is created.
 const FIRST_EXCHANGE: ExchangeId = ExchangeId(1);
 /// The number that the first job gets.
 const FIRST_JOB: JobId = JobId(1);
@@ -106,7 +106,7 @@ fn meta(row: &MetaRow) -> store::MetaRow {
         next_queue_id: row.next_queue.0,
         next_message_id: row.next_message_id.0,
         unroutable: row.unroutable,
-        // Release 0.1.0 wrote nothing of exchanges and jobs.
+        // Store the initial ids as 0 (absent), so that the bytes match those of release 0.1.0, which had no exchanges or jobs.
         next_exchange_id: match row.next_exchange {
             FIRST_EXCHANGE => 0,
             next => next.0,

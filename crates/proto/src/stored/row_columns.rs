@@ -50,7 +50,7 @@ pub(super) fn differences(values: impl Iterator<Item = u64>) -> Vec<i64> {
     values.map(|value| next_delta(&mut before, value)).collect()
 }
 
-/// The values of a column of [`differences`]; none unless there are `count` of them.
+/// Decodes a column written by [`differences`]. Returns `None` unless it has exactly `count` values.
 pub(super) fn sums(column: &[i64], count: usize) -> Option<impl Iterator<Item = u64>> {
     let sums = column.iter().scan(0_u64, |sum, difference| {
         *sum = sum.wrapping_add(*difference as u64);

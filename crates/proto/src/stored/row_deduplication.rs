@@ -50,7 +50,7 @@ fn hashes(all: impl Iterator<Item = DeduplicationHash>) -> Bytes {
     all.flat_map(|hash| hash.get().to_be_bytes()).collect()
 }
 
-/// Both rows have hashes, message ids, and a third column of `numbers`.
+/// Decodes the columns of a `WindowIdsRow` or an `UntilDoneIdsRow`. `numbers` holds expiry times or offsets, respectively.
 fn read<T>(
     hashes: &[u8],
     message_ids: &[i64],

@@ -1,5 +1,5 @@
-//! Keys of rows: bytes that sort as [`RowKey`] does. The kinds' numbers are the field numbers of
-//! `store.v1.Row`, which says what the missing ones are reserved for.
+//! Encodes row keys as bytes that sort as [`RowKey`] does. A key's first byte is the field number of its kind in
+//! `store.v1.Row`; that proto also says what the unused numbers are reserved for.
 
 use ticketrail_core::row::{LabelsOf, RowKey};
 use ticketrail_core::{

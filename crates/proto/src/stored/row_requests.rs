@@ -1,4 +1,4 @@
-//! Rows of a checkpoint with publishes and transactions that are known by their requests, in columns.
+//! Checkpoint rows, in columns, for the publishes and transactions that are remembered by their request ids.
 
 use ticketrail_core::row::{Copies, RequestRow, TransactionRow};
 use ticketrail_core::{LeaseTime, MessageId, WallTime};

@@ -1,5 +1,5 @@
-//! Settings of a queue. Release 0.1.0 reads what is written here while the state has version 1, and ignores what it does not know: so
-//! an unset setting is written with that release's default, together with a mark that it is unset.
+//! The stored form of queue settings. At state version 1, release 0.1.0 may read these bytes, and it ignores unknown fields. So an unset
+//! setting is written with that release's default, plus a flag that marks it as unset.
 
 use ticketrail_core::{
     DeadLetter, Deduplication, OnKeyFailure, OnReject, Overflow, QueueChanges, QueueKind,

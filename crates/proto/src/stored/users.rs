@@ -250,7 +250,7 @@ fn right(right: Right) -> store::Right {
     }
 }
 
-/// A right that is not known is an error. A default would allow what nobody allowed.
+/// Decodes a right. An unknown value is an error, since falling back to a default could grant access that nobody gave.
 fn right_from(stored: i32) -> Result<Right, DecodeError> {
     let mut rights = Right::ALL.into_iter();
     let known = rights.find(|known| right(*known) as i32 == stored);

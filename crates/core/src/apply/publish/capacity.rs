@@ -10,10 +10,10 @@ use crate::data::settings::Overflow;
 use crate::queue::capacity::{Held, Load};
 use crate::state::State;
 
-/// Which messages must fit at once. This decides whether the caller is told that they will never fit.
+/// Which messages must fit into a queue at the same time. This decides whether a refusal says that they can never fit.
 #[derive(Clone, Copy)]
 pub(crate) enum MustFit {
-    /// A message and all that were accepted before it.
+    /// The message together with all earlier accepted messages of the publish, as in an atomic publish.
     All,
     /// Each message by itself.
     One,
@@ -21,18 +21,18 @@ pub(crate) enum MustFit {
     Unknown,
 }
 
-/// The load that the messages of a publish accepted so far add to queues with limits.
+/// The load that a publish's already accepted messages will add to each queue that has a limit.
 #[derive(Default)]
 pub(crate) struct IncomingLoad {
     loads: BTreeMap<QueueId, Load>,
-    /// The message whose place they take.
+    /// The existing message that this publish replaces, if any.
     taken: Option<Taken>,
-    /// What queues hold after the settlements of their transaction, where these change it.
+    /// In a transaction: what each affected queue will hold once the settlements are applied.
     settled: BTreeMap<QueueId, Held>,
 }
 
 impl IncomingLoad {
-    /// For messages that replace `taken`, if it is given.
+    /// An empty load for a publish that replaces the message `taken`, if one is given.
     pub(crate) fn in_place_of(taken: Option<Taken>) -> Self {
         Self {
             taken,
@@ -40,7 +40,7 @@ impl IncomingLoad {
         }
     }
 
-    /// For messages that follow settlements. `settled` is what the queues hold after those.
+    /// An empty load for a transaction's publish. `settled` is what the queues will hold after the transaction's settlements.
     pub(crate) fn after(settled: BTreeMap<QueueId, Held>) -> Self {
         Self {
             settled,
@@ -110,7 +110,7 @@ impl IncomingLoad {
     }
 }
 
-/// The highest count below `too_many` that fits, or 0. More messages never need less capacity.
+/// Binary-searches for the highest count below `too_many` that `fits`, or 0. If a count fits, all lower counts must fit too.
 pub(super) fn most_that_fit(mut too_many: u32, fits: impl Fn(u32) -> bool) -> u32 {
     let mut most = 0;
     while most + 1 < too_many {

@@ -1,4 +1,4 @@
-//! A publish that corrects a dead letter for its group of a stream alone. [`Publish::takes`] has the rules.
+//! A publish that replaces a dead letter for one consumer group only, not for the whole stream. [`Publish::takes`] has the rules.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -18,7 +18,7 @@ const NO_WAY_BACK: Rejection = Rejection::InvalidField {
 };
 
 impl State {
-    /// The letter, its group and its correction, if the publish is one.
+    /// If the publish corrects a consumer group's dead letter, returns (the dead letter, the group, the replacement message).
     pub(super) fn correction_of<'a>(
         &self,
         command: &'a Publish,
@@ -37,7 +37,7 @@ impl State {
         (group.is_group() && is_for_it && run.count == 1).then_some((letter, id, run))
     }
 
-    /// The letter must exist and must not be leased.
+    /// Replaces a dead letter with its correction in one consumer group. The dead letter must exist and must not be leased.
     pub(super) fn correct_in_group(
         &mut self,
         position: Position,

@@ -1,4 +1,4 @@
-//! What becomes of each message of a publish, before anything is changed.
+//! Decides whether each message of a publish is stored, is a duplicate or is refused, without changing the state.
 
 use alloc::vec::Vec;
 
@@ -18,28 +18,27 @@ use crate::state::State;
 use crate::state::namespace::Namespace;
 use crate::state::producer::Producer;
 
-/// What becomes of neighbouring messages of one run.
+/// The decision for one or more consecutive messages of a `PublishRun`.
 pub(super) enum Verdict {
-    /// Stored in these queues, or accepted and kept nowhere.
+    /// Accepted, and to be stored in `queues`. If there are no queues, the messages are confirmed but dropped.
     New {
         run: usize,
         first_item: u32,
         count: u32,
         queues: Queues,
     },
-    /// Stored before under this id, or 0.
+    /// The producer has already published this sequence number. `id` is the original message's id, or 0 if that is forgotten.
     Duplicate { item: u32, id: MessageId },
-    /// New for its producer, but all its queues remember its deduplication id. `id` is the message that the first queue remembers.
+    /// Not a producer's retry, but all target queues already know the deduplication id. `id` is the lowest message id that they remember for it.
     Deduplicated { item: u32, id: MessageId },
-    /// Refused.
     Refused(RefusedItem),
 }
 
 /// What becomes of all messages of a publish.
 pub(crate) struct Judged {
-    /// In the order of the messages.
+    /// The verdicts, in the order of the messages.
     pub(super) verdicts: Vec<Verdict>,
-    /// For each accepted message whose id some queues remember: the place of its run, and these queues.
+    /// For each accepted message that some queues skip as a duplicate: (the index of its run, the queues that skip it).
     pub(super) left_out: Vec<(usize, Queues)>,
 }
 
@@ -59,32 +58,32 @@ impl Judged {
     }
 }
 
-/// Judges message by message, each as if those before it were stored.
+/// Decides on the messages of a publish one by one, treating the earlier accepted ones as already stored.
 pub(super) struct Judge<'a> {
     pub(super) state: &'a State,
     /// The load that the accepted messages add to queues with limits.
     incoming: IncomingLoad,
     /// The room left in the namespace's quota, if that limits bytes.
     room: Option<QuotaBudget<'a>>,
-    /// As version 1 did: what reaches no queue is dropped unless it is mandatory.
+    /// Version 1 behaviour: drop every unroutable message that is not `mandatory`, even if its routing key names a missing queue.
     drops_any_key: bool,
     claim: Option<&'a ProducerSequence>,
     producer: Option<&'a Producer>,
-    /// The next sequence, if what was accepted so far is stored.
+    /// The producer's next expected sequence number, counting the messages accepted so far.
     expected: u64,
     atomic: bool,
-    /// The keys and the deduplication ids of the messages, as far as they count.
+    /// Each message's key and deduplication id. A slice is empty if that feature does not apply to this publish.
     pub(super) keys: &'a [Option<KeyHash>],
     pub(super) ids: &'a [Option<DeduplicationHash>],
     pub(super) bounds_keys: bool,
     pub(super) pending_keys: PendingKeys,
-    /// Queues that messages of runs with keys or ids may still be routed to.
+    /// How many more copies (one per target queue) this publish may make of messages in runs with keys or deduplication ids.
     pub(super) copies_left: usize,
-    /// How many accepted messages take a new id.
+    /// How many of the accepted messages need a new message id.
     pub(super) new_messages: u64,
-    /// The present run has keys or ids.
+    /// Whether any message of the current run has a key or a deduplication id.
     pub(super) is_marked: bool,
-    /// See [`Judged`].
+    /// The queues that skip an accepted message as a duplicate. Becomes the field of the same name in [`Judged`].
     pub(super) left_out: Vec<(usize, Queues)>,
     pub(super) verdicts: Vec<Verdict>,
 }
@@ -121,8 +120,8 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// Judges the leading messages of `count` that need no routing, since the sequence check finds them duplicate or invalid. Returns how
-    /// many.
+    /// Records verdicts for the leading messages, up to `count`, whose producer sequence is a duplicate or invalid. Those need no routing.
+    /// Returns how many there were.
     pub(super) fn by_claim(&mut self, place: usize, first_item: u32, count: u32) -> u32 {
         let nowhere = Ok(Queues::None);
         let mut judged = 0;
@@ -134,7 +133,7 @@ impl<'a> Judge<'a> {
         judged
     }
 
-    /// Judges `count` neighbours of the run at `place`, which go the same way.
+    /// Records verdicts for `count` consecutive messages of the run with index `place`. All share the routing result `routed`.
     pub(super) fn run(
         &mut self,
         place: usize,
@@ -180,7 +179,7 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// How many of `count` neighbours have capacity in all their queues, and why the others have none.
+    /// Reserves capacity in `queues` for up to `count` consecutive messages. Returns (how many fit, why the rest do not).
     fn add_to_queues(
         &mut self,
         run: &PublishRun,
@@ -240,8 +239,8 @@ impl<'a> Judge<'a> {
         Verdict::Refused(RefusedItem { item, rejection })
     }
 
-    /// Refuses messages that reach no queue, unless they may. On the default exchange a key names a queue, and a misspelt one must not
-    /// be confirmed.
+    /// Refuses unroutable messages, unless they may be dropped. On the default exchange the routing key is a queue name, and a publish to a
+    /// misspelt name must not be confirmed.
     fn accept(&self, run: &PublishRun, queues: Queues) -> Result<Queues, Rejection> {
         let is_named = run.exchange.is_empty() && !run.routing_key.is_empty();
         let may_be_dropped = !run.mandatory && (self.drops_any_key || !is_named);
@@ -254,7 +253,7 @@ impl<'a> Judge<'a> {
         })
     }
 
-    /// Judges one message as far as its sequence and its route decide.
+    /// The verdict for one message, based only on its sequence number and its route. Capacity is not checked here.
     pub(super) fn one(
         &mut self,
         place: usize,
@@ -288,7 +287,7 @@ impl<'a> Judge<'a> {
         self.claim.is_none() || matches!(self.sequence(item), Ok(None))
     }
 
-    /// Returns `None` for the next message in sequence, and the id for a duplicate.
+    /// Checks a message's sequence number. Returns `None` if it is the next one, or the original message's id (0 if forgotten) for a duplicate.
     fn sequence(&self, item: u32) -> Result<Option<MessageId>, Rejection> {
         let Some(claim) = self.claim else {
             return Ok(None);
@@ -323,7 +322,7 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// Whether a message of a claim has this digest, or had it in version 1.
+    /// Whether message `item` matches the stored `digest`, computed either the current way or as in version 1.
     fn is_same(&self, claim: &ProducerSequence, item: usize, digest: u64) -> bool {
         let has = |digests: &[u64]| digests.get(item) == Some(&digest);
         has(&claim.digests) || self.state.has(LASTING_NAMES) && has(&claim.former_digests)

@@ -1,4 +1,4 @@
-//! Judges the messages of a run in which any is *marked*: it has a key or a deduplication id.
+//! Decides on the messages of a *marked* run: one in which at least one message has a key or a deduplication id.
 
 use super::judge::{Judge, Verdict};
 use super::router::Queues;
@@ -9,7 +9,7 @@ use crate::data::outcome::Rejection;
 use crate::data::row::share;
 
 impl Judge<'_> {
-    /// Whether any message of the run that begins at this item is marked.
+    /// Whether any message of `run`, which starts at index `first_item`, has a key or a deduplication id.
     pub(super) fn has_marks(&self, first_item: u32, run: &PublishRun) -> bool {
         let items = first_item as usize..first_item as usize + run.count as usize;
         let (keys, ids) = (self.keys.get(items.clone()), self.ids.get(items));
@@ -17,7 +17,7 @@ impl Judge<'_> {
             || ids.is_some_and(|ids| ids.iter().any(Option::is_some))
     }
 
-    /// Judges neighbours that go the same way one by one. Those that are stored alike stay together.
+    /// Decides one by one on consecutive messages that share a route. Adjacent messages stored in the same queues share one verdict.
     pub(super) fn marked(
         &mut self,
         place: usize,
@@ -39,7 +39,8 @@ impl Judge<'_> {
         }
     }
 
-    /// Accepts a message that is next in sequence and was routed to these queues. It may join a verdict behind the `earlier` ones.
+    /// Checks deduplication, key limits and capacity for an in-sequence message routed to `queues`, and records its verdict.
+    /// The message may be merged into the last verdict, but never into one of the first `earlier` verdicts.
     fn place(
         &mut self,
         place: usize,
@@ -96,7 +97,7 @@ impl Judge<'_> {
         Ok(())
     }
 
-    /// The count of the piece that the next message joins if it is stored in these queues.
+    /// The message count of the last verdict, if a message stored in `stored_in` can join it. The first `earlier` verdicts are never joined.
     fn piece_of(&mut self, stored_in: &Queues, earlier: usize) -> Option<&mut u32> {
         match self.verdicts.get_mut(earlier..)?.last_mut()? {
             Verdict::New { count, queues, .. } if queues == stored_in => Some(count),

@@ -1,4 +1,4 @@
-//! `Publish`.
+//! Applies the `Publish` command.
 //!
 //! First each message gets a verdict, without any change of state. Then the accepted messages are stored. The sequence check treats earlier
 //! accepted messages of the publish as stored. An atomic publish counts unroutable ones, too, so that the messages after them are not
@@ -34,7 +34,7 @@ use crate::state::namespace::Namespace;
 pub(super) struct PendingEffects {
     pub(super) incoming: IncomingLoad,
     pub(super) pending_keys: PendingKeys,
-    /// What these settlements free of the quota of bytes, if there is one.
+    /// The bytes of the namespace's quota that the transaction's acks will free. 0 if there is no byte quota.
     pub(super) acked_bytes: u128,
 }
 
@@ -126,7 +126,7 @@ impl State {
         }
     }
 
-    /// The keys of the publish's messages, where they apply.
+    /// The keys of the publish's messages. Empty if the state's version does not support keys.
     fn keys_of<'a>(&self, command: &'a Publish) -> &'a [Option<KeyHash>] {
         match self.has(KEYS) {
             true => &command.keys,
@@ -134,7 +134,7 @@ impl State {
         }
     }
 
-    /// The deduplication ids of the publish's messages, where they apply.
+    /// The deduplication ids of the publish's messages. Empty if the state's version does not support them, or the publish replaces a message.
     fn deduplication_ids_of<'a>(&self, command: &'a Publish) -> &'a [Option<DeduplicationHash>] {
         match self.has(DEDUPLICATION) && command.takes.is_none() {
             true => &command.deduplication_ids,
@@ -258,7 +258,7 @@ mod tests {
         }
     }
 
-    /// A claimed publish: digests are the sequences plus `salt`.
+    /// A publish by an idempotent producer. Each message's digest is its sequence number plus `salt`.
     fn claimed(epoch: u32, first_sequence: u64, runs: &[(&str, u32)], salt: u64) -> Publish {
         let Command::Publish(mut publish) = publish_runs(runs) else {
             panic!("not a publish");

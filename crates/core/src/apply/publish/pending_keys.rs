@@ -1,4 +1,4 @@
-//! The keys and deduplication ids that queues will have once everything judged so far is applied.
+//! Predicts the keys and deduplication ids that queues will have once the messages and settlements accepted so far are applied.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
@@ -15,11 +15,11 @@ use crate::state::State;
 /// How the keys and deduplication ids will differ from the current state. All queues are in one namespace.
 #[derive(Default)]
 pub(crate) struct PendingKeys {
-    /// None for an id that is freed.
+    /// Pending changes per (queue, deduplication id): the message that will hold the id, or `None` if the id will be freed.
     ids: BTreeMap<(QueueId, DeduplicationHash), Option<MessageId>>,
     /// The net change in the number of ids.
     more_ids: i64,
-    /// Tracked only for queues that are near the maximum number of keys.
+    /// Pending changes to each queue's keys. Tracked only for queues that are near the maximum number of keys.
     keys: BTreeMap<QueueId, KeyChanges>,
 }
 
@@ -48,7 +48,8 @@ impl PendingKeys {
         pending_keys
     }
 
-    /// Splits a message's queues into those that store it and those that remember its id. Also returns the first remembered message.
+    /// Returns (queues that will store the message, queues that already know its deduplication id, the lowest original message id).
+    /// `None` if no queue knows the deduplication id.
     pub(super) fn divide(
         &self,
         state: &State,
@@ -64,7 +65,7 @@ impl PendingKeys {
         Some((storing, knowing, first))
     }
 
-    /// Whether each of these queues may remember one more id.
+    /// Fails if one more deduplication id in each of `queues` would exceed the namespace's or the cluster's limit.
     pub(super) fn check_id(&self, state: &State, queues: &[QueueId]) -> Result<(), Rejection> {
         let Some(first) = queues.first().and_then(|id| state.queues.get(id)) else {
             return Ok(());
@@ -96,7 +97,7 @@ impl PendingKeys {
         }
     }
 
-    /// Whether each of these queues has the key, or may have one more.
+    /// Fails if `key` is new to one of `queues`, and that queue already has the maximum number of keys.
     pub(super) fn check_key(
         &self,
         state: &State,
@@ -137,7 +138,7 @@ impl KeyChanges {
     }
 }
 
-/// The work queues among these that one publish can bring to the bound of keys.
+/// The work queues among `queues` that are so close to `KEYS_MAX` that a single publish could exceed it.
 fn near_their_bound<'a>(
     state: &'a State,
     queues: &'a [QueueId],

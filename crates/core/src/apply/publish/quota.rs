@@ -17,7 +17,7 @@ pub(super) struct QuotaBudget<'a> {
 }
 
 impl<'a> QuotaBudget<'a> {
-    /// None where the namespace has no such limit. `acked` are the bytes that the settlements of a transaction free.
+    /// The budget for `command`, or `None` if the namespace has no byte quota. `acked` is the bytes freed by a transaction's acks.
     #[inline]
     pub(super) fn of(
         state: &State,
@@ -43,7 +43,7 @@ impl<'a> QuotaBudget<'a> {
         })
     }
 
-    /// How many of the first `wanted` neighbours fit, and why not all of them do.
+    /// Checks the first `wanted` messages against the quota. Returns (how many fit, why the rest do not).
     pub(super) fn judge(
         &self,
         neighbours: Neighbours,
@@ -68,17 +68,17 @@ impl<'a> QuotaBudget<'a> {
         (most, Some(rejection))
     }
 
-    /// Charges `accepted` of the neighbours to the quota.
+    /// Charges the first `accepted` messages of `neighbours` to the quota.
     pub(super) fn take(&mut self, neighbours: Neighbours, accepted: u32) {
         self.taken += neighbours.bytes_of(accepted);
     }
 }
 
-/// Messages that go the same way.
+/// Consecutive messages of a publish that are routed to the same queues.
 #[derive(Clone, Copy)]
 pub(super) struct Neighbours {
     pub(super) count: u32,
-    /// Their total size, counting one copy of each.
+    /// The messages' total size, counting one copy of each.
     pub(super) bytes: u64,
     /// How many queues store each message.
     pub(super) copies: usize,

@@ -64,12 +64,12 @@ pub(super) struct Router<'a> {
     pub(super) namespace: &'a Namespace,
     pub(super) at: Position,
     pub(super) headers: &'a dyn MessageHeaders,
-    /// Hops that the messages of this publish may still take.
+    /// The remaining routing budget of this publish: how many more exchanges and queues its messages may pass through.
     pub(super) hops_left: usize,
 }
 
 impl Router<'_> {
-    /// Where an item of a run goes, and how many of `count` neighbours from it on go the same way.
+    /// Routes message `item` of `run`. Returns (its queues, how many of the `count` messages starting at `item` share that result).
     pub(super) fn route(
         &mut self,
         run: &PublishRun,
@@ -95,7 +95,7 @@ impl Router<'_> {
             |_, _| {},
         );
         let Some(routed) = routed else {
-            // Finding that out used up all remaining hops.
+            // Routing failed because it ran out of hops, so none are left for later messages.
             self.hops_left = 0;
             let limit = limits::ROUTE_HOPS_MAX as u64;
             return (Err(Rejection::TooManyCopies { limit }), count);

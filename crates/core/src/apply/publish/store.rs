@@ -16,7 +16,7 @@ use crate::queue::{Arrival, Queue};
 use crate::state::State;
 use crate::state::producer::window;
 
-/// Neighbours of a run that are stored together.
+/// Consecutive messages of a `PublishRun` that are stored together.
 #[derive(Clone, Copy)]
 struct Piece<'a> {
     run: &'a PublishRun,
@@ -150,7 +150,7 @@ impl State {
         }
     }
 
-    /// Counts a message in the queues that do not store it, since they remember its id.
+    /// Counts a message as deduplicated in `queues`, which skip it because they already know its deduplication id.
     fn count_deduplicated(&mut self, queues: &Queues, run: Option<&PublishRun>) {
         for id in queues.ids() {
             if let Some((queue, context)) = self.change(*id) {
@@ -162,7 +162,7 @@ impl State {
         }
     }
 
-    /// Counts messages that are accepted and kept nowhere, also at the exchange that they were published to.
+    /// Counts accepted messages that reached no queue, both cluster-wide and for the exchange that they were published to.
     fn count_unroutable(&mut self, namespace: &str, exchange: &str, count: u32) {
         let count = u64::from(count);
         self.unroutable = self.unroutable.saturating_add(count);
@@ -244,7 +244,7 @@ fn duplicate(item: u32, id: MessageId) -> AcceptedRange {
     }
 }
 
-/// Adds accepted items, together with neighbours that were accepted alike.
+/// Appends `next` to `accepted`, merging it into the last range if both are contiguous and have the same result.
 fn add_accepted(accepted: &mut Vec<AcceptedRange>, next: AcceptedRange) {
     if let Some(last) = accepted.last_mut() {
         let unknown = MessageId(0);

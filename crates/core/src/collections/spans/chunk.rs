@@ -1,6 +1,6 @@
-//! Spans by their first offset, packed: those that begin among the same [`limits::SPAN_CHUNK`] offsets
-//! are one chunk, and a chunk is one row of the store. So a queue that was broken up into single
-//! messages takes a few bytes and no row of its own for each of them.
+//! Compact storage of spans (ranges of offsets). Spans that begin in the same block of [`limits::SPAN_CHUNK`] offsets
+//! form one chunk, and each chunk is one row of the store. So even in a queue that is fragmented into single
+//! messages, each message costs only a few bytes rather than a whole row.
 
 use alloc::boxed::Box;
 use alloc::vec;
@@ -89,16 +89,16 @@ impl Value for WallTime {
     }
 }
 
-/// Neighbouring messages that have something in common.
+/// Consecutive messages that share a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Span<V> {
-    /// How many, at least 1.
+    /// The number of messages, at least 1.
     pub(crate) count: u64,
-    /// What they have in common.
+    /// The value that the messages share.
     pub(crate) value: V,
 }
 
-/// A span in its chunk; not a [`StoredSpan`], since there may be millions of them.
+/// The in-memory form of a span within its chunk. It is more compact than [`StoredSpan`], since there may be millions of spans.
 #[derive(Clone, Copy)]
 struct PackedSpan<V> {
     count: u64,
@@ -127,7 +127,7 @@ pub(crate) fn chunk_of(at: Offset) -> Offset {
     place(at).0
 }
 
-/// The first offset of the chunk that `at` is in, and the place in it.
+/// Splits `at` into (the first offset of its chunk, its index within the chunk).
 fn place(at: Offset) -> (Offset, u8) {
     (Offset(at.0 & !u64::from(LAST)), at.0 as u8)
 }
@@ -143,7 +143,7 @@ impl<V: Value> SpanChunk<V> {
         self.0.get(behind.checked_sub(1)?)
     }
 
-    /// The first span that begins at `at` or behind.
+    /// The first span that begins at or after `at`.
     fn from(&self, at: u8) -> Option<&PackedSpan<V>> {
         self.0.get(self.find(at).unwrap_or_else(|k| k))
     }
@@ -163,7 +163,7 @@ impl<V: Value> SpanChunks<V> {
         chunks.flat_map(|(start, chunk)| chunk.0.iter().map(|packed| unpack(*start, packed)))
     }
 
-    /// The spans that begin in the chunk of this first offset.
+    /// The spans that begin in the chunk whose first offset is `start`.
     pub(crate) fn in_chunk(&self, start: Offset) -> impl Iterator<Item = (Offset, Span<V>)> {
         let chunk = self.0.get(&start).into_iter();
         chunk.flat_map(move |chunk| chunk.0.iter().map(move |packed| unpack(start, packed)))
@@ -189,7 +189,7 @@ impl<V: Value> SpanChunks<V> {
         Some(unpack(*start, chunk.0.last()?))
     }
 
-    /// The first span that begins at `at` or behind.
+    /// The first span that begins at or after `at`.
     pub(crate) fn from(&self, at: Offset) -> Option<(Offset, Span<V>)> {
         let (here, place) = place(at);
         let (start, chunk) = self.0.first_in(here..)?;
@@ -211,7 +211,7 @@ impl<V: Value> SpanChunks<V> {
             at,
         };
         let Some(chunk) = self.0.get_mut(&start) else {
-            // A new chunk usually keeps just this span: a queue has few spans.
+            // Allocate room for just this span: most queues have few spans, so the chunk is unlikely to grow.
             self.0.insert(start, Box::new(SpanChunk(vec![packed])));
             return;
         };
@@ -244,12 +244,12 @@ impl<V: Value> SpanChunks<V> {
         chunks.map(|(start, chunk)| (*start, chunk.row()))
     }
 
-    /// Keys of rows that were there at the last drain.
+    /// The keys of the rows that existed at the last `drain_dirty`.
     pub(crate) fn stored_keys(&self) -> Vec<Offset> {
         self.0.stored_keys()
     }
 
-    /// Calls `each` with every row that changed since the last time, and what it is now.
+    /// Calls `each` with the key and current value (`None` if deleted) of each row that changed since the last call, up to `rows_left` rows.
     pub(crate) fn drain_dirty(
         &mut self,
         rows_left: &mut usize,
@@ -303,7 +303,7 @@ mod tests {
         Span { count, value }
     }
 
-    /// Compares it with a plain map under inserts and removals.
+    /// Checks that `SpanChunks` behaves like a `BTreeMap` under random inserts and removals.
     #[test]
     fn it_is_an_ordered_map() {
         let (mut chunks, mut plain) = (SpanChunks::new(), BTreeMap::new());
@@ -313,7 +313,7 @@ mod tests {
             (dice >> 33) % below
         };
         for step in 0..20_000_u32 {
-            // Close together, with a gap of several chunks in between.
+            // Pick offsets from two dense ranges that are several chunks apart.
             let at = roll(700) + 3_000 * roll(2);
             let at = Offset(at);
             if roll(2) == 0 {

@@ -1,4 +1,4 @@
-//! A map from offsets to values, which stores neighbours of equal value as one span.
+//! A map from offsets to values, which stores consecutive offsets with equal values as one span.
 
 mod chunk;
 
@@ -34,12 +34,12 @@ impl<V: 'static> Empty for Spans<V> {
 }
 
 impl<V: Value> Spans<V> {
-    /// How many offsets.
+    /// The total number of offsets in all spans.
     pub(crate) fn len(&self) -> u64 {
         self.len
     }
 
-    /// How many offsets below `end`. It looks at no span beyond.
+    /// The number of offsets below `end`. Stops iterating at `end`.
     pub(crate) fn len_below(&self, end: Offset) -> u64 {
         let below = self.iter().take_while(|(first, _)| *first < end);
         let counts = below.map(|(first, span)| span.count.min(end.0 - first.0));
@@ -55,7 +55,7 @@ impl<V: Value> Spans<V> {
         self.chunks.from(Offset(0))
     }
 
-    /// Where the span begins that holds `at`.
+    /// The first offset of the span that contains `at`.
     pub(crate) fn start_of(&self, at: Offset) -> Option<Offset> {
         let (first, span) = self.chunks.upto(at)?;
         (first.plus(span.count) > at).then_some(first)
@@ -66,7 +66,7 @@ impl<V: Value> Spans<V> {
         self.chunks.get(at)
     }
 
-    /// The span that holds `at`, from there on, or else the next one.
+    /// The part from `at` onwards of the span that contains `at`, or else the next span. Returned with its first offset.
     pub(crate) fn at_or_after(&self, at: Offset) -> Option<(Offset, Span<V>)> {
         if let Some((first, span)) = self.chunks.upto(at) {
             let count = first.plus(span.count).0.saturating_sub(at.0);
@@ -83,7 +83,7 @@ impl<V: Value> Spans<V> {
         (first == at).then_some(span.value)
     }
 
-    /// The value at `at`, if any, and the end (at most `end`) of the following offsets with the same answer.
+    /// Returns (the value at `at` if any, the offset at which that value or gap ends, capped at `end`).
     pub(crate) fn alike(&self, at: Offset, end: Offset) -> (Option<V>, Offset) {
         match self.at_or_after(at) {
             Some((first, span)) if first == at => (Some(span.value), at.plus(span.count).min(end)),
@@ -92,7 +92,7 @@ impl<V: Value> Spans<V> {
         }
     }
 
-    /// Where the span begins that ends right before `at`, if it has this value.
+    /// The first offset of the span that ends just before `at`, if that span has `value`.
     pub(crate) fn ends_before(&self, at: Offset, value: V) -> Option<Offset> {
         let (first, _) = self.touching(at, value)?;
         Some(first)
@@ -126,7 +126,7 @@ impl<V: Value> Spans<V> {
         self.chunks.insert(start, Span { count, value });
     }
 
-    /// Removes those of `first..end` that are in it.
+    /// Removes the offsets in `first..end`, ignoring any that are absent.
     pub(crate) fn remove(&mut self, first: Offset, end: Offset) {
         while let Some((at, span)) = self.at_or_after(first)
             && at < end

@@ -22,21 +22,21 @@ pub struct SessionRow {
     pub prefetch_bytes: Option<u64>,
     /// A consumer with a higher priority is served first.
     pub priority: i32,
-    /// Lease that it asked for; `None` = the queue's.
+    /// The lease duration that the consumer requested; `None` uses the queue's setting.
     pub lease_ms: Option<u64>,
-    /// Its place in line while it can take messages.
+    /// The session's position in the round-robin order of consumers; `None` while it cannot take messages.
     pub turn: Option<u64>,
-    /// When it ends unless it attaches again; `None` while it is connected.
+    /// When the disconnected session ends unless its consumer reattaches; `None` while it is connected.
     pub grace_until: Option<LeaseTime>,
-    /// Its leases that the last settlement renewed.
+    /// The lease extension that the session's latest settlement triggered.
     pub renewal: Option<Renewal>,
-    /// It let leases lapse and has not settled anything since: it gets one message at a time, after all others.
+    /// Set if the session let leases expire and has settled nothing since. It then gets one message at a time, after all other consumers.
     pub lapse: Option<Lapse>,
     /// Whether it waits for or holds a message that is granted alone.
     pub alone: Alone,
     /// The client's address.
     pub client: Option<SocketAddr>,
-    /// Its last connection ended with a goodbye.
+    /// Whether the client closed the session's last connection cleanly.
     pub left_in_order: bool,
     /// The user to whom it belongs.
     pub user: UserId,
@@ -45,13 +45,13 @@ pub struct SessionRow {
 /// An extension of all leases of a session that were granted after a given lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Renewal {
-    /// The fence of the given lease.
+    /// The renewal covers the leases whose fence is greater than this one.
     pub after: Fence,
     /// When the renewed leases end, unless their own deadline is later.
     pub until: LeaseTime,
 }
 
-/// The last leases with consecutive fences that a session let lapse. So the range contains no lease of another holder.
+/// The fence range of the leases that a session last let expire. Their fences are consecutive, so none belongs to another holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lapse {
     /// The lowest fence.
@@ -63,27 +63,27 @@ pub struct Lapse {
 /// Whether a session waits for or holds a message that is granted alone.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Alone {
-    /// The session does neither.
+    /// The session neither waits for nor holds a message that must be delivered alone.
     #[default]
     No,
-    /// The session is kept free for such a message: it gets nothing else, at most until its queue's `kept_free_until`.
+    /// The session is reserved for a message that must be delivered alone. It gets no others, at most until its queue's `kept_free_until`.
     Waits,
-    /// The session holds such a message, and gets nothing more until that is settled.
+    /// The session holds a message that was delivered alone, and gets nothing more until that message is settled.
     Holds,
 }
 
 /// Neighbouring messages under one lease: message `k` has `first_fence + k`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaseRow {
-    /// How many.
+    /// The number of messages.
     pub count: u32,
     /// Fence of the first message.
     pub first_fence: Fence,
-    /// The holder; `None` for a receive.
+    /// The session that holds the lease; `None` if it was granted to a `Receive` call.
     pub session: Option<SessionId>,
     /// When it ends.
     pub deadline: LeaseTime,
-    /// Deliveries, this one included.
+    /// How many times the messages have been delivered, including this delivery.
     pub delivery_count: u32,
     /// When it began; 0 where that was not recorded.
     pub granted_at: LeaseTime,
@@ -92,7 +92,7 @@ pub struct LeaseRow {
 /// The remembered answer to a receive attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AttemptRow {
-    /// The client's id.
+    /// The attempt id that the client chose.
     pub id: Vec<u8>,
     /// When it was answered.
     pub answered_at: LeaseTime,
@@ -109,7 +109,7 @@ pub struct AttemptRow {
 pub struct AttemptRange {
     /// First offset.
     pub first_offset: Offset,
-    /// How many.
+    /// The number of leases.
     pub count: u32,
     /// First fence.
     pub first_fence: Fence,
@@ -124,7 +124,7 @@ impl LeaseRow {
 }
 
 impl Renewal {
-    /// How many messages of a lease range it does not cover: the first ones, which were granted before.
+    /// How many messages at the start of `lease` were granted too early to be covered by this renewal.
     pub(crate) fn passes_over(&self, lease: &LeaseRow) -> u32 {
         let older = (self.after.0.saturating_add(1)).saturating_sub(lease.first_fence.0);
         saturating_u32(older).min(lease.count)

@@ -15,9 +15,9 @@ pub struct Run {
     pub body: BodyRef,
     /// When they were published.
     pub published_at: WallTime,
-    /// Stored bytes of all `count` together.
+    /// The total stored bytes of all `count` messages.
     pub bytes: u64,
-    /// They were put in several queues at once, which have their bytes in common.
+    /// Whether the messages were routed to several queues, which share their bodies.
     pub shared: bool,
 }
 
@@ -34,7 +34,7 @@ impl Run {
     }
 }
 
-/// Runs that follow each other at equal steps: run `k` is [`RunSeries::run`].
+/// Consecutive runs whose message ids and log positions advance by constant steps. [`RunSeries::run`] returns the `k`-th run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RunSeries {
     /// The first run.
@@ -43,7 +43,7 @@ pub struct RunSeries {
     pub runs: u32,
     /// The distance between the first ids of consecutive runs; 0 if there is only one run.
     pub id_step: u64,
-    /// The distance between the publishes of consecutive runs in their entry; 0 if there is only one run.
+    /// How many commands apart, within their log entry, the publishes of consecutive runs are; 0 if there is only one run.
     pub place_step: u32,
 }
 
@@ -88,7 +88,7 @@ impl RunSeries {
     }
 }
 
-/// `part` of `whole` equal shares of `bytes`, rounded down.
+/// Computes `bytes * part / whole`, rounded down.
 pub(crate) fn share(bytes: u64, part: impl Into<u64>, whole: impl Into<u64>) -> u64 {
     let product = u128::from(bytes) * u128::from(part.into());
     product
@@ -102,7 +102,7 @@ pub(crate) fn share(bytes: u64, part: impl Into<u64>, whole: impl Into<u64>) -> 
 pub struct StoredSpan {
     /// Where the span begins, relative to the chunk's first offset.
     pub at: u8,
-    /// How many messages, at least 1; they may go on beyond the chunk.
+    /// The number of messages, at least 1. The span may extend past the end of the chunk.
     pub count: u64,
     /// The shared value; its meaning depends on the row's key.
     pub value: u64,
@@ -113,6 +113,6 @@ pub struct StoredSpan {
 pub struct ParkedRow {
     /// Why it was given up.
     pub reason: DeathReason,
-    /// When it was given up; becomes the death's time once it moves.
+    /// When the message was given up. This time goes into its dead-letter history when it is moved.
     pub at: WallTime,
 }

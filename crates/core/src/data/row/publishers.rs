@@ -7,20 +7,20 @@ use crate::data::id::{
     DeduplicationHash, LeaseTime, MessageId, Offset, ProducerId, UserId, WallTime,
 };
 
-/// A request to publish that was stored.
+/// A publish request whose messages were stored, remembered so that a retry is recognised.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RequestRow {
     /// See [`crate::command::PublishRequest`].
     pub id: u128,
     /// Digest of its messages.
     pub digest: u64,
-    /// When they were stored.
+    /// When the request's messages were stored.
     pub stored_at: WallTime,
-    /// Id of the first message that was no duplicate, or 0; the other such messages follow without a gap.
+    /// The id of the first non-duplicate message, or 0 if there is none. The non-duplicate messages have consecutive ids.
     pub first_message_id: MessageId,
-    /// The first messages, with how many queues took each.
+    /// The routing result of the request's first range of messages.
     pub first: Copies,
-    /// The remaining messages.
+    /// The routing results of the ranges after `first`.
     pub more: Vec<Copies>,
 }
 
@@ -29,16 +29,16 @@ pub struct RequestRow {
 pub struct Copies {
     /// How many messages.
     pub messages: u32,
-    /// How many queues took each.
+    /// How many queues stored each message.
     pub queues: u32,
-    /// 0, unless they were duplicates by deduplication id. Then the message id returned for the first; the others follow in sequence.
+    /// For duplicates by deduplication id, the message id returned for the first one; the rest have consecutive ids. Otherwise 0.
     pub duplicate_of: MessageId,
 }
 
-/// A transaction that took effect and had a request.
+/// An applied transaction that had a request id, remembered so that a retry is recognised.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionRow {
-    /// Its request and its answer. Without messages, `first` has none.
+    /// The transaction's request and answer. If it published nothing, `request.first` counts 0 messages.
     pub request: RequestRow,
     /// The transaction is recognised only before this time.
     pub until: LeaseTime,
@@ -66,12 +66,12 @@ pub struct UntilDoneId {
     pub offset: Offset,
 }
 
-/// Requests that are known for longer than usual, since nobody could repeat them during an outage.
+/// Extends how long request ids are remembered after an outage, during which clients could not retry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Reprieve {
     /// The reprieve covers requests that were stored at this time or later.
     pub stored_from: WallTime,
-    /// None of them is forgotten before this time.
+    /// No covered request is forgotten before this time.
     pub until: WallTime,
 }
 
@@ -84,17 +84,17 @@ pub struct ProducerRow {
     pub name: Option<String>,
     /// Newest epoch.
     pub epoch: u32,
-    /// Who opened the last epochs, oldest first: (fresh id of the request, epoch).
+    /// The requests that opened the latest epochs, oldest first, as (the request's `fresh_id`, epoch).
     pub openers: Vec<(ProducerId, u32)>,
     /// Last sequence stored.
     pub last_sequence: u64,
-    /// First sequence whose digest and id are remembered; those before answer without id.
+    /// The first sequence whose digest and message id are remembered. A retry of an earlier sequence is answered without an id.
     pub first_remembered: u64,
     /// Last use, rounded down to [`crate::data::limits::PRODUCER_USE_STEP_MS`].
     pub used_at: WallTime,
-    /// Digests that outlast the others, ascending by sequence: of the first messages, and of the last ones when it rested.
+    /// Digests kept long-term, ascending by sequence: those of the producer's first messages, and of its last ones before it went idle.
     pub landmarks: Vec<Landmark>,
-    /// Whether this named producer has been idle for so long that only landmarks are left of what it stored.
+    /// Whether this named producer has been idle for so long that its message records were dropped, except for `landmarks`.
     pub rests: bool,
     /// The user to whom it belongs.
     pub user: UserId,
@@ -105,15 +105,15 @@ pub struct ProducerRow {
 pub struct Landmark {
     /// Its sequence.
     pub sequence: u64,
-    /// Digest that it came with.
+    /// The digest that was submitted with the message.
     pub digest: u64,
 }
 
 /// One message that a producer stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Remembered {
-    /// Digest that it came with.
+    /// The digest that was submitted with the message.
     pub digest: u64,
-    /// Id that it got.
+    /// The id that was assigned to the message.
     pub message_id: MessageId,
 }

@@ -13,46 +13,46 @@ pub struct QueueRow {
     pub namespace: String,
     /// Its name; for a consumer group, the joined name.
     pub name: String,
-    /// Changes of settings, from 1.
+    /// The revision of the settings; starts at 1 and grows with each change.
     pub revision: u64,
     /// Its settings.
     pub settings: QueueSettings,
-    /// Its settings before their first change, and later declarations: see [`crate::Command::NoteDeclaration`].
+    /// The queue's original settings, once they have been changed, and those of later declarations: see [`crate::Command::NoteDeclaration`].
     pub declarations: Vec<QueueSettings>,
     /// Counts of the messages that entered and left.
     pub counters: Counters,
-    /// Offset of the next message, which is also the number that arrived. A stream counts only delayed messages here; a group has 0.
+    /// The next message's offset, which equals the number of messages received. A stream counts only delayed messages here; a group has 0.
     pub next_offset: Offset,
     /// Fence that the next grant gets.
     pub next_fence: Fence,
-    /// Turn that the next consumer in line gets.
+    /// The turn number for the next consumer that joins the round-robin order.
     pub next_turn: u64,
     /// Number that the next remembered receive attempt gets.
     pub next_attempt: u64,
-    /// The next turn is that of messages which are granted alone.
+    /// Whether the next delivery turn goes to messages that must be delivered alone, rather than to ordinary ones.
     pub alone_next: bool,
-    /// Its consumers got all that one entry allows: the hand-out continues when the next entry begins.
+    /// Whether the queue hit the limit of deliveries per entry, and resumes delivering at the start of the next entry.
     pub is_handing_out: bool,
-    /// Until when a consumer is kept free for a message that is granted alone, or last was kept free in vain.
+    /// When the reservation of a consumer for a message that must be delivered alone times out, or when the last reservation timed out.
     pub kept_free_until: Option<LeaseTime>,
     /// The only consumer that gets messages, in a queue with `single_active_consumer`.
     pub active: Option<SessionId>,
-    /// Deliveries that its `rate` allows; none where nobody was granted anything yet.
+    /// The token bucket of the queue's `rate`; `None` before the first delivery.
     pub allowance: Option<Allowance>,
     /// When it was created; none where that was not recorded.
     pub created_at: Option<WallTime>,
-    /// The session that it was made for, and that alone gets messages.
+    /// For an exclusive queue, the owning session, which is the only one that gets messages.
     pub exclusive: Option<SessionId>,
-    /// When the queue is deleted unless it is used, or since when its remains are being removed.
+    /// When the queue is deleted unless it is used first. A time in the past means that the deletion is in progress.
     pub unused_at: Option<LeaseTime>,
-    /// What it keeps, if it is a stream.
+    /// The range of retained messages, if the queue is a stream.
     pub stream: Option<StreamRow>,
-    /// Where it reads, if it is a consumer group.
+    /// The read position, if the queue is a consumer group.
     pub cursor: Option<CursorRow>,
 }
 
 impl QueueRow {
-    /// A queue to which nothing has happened yet.
+    /// Creates the row of a new, empty queue.
     pub(crate) fn new(
         namespace: &str,
         name: &str,
@@ -84,10 +84,10 @@ impl QueueRow {
     }
 }
 
-/// What a stream keeps: `freed_below <= first_offset <= end_offset`.
+/// The range of messages that a stream retains. Invariant: `freed_below <= first_offset <= end_offset`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StreamRow {
-    /// Its oldest kept message. All before it are cut.
+    /// The offset of the oldest retained message. All earlier messages have been removed from the stream.
     pub first_offset: Offset,
     /// The offset that its next message gets.
     pub end_offset: Offset,
@@ -97,20 +97,20 @@ pub struct StreamRow {
     pub last_cut_time: Option<WallTime>,
 }
 
-/// Where a consumer group reads.
+/// A consumer group's read position in its stream.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CursorRow {
     /// Its stream.
     pub stream: QueueId,
-    /// The first message that it has not granted yet. From here to the stream's end, all that is kept is ready.
+    /// The first offset that the group has not delivered yet. All retained messages from here to the stream's end are ready.
     pub position: Offset,
-    /// The stream's end when its counters were last brought up to date.
+    /// The stream's end offset when the group's counters were last updated.
     pub seen_end: Offset,
     /// The group has accounted for the stream's cuts up to this offset.
     pub cut_below: Offset,
-    /// The first fence since it was last moved.
+    /// The first fence issued after the group's last seek. Leases with lower fences are invalid.
     pub first_fence: Fence,
-    /// Where it is being moved to, while that takes several entries.
+    /// The target offset of a seek in progress, which can take several entries.
     pub seeking: Option<Offset>,
 }
 
@@ -121,7 +121,7 @@ pub struct Allowance {
     pub at: LeaseTime,
     /// The tokens left, in millionths of a delivery.
     pub left: u64,
-    /// When the queue hands out again, if a consumer may have been refused.
+    /// When the queue resumes delivering; set if the rate limit may have blocked a delivery.
     pub until: Option<LeaseTime>,
 }
 
@@ -131,15 +131,15 @@ pub struct Allowance {
 pub struct Counters {
     /// Stored by publishes.
     pub published: u64,
-    /// Their bytes.
+    /// The total bytes of the published messages.
     pub published_bytes: u64,
     /// Dead letters that other queues (or this one) sent here.
     pub dead_lettered_in: u64,
     /// Dead letters of other queues that somebody moved here.
     pub redriven_in: u64,
-    /// Grants of messages, each delivery counted.
+    /// Deliveries of messages, including redeliveries.
     pub granted: u64,
-    /// Of these, grants of messages that had been granted before.
+    /// The deliveries in `granted` that were redeliveries.
     pub redelivered: u64,
     /// Leases that expired, or ended with their session without a release.
     pub leases_expired: u64,
@@ -149,18 +149,18 @@ pub struct Counters {
     pub dead_lettered_out: u64,
     /// Removed because their time to live ran out.
     pub expired: u64,
-    /// Rejected with no dead-letter target set, or over the limit.
+    /// Messages discarded because they were rejected with no dead-letter target set, or because the queue was over its limit.
     pub dropped: u64,
     /// Removed by purges.
     pub purged: u64,
-    /// Moved elsewhere, deleted or cancelled by somebody who chose them.
+    /// Messages that were moved, deleted or cancelled on request.
     pub moved: u64,
     /// Of a stream: removed by its retention. Of a group: removed by retention or a purge before the group was done with them.
     pub cut: u64,
-    /// Given to a group again by a seek.
+    /// Messages that a seek made available to a consumer group again.
     pub replayed: u64,
-    /// Taken from a group by a seek before it was done with them.
+    /// Messages that a seek skipped before the consumer group had finished them.
     pub skipped: u64,
-    /// Not stored, since their deduplication ids were remembered. They are no part of the sums above.
+    /// Messages not stored because their deduplication id was already known. They count as neither entering nor leaving the queue.
     pub deduplicated: u64,
 }

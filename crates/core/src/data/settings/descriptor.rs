@@ -9,7 +9,7 @@ use super::{
 /// The description of one setting, from which all layers of a node take its names and rules.
 #[derive(Clone, Copy, Debug)]
 pub struct Descriptor {
-    /// The name of the field, such as `lease_ms`. It enters digests, so it never changes.
+    /// The name of the field, such as `lease_ms`. It is hashed into the state digest, so it must never change.
     pub name: &'static str,
     /// The field in a rejection: `settings.lease_ms`.
     pub path: &'static str,
@@ -19,9 +19,9 @@ pub struct Descriptor {
     pub public_path: &'static str,
     /// `public_path` in backticks.
     pub quoted_path: &'static str,
-    /// The queues that may have a value other than the default.
+    /// The kinds of queue for which this setting may have a non-default value.
     pub roles: &'static [Role],
-    /// The state version from which they may have it.
+    /// The first state version in which this setting may have a non-default value.
     pub since: u32,
     /// The unit and the bounds.
     pub form: Form,
@@ -58,7 +58,7 @@ pub enum Form {
     Bytes(Bounds),
     /// On or off.
     Flag,
-    /// A value that has code of its own in each layer.
+    /// A value that each layer checks, converts and prints with dedicated code.
     Custom,
 }
 
@@ -81,7 +81,7 @@ pub struct Bounds {
     pub min: u64,
     /// The largest value.
     pub max: u64,
-    /// The text of the rejection, after "must". It enters digests.
+    /// The text that follows "must" in the rejection of an out-of-bounds value. It is hashed into the state digest.
     pub(crate) must: &'static str,
 }
 
@@ -158,8 +158,8 @@ macro_rules! queue_settings {
         /// Settings of a work queue, a stream or a consumer group.
         ///
         /// `max_age_ms`, `max_messages` and `max_bytes` are the retention of a stream; without any of them it keeps its messages for ever.
-        /// A group has the kind `Work`. A setting must have its default outside of its [`Descriptor::roles`]. The settings from
-        /// `on_key_failure` on must also have it before their version. Errors in these are reported after all others, in the order of the fields.
+        /// A group has the kind `Work`. A setting must keep its default unless the queue's role is in its [`Descriptor::roles`]. `on_key_failure` and
+        /// later settings must also keep their defaults until the state reaches their version; their errors are reported last, in field order.
         #[derive(Clone, Debug, PartialEq, Eq)]
         pub struct QueueSettings {
             /// The kind of queue; it never changes.

@@ -1,4 +1,4 @@
-//! The settings of a queue. `table.rs` lists them; this file has the types of their values, and the rules for those that are left open.
+//! The settings of a queue. `table.rs` lists them; this file has the types of their values, and the defaults for unset settings.
 
 mod descriptor;
 mod table;
@@ -12,17 +12,17 @@ use crate::data::limits;
 /// What becomes of a key whose message is rejected or has used up its deliveries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum OnKeyFailure {
-    /// The message goes where any other would go, and the next one of the key is granted.
+    /// The message is given up like one without a key, and the key's next message is delivered.
     #[default]
     GoOn,
-    /// The message is parked in its place, and its key waits for an operator.
+    /// The message is parked, and blocks the later messages of its key until an operator intervenes.
     Hold,
 }
 
 /// For how long a queue remembers the deduplication id of a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Deduplication {
-    /// For its window, unless the message is cancelled, deleted or purged.
+    /// For the queue's deduplication window, unless the message is cancelled, deleted or purged first.
     #[default]
     Window,
     /// Until the message leaves the queue or is parked.
@@ -39,7 +39,7 @@ pub enum QueueKind {
     Stream,
 }
 
-/// What happens when a queue would hold more than its owner wants.
+/// What happens when a queue would exceed `max_messages` or `max_bytes`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Overflow {
     /// New messages are refused.
@@ -63,7 +63,7 @@ impl Setting {
         all.find(|setting| setting.descriptor().public_name == name)
     }
 
-    /// The scalars that a state of this version does not know, with their bounds.
+    /// The scalar settings introduced after `version`, with their bounds.
     pub fn scalars_after(version: u32) -> impl Iterator<Item = (Self, Bounds)> {
         let all = Self::ALL.iter();
         let newer = all.filter(move |setting| setting.descriptor().since > version);
@@ -124,7 +124,7 @@ impl QueueSettings {
         }
     }
 
-    /// The names of the fields in which a declaration differs from these settings: its kind, and [`Self::differing`].
+    /// The names of the fields in which `wanted` differs from these settings: `kind` if it differs, then those from [`Self::differing`].
     #[must_use]
     pub fn differences(&self, wanted: &Self) -> Vec<&'static str> {
         let kind = (self.kind != wanted.kind).then_some("kind");
@@ -132,7 +132,7 @@ impl QueueSettings {
         kind.into_iter().chain(names).collect()
     }
 
-    /// The settings in which a declaration differs from these. A setting that it leaves open equals every default that a release filled in.
+    /// The settings in which `wanted` differs from `self`. A setting left unset in `wanted` matches the default of any release.
     pub fn differing(&self, wanted: &Self) -> impl Iterator<Item = Setting> {
         let all = Setting::ALL.iter().copied();
         all.filter(|setting| !self.satisfies(*setting, wanted))
@@ -188,10 +188,9 @@ pub enum OnReject {
     Park,
 }
 
-/// Growing delays between deliveries: delivery `n` failed, the next waits
-/// `min(base * factor^(n-1), max)`, then less up to `jitter_percent` of it, derived from the message's
-/// place in its queue (in version 1 from its id) so that every replica and every replay agrees; neighbours
-/// have it in common. With `first_at_once` nothing waits after the first, and `n` counts from the second.
+/// Exponential backoff: after delivery `n` fails, the retry waits `min(base * factor^(n-1), max)`, minus a jitter of up to `jitter_percent`.
+/// The jitter is derived from the message's offset (in version 1, from its id), so all replicas and replays agree on it, and neighbouring
+/// messages share it. With `first_at_once`, the first retry is immediate and `n` counts from the second delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RetryBackoff {
     /// First delay, 1..=[`limits::DELAY_MS_MAX`] ms; 0 only in [`RetryBackoff::NO_WAIT`].
@@ -200,7 +199,7 @@ pub struct RetryBackoff {
     pub factor_percent: u32,
     /// Longest delay, `base_ms`..=[`limits::DELAY_MS_MAX`] ms.
     pub max_ms: u64,
-    /// 0..=100.
+    /// The largest percentage by which jitter shortens a delay, 0..=100.
     pub jitter_percent: u32,
     /// The first retry does not wait.
     pub first_at_once: bool,
@@ -216,8 +215,8 @@ impl RetryBackoff {
         first_at_once: false,
     };
 
-    /// The default: at once, then after 1 s, doubling to 1 min. So no message is given up because something that all consumers
-    /// need is down for a few seconds.
+    /// The default: retry at once, then after 1 s, doubling up to 1 min. This keeps messages from using up their deliveries when
+    /// a service that all consumers depend on is down for a few seconds.
     pub const DEFAULT: Self = Self {
         base_ms: 1_000,
         factor_percent: 200,
@@ -227,12 +226,12 @@ impl RetryBackoff {
     };
 }
 
-/// Where messages go, in the same namespace: the target of dead letters, or of those that are sent on.
+/// The destination, in the same namespace, of messages that are dead-lettered or redriven.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeadLetter {
-    /// The exchange; empty is the default one. For dead letters it need not exist yet, nor the queue: until it does, they are parked.
+    /// The exchange; empty for the default one. Dead letters are parked for as long as the target exchange or queue does not exist.
     pub exchange: String,
-    /// On the default exchange, the name of the queue. On others `None` is the key that each message was published with.
+    /// On the default exchange, the queue's name. On other exchanges, the routing key; `None` keeps each message's original key.
     pub routing_key: Option<String>,
 }
 
@@ -246,7 +245,7 @@ impl DeadLetter {
         }
     }
 
-    /// The name of the queue, where that is the target and not an exchange.
+    /// The name of the target queue; `None` if the target is an exchange.
     #[must_use]
     pub fn to_queue(&self) -> Option<&str> {
         let key = self.routing_key.as_deref();

@@ -12,7 +12,7 @@ use super::{
 use crate::data::{limits, version};
 
 queue_settings! {
-    /// How long a stream keeps each message, [`limits::AGE_MS_MIN`]..=[`limits::AGE_MS_MAX`] ms; `None` = any time.
+    /// How long a stream keeps each message, [`limits::AGE_MS_MIN`]..=[`limits::AGE_MS_MAX`] ms; `None` = no age limit.
     MaxAge(max_age_ms: Option<u64> = None),
     public_name: "max_age", roles: [Stream], since: version::STREAMS,
     form: Duration(within(limits::AGE_MS_MIN, limits::AGE_MS_MAX, "be 1 s to 100 years"));
@@ -33,12 +33,12 @@ queue_settings! {
     public_name: "retry_backoff", roles: [WorkQueue, Group], since: version::RELEASE_0_1_0,
     form: Custom;
 
-    /// Where given-up messages go; `None` = what ran out of deliveries is parked, and what expired or was over the limit is dropped.
+    /// The dead-letter target. With `None`, messages that run out of deliveries are parked, and expired or overflowing messages are dropped.
     DeadLetter(dead_letter: Option<DeadLetter> = None),
     public_name: "dead_letter", roles: [WorkQueue, Group], since: version::RELEASE_0_1_0,
     form: Custom;
 
-    /// What becomes of rejected messages where there is no target.
+    /// What happens to rejected messages if the queue has no dead-letter target.
     OnReject(on_reject: OnReject = OnReject::Drop),
     public_name: "on_reject", roles: [WorkQueue, Group], since: version::CAREFUL_DELIVERY,
     form: Custom;
@@ -79,7 +79,7 @@ queue_settings! {
     public_name: "idle_expiry", roles: [WorkQueue, Group], since: version::ENDING_QUEUES,
     form: Duration(within(limits::IDLE_EXPIRY_MS_MIN, limits::IDLE_EXPIRY_MS_MAX, "be 1 s to 1 year"));
 
-    /// Publishing goes on, granting stops.
+    /// Whether deliveries are paused. Publishes are still accepted.
     Paused(paused: bool = false),
     public_name: "paused", roles: [WorkQueue, Group], since: version::RELEASE_0_1_0,
     form: Flag;

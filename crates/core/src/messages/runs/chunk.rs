@@ -10,7 +10,7 @@ use crate::data::id::{MessageId, Offset, WallTime, saturating_u32};
 use crate::data::limits;
 use crate::data::row::{Run, RunSeries};
 
-/// Flags for the fields that differ from the expected run. Without any flag, a repeat count for the expected run follows.
+/// Bit flags for the fields in which a run differs from the predicted one. A flags byte of 0 is followed by a count of predicted runs.
 mod differs {
     pub(super) const COUNT: u8 = 1;
     pub(super) const ID: u8 = 2;
@@ -19,17 +19,17 @@ mod differs {
     pub(super) const ITEM: u8 = 16;
     pub(super) const TIME: u8 = 32;
     pub(super) const BYTES: u8 = 64;
-    /// Toggles whether other queues may have the messages, too. No value follows.
+    /// `Run::shared` is the opposite of the previous run's. No value is encoded for this flag.
     pub(super) const SHARED: u8 = 128;
 }
 
-/// A run, and the gaps that predict the next one.
+/// The state of the delta encoding: the previous run, and the gaps used to predict the next one.
 #[derive(Clone, Copy, Default)]
 struct Cursor {
     run: Run,
     /// Ids between the last message of a run and the first of the next.
     id_gap: u64,
-    /// Places between the publish of a run and that of the next.
+    /// The number of commands in the log entry between one run's publish and the next run's.
     place_gap: u32,
 }
 
@@ -38,7 +38,7 @@ impl Cursor {
         self.ahead(1)
     }
 
-    /// The `n`-th run from here on, if each is the expected one.
+    /// Predicts the run `n` steps ahead, assuming that the gaps stay the same.
     fn ahead(&self, n: u32) -> Run {
         let mut run = self.run;
         let id_step = self.id_step().wrapping_mul(u64::from(n));
@@ -56,7 +56,7 @@ impl Cursor {
         self.place_gap.wrapping_add(1)
     }
 
-    /// Moves on to `next`, which is not the expected run, and writes how it differs.
+    /// Encodes into `bytes` how `next` differs from the predicted run, and advances the cursor to `next`.
     fn write(&mut self, next: Run, bytes: &mut Vec<u8>) {
         let before = self.run;
         let flags_at = bytes.len();
@@ -108,7 +108,7 @@ impl Cursor {
         self.run = next;
     }
 
-    /// Moves on to the run that was written with these flags.
+    /// Decodes the next run from `flags` and `bytes`, and advances the cursor to it.
     fn read(&mut self, flags: u8, bytes: &mut &[u8]) -> Option<()> {
         let before = self.run;
         let mut next = before;
@@ -153,23 +153,23 @@ impl Cursor {
 /// The last run of a chunk that still grows, not packed yet.
 struct Tail {
     run: Run,
-    /// The run before it.
+    /// The encoder's state after the last packed run, which precedes `run`.
     cursor: Cursor,
-    /// The position and count of the repetition that the bytes end with, if they do.
+    /// If the packed bytes end with a repeat marker: (its byte position, its repeat count).
     repeats: Option<(u32, u32)>,
 }
 
-/// A place between two series of a chunk, from which readers go on instead of unpacking the messages that have left.
+/// A saved decoder position between two series of a chunk. Readers start here, to avoid unpacking messages that have left the queue.
 struct Bookmark {
-    /// Packed bytes before it.
+    /// The number of packed bytes before the bookmark.
     bytes: usize,
-    /// Messages before it.
+    /// The number of messages before the bookmark.
     messages: u64,
     cursor: Cursor,
 }
 
-/// How many series the bookmark stays behind the front of the queue, since consumers settle a little out of order. It also stays
-/// clear of the last bytes, which a repetition rewrites.
+/// How many series the bookmark trails the front of the queue, since consumers settle slightly out of order. The lag also keeps it
+/// away from the chunk's last bytes, which are rewritten when a repeat count grows.
 const BOOKMARK_LAG: usize = 3;
 
 /// Runs that follow each other without a gap in the queue's offsets.
@@ -214,7 +214,7 @@ impl RunChunk {
 
     /// Merges `next` into the last run if it continues that run. With `keeps_sizes`, their bytes per message must be equal, too.
     pub(super) fn joins(&mut self, next: &Run, keeps_sizes: bool) -> bool {
-        // A run's bytes are shared evenly among its messages: one that lost some must not grow.
+        // Do not merge once a message has left: sizes are averaged over a run, so merging could change a size that was already subtracted.
         if self.live != self.messages {
             return false;
         }
@@ -244,7 +244,7 @@ impl RunChunk {
         self.live = self.live.saturating_add(messages);
     }
 
-    /// Adds a run behind the last one; not to be called once it is closed.
+    /// Appends a run. The chunk must not be closed.
     pub(super) fn push(&mut self, run: Run) {
         self.pack_tail();
         if let Some(tail) = &mut self.tail {
@@ -264,7 +264,7 @@ impl RunChunk {
         tail.cursor.write(tail.run, &mut self.bytes);
     }
 
-    /// Packs the expected run `n` times.
+    /// Encodes `n` more runs that each match the prediction, as a repeat count.
     fn repeat(&mut self, n: u32) {
         let Some(tail) = &mut self.tail else {
             return;
@@ -282,7 +282,7 @@ impl RunChunk {
         tail.cursor.run = tail.cursor.ahead(n);
     }
 
-    /// Packs the last run too and takes no more.
+    /// Packs the last run, and closes the chunk to further runs.
     pub(super) fn close(&mut self) {
         self.pack_tail();
         self.tail = None;
@@ -316,7 +316,7 @@ impl RunChunk {
         true
     }
 
-    /// A chunk of stored runs, still growing, with nothing live. `None` if the runs are invalid.
+    /// Rebuilds an open chunk from stored runs, with a live count of 0. `None` if the runs are invalid.
     pub(super) fn restored(stored: &[RunSeries]) -> Option<Self> {
         let (first, others) = stored.split_first()?;
         let mut chunk = Self::new(first.first);
@@ -350,7 +350,7 @@ impl RunChunk {
         }
     }
 
-    /// Like `series`, for a reader that needs nothing before `from`. The newest run, which waiting consumers get, needs no unpacking.
+    /// Like `series`, but may skip the runs before `from`. If only the newest run is needed, as for waiting consumers, nothing is unpacked.
     pub(super) fn series_from(&self, first: Offset, from: Offset) -> Unpacking<'_> {
         let mut series = self.series(first);
         if let Some(tail) = &self.tail {
@@ -370,7 +370,7 @@ impl RunChunk {
         series
     }
 
-    /// Moves the bookmark on, after messages have left. They mostly leave in their order, so their number tells where the front is.
+    /// Advances the bookmark after messages have left. They mostly leave in order, so the number removed approximates the queue's front.
     pub(super) fn follow_front(&mut self) {
         let (start, front) = (Offset(0), Offset(self.messages.saturating_sub(self.live)));
         let before_front = |(first, _): &(Offset, RunSeries)| *first < front;
@@ -390,7 +390,7 @@ impl RunChunk {
     }
 }
 
-/// Whether the messages of two runs have the same share of their bytes.
+/// Whether two runs have the same average bytes per message.
 fn has_equal_shares(one: &Run, other: &Run) -> bool {
     let product = |bytes: u64, count: u32| u128::from(bytes) * u128::from(count);
     product(one.bytes, other.count) == product(other.bytes, one.count)
@@ -422,13 +422,13 @@ impl Iterator for Unpacking<'_> {
 }
 
 impl Unpacking<'_> {
-    /// The run that begins with these flags, and its repetitions.
+    /// Decodes one series: the run whose flags byte is `flags`, plus the runs of a repeat count that follows.
     fn packed(&mut self, flags: u8) -> Option<RunSeries> {
         let first = if flags == 0 {
             self.cursor.expected()
         } else {
             self.cursor.read(flags, &mut self.bytes)?;
-            // Most runs are not repeated.
+            // Common case: no repeat marker (a 0 byte) follows, so the series has one run.
             let Some((0, rest)) = self.bytes.split_first() else {
                 return Some(RunSeries::one(self.cursor.run));
             };

@@ -1,8 +1,8 @@
-//! What each message of a queue is: its id, its bytes' place, its time and size.
+//! Compact storage for the id, body location, time and size of each message in a queue.
 //!
-//! Messages of one publish are a *run*; neighbouring runs are packed into *chunks* of a few hundred
-//! bytes. A chunk is a row of the store, and stays as it is until the last of its messages has left,
-//! so that a backlog costs a few bytes a publish and taking messages off it writes nothing.
+//! The messages of one publish form a *run*; consecutive runs are packed into *chunks* of a few hundred
+//! bytes. A chunk is one stored row, and is kept until its last message has left. A backlog therefore
+//! costs a few bytes per publish, and consuming messages does not rewrite their chunk.
 
 mod chunk;
 mod reader;
@@ -24,7 +24,7 @@ pub(crate) struct EntryPart {
     pub(crate) messages: u64,
     /// The total size of these messages.
     pub(crate) bytes: u64,
-    /// The id of the first, where other queues may have these messages, too. Then they are of one publish.
+    /// The first message's id, if other queues may hold copies of these messages. In that case they all come from one publish.
     pub(crate) shared: Option<MessageId>,
 }
 
@@ -47,8 +47,8 @@ pub(crate) struct Runs {
 }
 
 impl Runs {
-    /// Adds a run at `at`, which is the queue's next offset. With `keeps_sizes` it never becomes one with a run whose messages
-    /// have another size.
+    /// Adds a run at `at`, which must be the queue's next offset. With `keeps_sizes`, it is merged into the previous run only if both have
+    /// the same bytes per message.
     pub(crate) fn append(&mut self, at: Offset, run: Run, keeps_sizes: bool) {
         let last = self.chunks.last_unmarked(..);
         let open =
@@ -193,13 +193,13 @@ impl Runs {
         first < end && self.each_in(first, end, each)
     }
 
-    /// Every chunk has live messages.
+    /// Whether every chunk has at least one live message.
     pub(crate) fn all_live(&self) -> bool {
         self.chunks.values().all(|chunk| chunk.live > 0)
     }
 }
 
-/// A chunk as it is stored.
+/// Unpacks a chunk into the form that its row stores.
 pub(crate) fn stored(first: Offset, chunk: &RunChunk) -> Vec<RunSeries> {
     chunk.series(first).map(|(_, series)| series).collect()
 }

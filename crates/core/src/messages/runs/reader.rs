@@ -10,9 +10,9 @@ use crate::data::row::{Run, RunSeries};
 /// Looks up runs by offset, and continues unpacking where the last lookup stopped.
 pub(crate) struct RunReader<'a> {
     runs: &'a Runs,
-    /// What is left of the chunk that was read last.
+    /// The not yet decoded remainder of the current chunk.
     rest: Option<Unpacking<'a>>,
-    /// The runs right before `rest`.
+    /// The most recently decoded series, with its first offset.
     last: Option<(Offset, RunSeries)>,
     /// The offsets that `last` and `rest` cover.
     within: Range<Offset>,

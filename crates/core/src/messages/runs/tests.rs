@@ -1,4 +1,4 @@
-//! Packed runs against a plain list of them.
+//! Tests that compare packed runs with a plain list of the same runs.
 
 use super::*;
 use crate::data::id::{BodyRef, MessageId, Position, WallTime};
@@ -111,11 +111,11 @@ fn every_run_is_found_again() {
 fn what_is_expected_costs_nothing_and_the_rest_little() {
     let expected = Pair::new(singles(100_000)).bytes();
     assert!(expected < 10_000, "{expected} bytes for 100,000 messages");
-    // Two queues take turns: every second place and every second id.
+    // Publishes alternate between two queues, so this queue sees every second command and every second id.
     let turns = (0..10_000).map(|k| run(1 + 2 * k, 5 + k / 50, 2 * (k % 50) as u32, 1));
     let turns = Pair::new(turns).bytes();
     assert!(turns < 2_000, "{turns} bytes for 10,000 messages");
-    // An entry each, ids with gaps, and all of different sizes.
+    // Each run has its own log entry, an irregular id gap and a different size.
     let mixed = (0..10_000).map(|k| Run {
         bytes: 100 + k * 7 % 1_000,
         ..run(1 + 5 * k + k % 3, 5 + 2 * k, k as u32 % 3, 1)
@@ -221,7 +221,7 @@ fn runs_are_found_while_the_front_leaves_and_the_end_grows() {
             pair.runs.append(pair.next, run, true);
             pair.plain.push((pair.next, run));
             pair.next = pair.next.plus(u64::from(run.count));
-            // Three leave while four come, and not in their order.
+            // For every four runs appended, remove the oldest three, out of order.
             if k % 4 == 3 {
                 for (first, run) in [1, 2, 0].map(|n| pair.plain[front + n]) {
                     let end = first.plus(u64::from(run.count));
