@@ -9,11 +9,11 @@ use ticketrail_proto::peer;
 /// The Raft group. Directories, records and peer messages carry it; there is one for now.
 pub const GROUP: u32 = 0;
 
-/// Largest AppendEntries message in bytes of payload, or one entry: a large batch must not hold up
-/// the confirms of small ones. What was held for a lagging peer comes on top (see `batching`).
+/// Maximum payload bytes of an AppendEntries message, unless a single entry is larger: a large batch must not delay
+/// the confirms of small ones. Entries that were held back for a lagging peer may add to this (see `batching`).
 pub const FRAME_BYTES_MAX: usize = 1 << 20;
 
-/// AppendEntries messages on their way to one peer at a time.
+/// Maximum AppendEntries messages in flight to one peer.
 pub(crate) const FRAMES_IN_FLIGHT_MAX: usize = 32;
 
 /// Bytes of committed entries that apply reads from the log at a time.
@@ -25,13 +25,13 @@ pub(crate) const READ_BYTES_MAX: usize = 4 << 20;
 /// The maximum number of threads that read from disk under one budget.
 pub(crate) const READ_THREADS_MAX: usize = 4;
 
-/// The distance between the log indexes at which the digest is kept for comparison.
+/// The state's digest is recorded once per this many log entries, for comparison between replicas.
 pub const DIGEST_EVERY: u64 = 100;
 
 /// How many of the newest digests are kept.
 pub const DIGESTS_KEPT: usize = 256;
 
-/// How long a follower waits for a silent leader before an election, at least, unless the configuration says more.
+/// The default for the minimum time that a follower waits for a silent leader before it starts an election.
 pub const ELECTION_TIMEOUT_DEFAULT: Duration = Duration::from_millis(450);
 
 /// The longest time between heartbeats: a node that hears none for a second stops serving.
@@ -40,36 +40,36 @@ pub const HEARTBEAT_MAX: Duration = Duration::from_millis(300);
 /// The configuration of a replica.
 #[derive(Clone, Debug)]
 pub struct ReplicaConfig {
-    /// The cluster.
+    /// The id of the cluster.
     pub cluster_id: u128,
-    /// This node.
+    /// The id of this node.
     pub node_id: NodeId,
     /// This run of the node's process.
     pub boot_id: BootId,
     /// The peers that are asked for a snapshot before Raft starts, if the local state is lost or wrong.
     pub rejoin_from: Vec<NodeId>,
-    /// What is known of the disk's past.
+    /// What is known about the disk's history, used to detect a disk that was rolled back to an older state.
     pub past: Past,
-    /// How long a follower waits for a silent leader before an election, at least. It waits up to a third longer, by chance.
+    /// The minimum time that a follower waits for a silent leader before an election. Random jitter adds up to a third.
     pub election_timeout: Duration,
     /// How long peers have to acknowledge an entry before it is sent again.
     pub append_timeout_ms: u64,
     /// Largest entry in bytes; a larger proposal is refused.
     pub entry_bytes_max: usize,
-    /// A checkpoint is written this often while something changes...
+    /// The interval between checkpoints while the state is changing.
     pub checkpoint_every: Duration,
-    /// ...or when this many bytes of entries were applied since the last one...
+    /// A checkpoint is written early once this many bytes of entries have been applied since the last one.
     pub checkpoint_bytes: u64,
-    /// ...or when this many queues changed since: taking their rows holds up apply, and they stay in memory until
-    /// they are written.
+    /// A checkpoint is written early once this many queues have changed since the last one. Collecting their rows blocks apply,
+    /// and the rows stay in memory until they are written.
     pub checkpoint_queues: usize,
-    /// A snapshot file is written this often while something changes...
+    /// The interval between snapshot files while the state is changing.
     pub snapshot_every: Duration,
-    /// ...or when this many bytes of entries were applied since the last one.
+    /// A snapshot file is written early once this many bytes of entries have been applied since the last one.
     pub snapshot_bytes: u64,
     /// How often the log is checked for segments that can be recycled.
     pub recycle_every: Duration,
-    /// Applied entries that are kept for peers which lag, even where two snapshot files cover them.
+    /// Bytes of applied entries that are kept for lagging peers, even if both snapshot files cover them.
     pub log_bytes_kept: u64,
     /// A reader of a snapshot pins that snapshot, and the log after it, until this many bytes of entries
     /// have been applied. Then it has to start again.
@@ -78,12 +78,12 @@ pub struct ReplicaConfig {
     pub dead_bytes_max: u64,
     /// The maximum rate at which a snapshot is fetched from a peer.
     pub fetch_bytes_per_second: u64,
-    /// Bytes of one piece of a snapshot that a peer reads, or a single body.
+    /// Maximum bytes of a snapshot that a peer reads per request, unless a single body is larger.
     pub snapshot_piece_bytes: usize,
-    /// A planted bug for the simulator: a restarted leader goes on without an election.
+    /// A deliberate bug for the simulator to find: a restarted leader resumes leading without an election.
     #[doc(hidden)]
     pub planted_leader_restore: bool,
-    /// A planted fault for tests: this node applies this entry otherwise than the others.
+    /// A deliberate fault for tests: this node applies the entry with this index differently from the other nodes.
     #[doc(hidden)]
     pub planted_divergence: Option<u64>,
 }
@@ -124,7 +124,7 @@ impl ReplicaConfig {
 
     /// Converts this to openraft's configuration.
     pub(crate) fn openraft(&self) -> Result<Config, openraft::ConfigError> {
-        // A follower first waits for the leader's lease, which is `election_timeout_max`, and then for a time between the two.
+        // A follower waits out the leader's lease (`election_timeout_max`), then a random time between min and max: 3 to 4 thirds in all.
         let third = u64::try_from(self.election_timeout.as_millis() / 3).unwrap_or(u64::MAX);
         Config {
             cluster_name: format!("{:032x}", self.cluster_id),
@@ -132,12 +132,12 @@ impl ReplicaConfig {
             election_timeout_min: third,
             election_timeout_max: third.saturating_mul(2),
             enable_pre_vote: Some(true),
-            // With the default a restarted leader goes on in its old term. If the crash took entries
-            // that it had replicated before its own fsync, it uses their log ids again for others.
+            // Off in production. By openraft's default, a restarted leader resumes its old term. If the crash lost entries that it had
+            // replicated before its own fsync, it would reuse their log ids for different entries.
             enable_leader_restore: Some(self.planted_leader_restore),
             // openraft only sees a follower's log shrink if that follower is allowed to catch up (see `rollback`).
             allow_log_reversion: Some(true),
-            // Snapshot files and purging are ours to time (see `checkpoint`).
+            // This crate decides when to write snapshots and purge the log, not openraft (see `checkpoint`).
             snapshot_policy: SnapshotPolicy::Never,
             max_in_snapshot_log_to_keep: u64::MAX,
             // A peer that lags gets log entries for as long as the log has them.
@@ -150,22 +150,22 @@ impl ReplicaConfig {
     }
 }
 
-/// What a node knows of its own past when it starts, and what its operator says.
+/// The inputs for detecting a rolled-back disk at startup: what the node saved in its last run, and the operator's overrides.
 #[derive(Clone, Debug, Default)]
 pub struct Past {
-    /// Why the disk may not be as the last process left it, as a clause; none where it surely is.
+    /// Why the disk may have changed since the last run, as a phrase for log messages; `None` if it certainly has not.
     pub doubt: Option<&'static str>,
     /// What [`crate::Replica::acknowledged`] returned at some time in the last process.
     pub acknowledged: Vec<peer::Acknowledged>,
     /// What [`crate::Replica::absences`] returned when `acknowledged` was saved.
     pub absences: Vec<peer::Absence>,
-    /// The wall clock at this start, since 1970.
+    /// The wall-clock time of this start, since the Unix epoch.
     pub started_at: Duration,
-    /// How long a majority waits for the other voters to verify this disk. None, or with `catch_up`: for ever.
+    /// How long to wait for absent voters to verify this disk, once a majority is up. Unlimited if `None`, or if `catch_up` is set.
     pub wait_max: Option<Duration>,
-    /// A disk that is found to be old is not refused: it takes what it lacks from the others.
+    /// If the disk turns out to be outdated, fetch the missing data from the other nodes instead of stopping.
     pub catch_up: bool,
-    /// The node waits for no voter that is away, unless its disk is known to be old.
+    /// Do not wait for absent voters to verify the disk, unless it is known to be outdated.
     pub trust_disk: bool,
     /// The node votes and follows even if its disk is known to be outdated.
     pub accept_loss: bool,

@@ -1,4 +1,4 @@
-//! What can go wrong here, with what a caller needs to act on.
+//! The errors of this crate, with the details that a caller needs to handle them.
 
 use ticketrail_core::NodeId;
 use ticketrail_storage::StorageError;
@@ -20,29 +20,29 @@ pub enum StartError {
         /// What went wrong.
         source: std::io::Error,
     },
-    /// The data folder was being made from a backup.
+    /// The data folder is left over from a backup restore that did not finish.
     #[error("`{0}` holds a restore that did not come to its end: empty it and restore again")]
     UnfinishedRestore(String),
-    /// The log starts behind the end of the state: entries in between are gone here, and there is nobody
-    /// to take a newer state from.
+    /// There is a gap between the end of the state and the start of the log, and no peer is configured from which
+    /// to fetch a newer state.
     #[error(
         "DATA_LOSS: the log starts after entry {purged}, the newest checkpoint or snapshot ends at entry {}, and the \
          configuration names no other member to take a newer state from. Start it with the cluster's `bootstrap` members: it \
          takes the state from one of them", show(*applied)
     )]
     StateLost {
-        /// Raft needed no entry up to here.
+        /// The last index that was purged from the log.
         purged: u64,
         /// The last entry in the state.
         applied: Option<u64>,
     },
-    /// The state was proved wrong, and there is nobody to take another one from.
+    /// This node's state differs from the majority's, and no peer is configured from which to fetch a correct one.
     #[error(
         "DIVERGED: this node's state differs from a majority's, and the configuration names no other member to take it \
          from. Start it with the cluster's `bootstrap` members: it takes the state from one of them"
     )]
     Diverged,
-    /// A peer's snapshot could not be taken.
+    /// A snapshot could not be fetched from a peer.
     #[error("rejoining: {0}")]
     Rejoin(String),
     /// The log ends before the state: synced entries are gone.
@@ -85,7 +85,7 @@ pub enum BootstrapError {
     Stopped,
 }
 
-/// Why a proposal did not come through.
+/// Why a proposal failed, or has an unknown outcome.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// This node does not lead in that term. The entry is not in the log and never will be.
@@ -94,8 +94,8 @@ pub enum ProposeError {
         /// The leader, if known.
         leader: Option<NodeId>,
     },
-    /// It is not in the log and never will be: it is empty, or not an entry, or larger than
-    /// [`crate::ReplicaConfig::entry_bytes_max`].
+    /// The payload is empty, is not an entry, or is larger than [`crate::ReplicaConfig::entry_bytes_max`].
+    /// It is not in the log and never will be.
     #[error("the entry is empty, too large, or not an entry")]
     Invalid,
     /// The entry may or may not be committed.
@@ -112,7 +112,7 @@ pub enum ReadError {
     /// No leader is known.
     #[error("no leader is known")]
     NoLeader,
-    /// The leader did not confirm in time, or is one no more.
+    /// The leader did not confirm the read in time, or is no longer the leader.
     #[error("the leader did not confirm the read: {0}")]
     NotConfirmed(String),
     /// This replica did not apply the entries up to the read index in time.
@@ -132,13 +132,13 @@ pub enum PeerRefusal {
         /// This node.
         node_id: NodeId,
     },
-    /// The sender was removed, or speaks for somebody else.
+    /// The sender was removed from the cluster, or uses another node's id.
     #[error("UNKNOWN_PEER: node {sender} has no say here")]
     UnknownSender {
-        /// Who claims to send.
+        /// The node id that the sender claims.
         sender: NodeId,
     },
-    /// This node's disk may be an older state.
+    /// This node's disk is not verified yet: it may have been rolled back to an older state.
     #[error("this node's disk is not verified yet")]
     Unverified,
     /// A field is missing or broken.

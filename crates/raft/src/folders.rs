@@ -13,7 +13,7 @@ use ticketrail_storage::{
 use crate::checkpoint::restore::{CheckpointOpener, SledFolder};
 use crate::error::StartError;
 
-/// A file whose presence in a data folder says that a restore of it did not come to its end.
+/// The name of the marker file that a data folder contains until its restore from a backup has finished.
 pub(crate) const UNFINISHED: &str = "restore-unfinished";
 
 /// Where a replica keeps its bytes. The caller holds the folders, and runs and joins the log's
@@ -37,10 +37,10 @@ pub struct Folders {
 }
 
 impl Folders {
-    /// Opens the folders, makes them where they are not, and starts the log's writer.
+    /// Opens the folders, creates any that are missing, and starts the log's writer.
     ///
     /// # Errors
-    /// When another process holds them, they are another node's, or synced bytes are damaged.
+    /// When another process has locked the folders, they belong to another node, or synced bytes are damaged.
     pub fn open(
         root: &Path,
         cluster_id: u128,
@@ -114,7 +114,7 @@ impl Folders {
         self.disk_id
     }
 
-    /// Lets the log's writer drain and ends it. Blocks; after the replica's shutdown.
+    /// Lets the log's writer finish its work, and stops it. Blocks. Call this after the replica has shut down.
     ///
     /// # Errors
     /// When the log had failed.

@@ -167,7 +167,7 @@ impl Replica {
             ),
         );
         let raft = raft.await.map_err(|error| {
-            // An error from apply or the log is closer to the cause.
+            // Prefer a failure recorded by apply or the log over openraft's error, since it is closer to the root cause.
             let nearer = shared.failure.borrow().clone();
             StartError::Raft(nearer.unwrap_or_else(|| error.to_string()))
         })?;
@@ -240,11 +240,11 @@ impl Replica {
         })
     }
 
-    /// Forms a cluster of these members, all empty. Any one of them may be told, or all, with the
-    /// same members.
+    /// Forms a cluster of these members, which must all be empty. Call this on any one of them, or on all of them with the
+    /// same `members`.
     ///
     /// # Errors
-    /// See [`BootstrapError`]; `AlreadyInitialized` is no harm.
+    /// See [`BootstrapError`]; `AlreadyInitialized` is harmless.
     pub async fn bootstrap(
         &self,
         members: BTreeMap<NodeId, PeerAddress>,
@@ -258,28 +258,28 @@ impl Replica {
         self.engine.is_initialized()
     }
 
-    /// Whether this node surely holds all that it has promised; [`Status::disk_doubt`] says why not.
+    /// Whether this node's disk is known to hold every vote and entry that it has acknowledged. If not, [`Status::disk_doubt`] says why.
     #[must_use]
     pub fn is_disk_verified(&self) -> bool {
         self.rollback.is_verified()
     }
 
-    /// What members are known to have acknowledged: to be kept for [`crate::Past::acknowledged`].
+    /// How far each member is known to have acknowledged the log. Save this, and pass it as [`crate::Past::acknowledged`] at the next start.
     #[must_use]
     pub fn acknowledged(&self) -> Vec<Acknowledged> {
         self.rollback.to_keep()
     }
 
-    /// The voters that the others stopped waiting for: to be kept for [`crate::Past::absences`].
+    /// The absent voters that the cluster stopped waiting for. Save this, and pass it as [`crate::Past::absences`] at the next start.
     #[must_use]
     pub fn absences(&self) -> Vec<Absence> {
         self.rollback.absences()
     }
 
-    /// Proposes an encoded `store.v1.Entry`, in `term` or never. Resolves when it is committed and
-    /// applied here. Proposals enter the log in the order of the calls (not of the polls); many may
-    /// be on their way. While a majority does not answer this leader, the proposal waits inside for
-    /// as long as the term goes on.
+    /// Proposes an encoded `store.v1.Entry`, which is appended in `term` or not at all. Resolves when it is committed and
+    /// applied here. Proposals enter the log in the order of the calls (not of the polls), and many may
+    /// be in flight. While this leader cannot reach a majority, the proposal waits for
+    /// as long as the term lasts.
     ///
     /// # Errors
     /// See [`ProposeError`]: only `NotLeader` and `Invalid` are sure to have no effect.
@@ -299,12 +299,12 @@ impl Replica {
         self.engine.clone().read_index().await
     }
 
-    /// Looks at the state. Apply waits meanwhile: keep it short, and call nothing of the replica.
+    /// Runs `look` with the state locked. This blocks apply, so keep it short, and do not call back into the replica.
     pub fn with_state<T>(&self, look: impl FnOnce(&State) -> T) -> T {
         look(&self.shared.lock().state)
     }
 
-    /// Who leads, and every change of it.
+    /// Subscribes to the current leader and to changes of leadership.
     #[must_use]
     pub fn leadership(&self) -> Watcher<Leadership> {
         self.shared.leadership.subscribe()
@@ -328,7 +328,7 @@ impl Replica {
         self.log.payload_bytes_max()
     }
 
-    /// The payload of an applied entry, from memory or disk, while the state refers to it. Blocks: not for a node's tasks.
+    /// Reads an applied entry's payload from memory or disk; it exists while the state refers to it. Blocks, so do not call it in async tasks.
     ///
     /// # Errors
     /// `NoSuchEntry` when it is gone; `DataLoss` when its bytes are damaged.
@@ -362,7 +362,7 @@ impl Replica {
         self.body_reads.run(stretch, read).await
     }
 
-    /// What log and bodies take on this node's disk. Apply waits only for moments.
+    /// The disk space used by the log and the message bodies. Measuring it blocks apply only briefly.
     #[must_use]
     pub fn disk_use(&self) -> DiskUse {
         DiskUse::of(&self.log, &self.shared, self.dead_bytes_max)
@@ -374,8 +374,8 @@ impl Replica {
         &self.compactions
     }
 
-    /// Answers a peer's request. Requests of one peer are to be polled in the order in which they
-    /// came; they need not be waited for in between.
+    /// Answers a peer's request. Poll the futures for one peer's requests in the order of arrival; one need not
+    /// finish before the next is polled.
     ///
     /// # Errors
     /// See [`PeerRefusal`].
@@ -397,7 +397,7 @@ impl Replica {
         Source::open(export, self.log.clone()).map_err(|error| error.to_string())
     }
 
-    /// What was sent to peers, and fetched from them.
+    /// Counters of the snapshot transfers to and from peers.
     #[must_use]
     pub fn transfer_counts(&self) -> Arc<TransferCounts> {
         self.transfers.counts.clone()
@@ -411,7 +411,7 @@ impl Replica {
 
     /// Asks another voter to lead. Choose the one whose log is the most complete, and watch
     /// [`Replica::leadership`] for the change: this leader sends no heartbeats from now on. Does
-    /// nothing where `to` has no vote: a sole voter would wait for ever, and lead nobody meanwhile.
+    /// nothing if `to` is not a voter; otherwise a sole voter would stop leading and wait for a successor for ever.
     pub async fn transfer_leadership(&self, to: NodeId) {
         self.engine.transfer_leadership(to).await;
     }
@@ -437,7 +437,7 @@ impl Replica {
         (self.shared.now)()
     }
 
-    /// Bytes of log files that wait to be written to again: space that a full disk does not take away.
+    /// Bytes of recycled log files that await reuse. The log can write to this space even when the disk is full.
     #[must_use]
     pub fn spare_log_bytes(&self) -> u64 {
         self.log.spare_bytes()
@@ -454,15 +454,14 @@ impl Replica {
         self.shared.disk_space.measured(free_bytes, is_short);
     }
 
-    /// Why this node must stop, once it must: the log failed, an entry cannot be applied, or Raft
-    /// itself ended.
+    /// Subscribes to this node's fatal error, which is `None` until the log fails, an entry cannot be applied, or Raft
+    /// itself ends.
     #[must_use]
     pub fn failure(&self) -> watch::Receiver<Option<String>> {
         self.shared.failure.subscribe()
     }
 
-    /// Says that this node must stop because of something around the replica; the first reason is
-    /// kept.
+    /// Reports a fatal error from outside the replica, so that this node stops. Only the first reason is kept.
     pub fn fail(&self, reason: &str) {
         self.shared.fail(reason);
     }
@@ -477,8 +476,8 @@ impl Replica {
             .unwrap_or_default()
     }
 
-    /// Stops Raft and the checkpoint, after a last checkpoint if the log is durable so far. At most
-    /// a few seconds. The log and its writer are the caller's to close afterwards.
+    /// Stops Raft and the checkpoint worker, within a few seconds. Writes a final checkpoint if the log is durable up to the applied entry.
+    /// The caller must close the log and its writer afterwards.
     pub async fn shutdown(&self) {
         self.engine.shutdown().await;
     }

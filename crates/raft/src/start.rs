@@ -11,8 +11,7 @@ use crate::folders::Storage;
 use crate::runtime::Runtime;
 use crate::transfer::{Fetcher, rejoin};
 
-/// Restores the state; where it is lost or proved wrong, takes a peer's first, for as long as that
-/// takes.
+/// Restores the state from disk. If it is lost or has diverged, first fetches a peer's snapshot, however long that takes.
 pub(crate) async fn restored<R: Runtime>(
     config: &ReplicaConfig,
     storage: &mut Storage,
@@ -43,7 +42,7 @@ pub(crate) async fn restored<R: Runtime>(
     restore::restore(&mut *storage.checkpoint, files, &storage.log)
 }
 
-/// The mark is removed last, so that no crash lets the node start with the wrong state.
+/// Replaces a diverged state with a peer's snapshot. The marker file is removed last, so that no crash lets the node start with the bad state.
 async fn replace_wrong<R: Runtime>(
     storage: &mut Storage,
     fetcher: &Fetcher,

@@ -53,8 +53,7 @@ impl<R> Machine<R> {
 }
 
 pub(crate) enum Builder {
-    /// There is a file already: the checkpoint makes them (see `checkpoint`) and openraft only needs
-    /// to know the newest.
+    /// The newest existing snapshot file. Checkpointing writes these files (see `checkpoint`), so there is nothing to build.
     Ready(Box<StoredSnapshot>),
     /// The state as it was when the builder was made.
     Rows {
@@ -147,8 +146,8 @@ impl<R: Runtime> RaftStateMachine<Types<R>> for Machine<R> {
         };
         let read = || R::blocking(read.clone()).map(|read| read?);
         let (state, rows, meta, bodies) = outlast_shortage::<R, _, _>(read).await?;
-        // The log must switch together with the state; openraft would purge it only later. Its old entries may differ from those
-        // in the snapshot, and must not be served as their bodies. Readers of the old state lose their holds.
+        // Purge the log in the same step that replaces the state; openraft would do so only later. Old entries may differ from the
+        // snapshot's, so message bodies must not be read from them. Readers of the old state lose their holds on the log.
         let go_on = || {
             self.holds.break_all();
             bodies.show();

@@ -1,4 +1,4 @@
-//! What a replica tells about itself.
+//! The status that a replica reports.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::types::PeerAddress;
 pub struct Leadership {
     /// The term.
     pub term: u64,
-    /// Its leader, once one is known.
+    /// The leader of the term, once one is known.
     pub leader: Option<NodeId>,
     /// This node is the leader. Its state may lag until the first entry of the term is applied.
     pub is_leader: bool,
@@ -25,19 +25,19 @@ pub struct Leadership {
 pub struct Status {
     /// The node.
     pub node_id: NodeId,
-    /// Its term.
+    /// The node's current term.
     pub term: u64,
-    /// Who has its vote in that term.
+    /// The candidate that the node voted for in its current term.
     pub voted_for: Option<NodeId>,
-    /// Its leader.
+    /// The current leader, if the node knows one.
     pub leader: Option<NodeId>,
-    /// The last entry of its log.
+    /// The index of the last entry in the node's log.
     pub last_log_index: Option<u64>,
-    /// The last entry that is synced to its disk.
+    /// The index of the last entry that is synced to the node's disk.
     pub durable_index: Option<u64>,
-    /// The last entry that it knows to be committed.
+    /// The index of the last entry that the node knows to be committed.
     pub committed_index: Option<u64>,
-    /// The last entry that it has applied.
+    /// The index of the last entry that the node has applied.
     pub applied_index: Option<u64>,
     /// The last entry that the newest snapshot file covers.
     pub snapshot_index: Option<u64>,
@@ -55,31 +55,31 @@ pub struct Status {
     pub leader_contact_ms_ago: Option<u64>,
     /// Digest of the state after the last applied entry.
     pub digest: u64,
-    /// Digests at earlier indexes, multiples of [`crate::DIGEST_EVERY`], oldest first: nodes that
-    /// have one of them for the same index must agree.
+    /// Earlier state digests as (log index, digest), oldest first, at multiples of [`crate::DIGEST_EVERY`].
+    /// All nodes must have the same digest at the same index.
     pub digests: Vec<(u64, u64)>,
-    /// Why this node's disk is not verified, and what it waits for. Until it is, the others cannot count on this node.
+    /// Why this node's disk is not yet verified as up to date, and what the node waits for. Other nodes cannot rely on it until then.
     pub disk_doubt: Option<String>,
     /// Another running node whose disk is not verified, and what it waits for.
     pub peer_disk_doubt: Option<(NodeId, String)>,
-    /// The voters that a majority with unverified disks stopped waiting for, and that are still away.
+    /// Voters that are still absent after a majority of nodes stopped waiting for them and continued with unverified disks.
     pub went_on_without: Vec<NodeId>,
-    /// How far this node is with a snapshot that it fetches.
+    /// The progress of this node's snapshot fetch, if one is running.
     pub fetching: Option<TransferProgress>,
 }
 
 /// A member of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Member {
-    /// Where it listens.
+    /// The addresses that the member listens on.
     pub address: PeerAddress,
     /// Whether the member is a voter.
     pub voter: bool,
-    /// As the leader sees it: the last entry known to be on its disk.
+    /// On the leader: the last entry known to be on the member's disk.
     pub matched_index: Option<u64>,
-    /// As the leader sees it: when it last answered, in milliseconds before now.
+    /// On the leader: milliseconds since the member last answered.
     pub answered_ms_ago: Option<u64>,
-    /// As the leader sees it: how far it is with a snapshot that it fetches.
+    /// On the leader: the progress of the member's snapshot fetch, if one is running.
     pub fetching: Option<TransferProgress>,
 }
 

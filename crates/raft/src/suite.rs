@@ -1,4 +1,4 @@
-//! openraft's own conformance suite for storage, over ours on a disk in memory.
+//! Runs openraft's storage conformance suite against our storage, on an in-memory disk.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! openraft's type parameters, chosen once. Only the runtime stays open, for the simulator.
+//! openraft's type parameters, chosen once. Only the runtime stays generic, so that the simulator can supply its own.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -13,7 +13,7 @@ use ticketrail_core::Outcome;
 /// The type configuration on runtime `R`.
 pub(crate) struct Types<R>(PhantomData<fn() -> R>);
 
-/// One leader per term: a committed leader is its term.
+/// Identifies an elected leader by its term alone, since a term has at most one leader.
 pub(crate) type CommittedLeaderId = leader_id_std::CommittedLeaderId<u64>;
 /// Term and candidate.
 pub(crate) type LeaderId = leader_id_std::LeaderId<u64, u64>;
@@ -22,7 +22,7 @@ pub(crate) type LogId = openraft::LogId<CommittedLeaderId>;
 pub(crate) type Vote = openraft::Vote<LeaderId>;
 /// Who belongs to the cluster.
 pub(crate) type Membership = openraft::Membership<u64, PeerAddress>;
-/// A membership and the entry that made it so.
+/// A membership, with the id of the log entry that set it.
 pub(crate) type StoredMembership = openraft::StoredMembership<CommittedLeaderId, u64, PeerAddress>;
 /// An entry of the log.
 pub(crate) type Entry = openraft::Entry<CommittedLeaderId, EntryPayload<Payload, u64, PeerAddress>>;
@@ -59,16 +59,16 @@ impl fmt::Display for Payload {
 /// What apply answers to the proposer of an entry.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Answer {
-    /// One per command; none for a blank or a membership.
+    /// One outcome per command. Empty for blank entries and membership entries.
     pub outcomes: Arc<[Outcome]>,
 }
 
 /// Where a node listens.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PeerAddress {
-    /// For other nodes.
+    /// The address that other nodes connect to.
     pub peer: String,
-    /// For clients.
+    /// The address that clients connect to.
     pub client: String,
 }
 
@@ -135,5 +135,5 @@ impl<R> Ord for Types<R> {
     }
 }
 
-/// A digest and the index that it is of.
+/// A state digest at a position in the log, as (log index, digest).
 pub(crate) type DigestAt = (u64, u64);

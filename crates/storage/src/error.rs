@@ -24,7 +24,7 @@ pub enum StorageError {
     DataLoss {
         /// File inside the node's folder.
         file: String,
-        /// Offset in bytes where the damage was met.
+        /// The byte offset at which the damage was found.
         offset: u64,
         /// First log index that may be affected, where that is known.
         first_index: Option<u64>,

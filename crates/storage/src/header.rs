@@ -7,7 +7,7 @@ use crate::error::StorageError;
 pub(crate) const HEADER_BYTES: usize = 512;
 /// Bytes of the header that each kind of file uses as it likes.
 pub(crate) const EXTRA_BYTES: usize = 64;
-/// Format version of all files but the identity, whose version is that of what the folder holds (see `identity`).
+/// The format version of all files except the identity file, whose version describes the whole folder's contents (see `identity`).
 pub(crate) const FORMAT_VERSION: u32 = 1;
 
 const CRC_AT: usize = 12;
@@ -49,7 +49,7 @@ pub(crate) fn encode(magic: Magic, owner: Identity, extra: &[u8]) -> [u8; HEADER
     encode_as(FORMAT_VERSION, magic, owner, extra)
 }
 
-/// As [`encode`], for the one file with versions of its own.
+/// Like [`encode`], but with an explicit format version. Only the identity file needs that.
 pub(crate) fn encode_as(
     version: u32,
     magic: Magic,
@@ -94,7 +94,7 @@ pub(crate) fn check_version(file: &str, found: u32, known: u32) -> Result<(), St
     }
 }
 
-/// As [`decode`], of any version, which it returns too.
+/// Like [`decode`], but accepts any format version, and also returns that version.
 pub(crate) fn decode_any(
     magic: Magic,
     file: &str,
@@ -143,14 +143,14 @@ pub(crate) fn read(
     Ok(extra)
 }
 
-/// Four bytes as a number; `at` is within `bytes` by the layout of the caller.
+/// Reads a little-endian `u32` at offset `at`. The caller must ensure that it lies within `bytes`.
 pub(crate) fn u32_at(bytes: &[u8], at: usize) -> u32 {
     let mut part = [0; 4];
     part.copy_from_slice(&bytes[at..at + 4]);
     u32::from_le_bytes(part)
 }
 
-/// Eight bytes as a number; `at` is within `bytes` by the layout of the caller.
+/// Reads a little-endian `u64` at offset `at`. The caller must ensure that it lies within `bytes`.
 pub(crate) fn u64_at(bytes: &[u8], at: usize) -> u64 {
     let mut part = [0; 8];
     part.copy_from_slice(&bytes[at..at + 8]);

@@ -28,7 +28,7 @@ pub const DURATION_BOUNDS_NS: &[u64] = &[
 #[derive(Debug)]
 pub struct Histogram {
     bounds: &'static [u64],
-    /// One for each bound, and one for what is above the last.
+    /// One counter per bound, plus one for values above the last bound.
     counts: Box<[AtomicU64]>,
     sum: AtomicU64,
 }
@@ -38,7 +38,7 @@ pub struct Histogram {
 pub struct HistogramCounts {
     /// Upper bounds of the buckets, ascending, inclusive.
     pub bounds: &'static [u64],
-    /// Values in each bucket; the last is of those above all bounds.
+    /// The number of values in each bucket. The last bucket counts the values above all bounds.
     pub counts: Vec<u64>,
     /// Sum of all values.
     pub sum: u64,

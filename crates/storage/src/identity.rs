@@ -14,18 +14,18 @@ const FILE: &str = "identity";
 const NEW_FILE: &str = "identity.new";
 const MAGIC: Magic = Magic(b"TRIDENT\n");
 
-/// The format of every folder until it is raised.
+/// The format version that every new folder starts with.
 pub const FIRST_FORMAT: u32 = 1;
 
-/// Takes the folder for this process. An empty folder becomes `owner`'s; one that is another's, or that lost its identity
-/// while it still holds other files, is refused.
+/// Locks the folder for this process, and assigns it to `owner` if it is empty. Refuses a folder that belongs to another node or
+/// cluster, or that has files but no identity file.
 pub fn open(disk: &dyn Disk, owner: Identity) -> Result<DiskLock, StorageError> {
     open_as(disk, owner, 0, FIRST_FORMAT).map(|(lock, _)| lock)
 }
 
-/// As [`open`]; an empty folder gets this disk id. Returns the folder's id, which distinguishes a node whose disk was lost
-/// from one that was only away. 0 for a folder that was made without one. A folder whose format was raised beyond
-/// `format_max` is refused.
+/// Like [`open`], but stores the given disk id in an empty folder, and refuses a folder whose format is newer than `format_max`.
+/// Also returns the folder's disk id, or 0 if it was created without one. That id distinguishes a node that lost its disk
+/// from one that was only offline.
 pub fn open_as(
     disk: &dyn Disk,
     owner: Identity,
@@ -64,10 +64,10 @@ pub fn read(disk: &dyn Disk) -> Result<Option<Identity>, StorageError> {
     Ok(read_whole(disk)?.map(|found| found.owner))
 }
 
-/// Whether the node of this folder has ever voted, or taken anybody for its leader. Until then it has promised nothing to anybody.
+/// Whether this folder's node has ever voted or followed a leader. Until then, no other node relies on its data.
 ///
 /// # Errors
-/// `Locked`, where a process uses the folder; damage.
+/// `Locked` if a process is using the folder; `DataLoss` if the folder is damaged.
 pub fn has_taken_part(disk: &dyn Disk) -> Result<bool, StorageError> {
     let _lock = lock(disk)?;
     has_voted(disk)
@@ -79,17 +79,17 @@ fn has_voted(disk: &dyn Disk) -> Result<bool, StorageError> {
     };
     let others = others(disk)?;
     if !others.iter().any(|name| name == vote::FILE) {
-        // A folder with more in it, and without its vote, is damaged: the start says so.
+        // A folder that has other files but no vote file is damaged. Treat it as having voted, so that startup reports the damage.
         return Ok(!others.is_empty());
     }
     let (_, found) = VoteFile::open(disk, found.owner)?;
     Ok(found.vote.is_some())
 }
 
-/// Makes the folder of a node that has not taken part in anything yet another node's. It keeps its disk id.
+/// Clears the folder and reassigns it to `owner`, provided that its node has never voted or followed a leader. The disk id is kept.
 ///
 /// # Errors
-/// `ForeignFolder`, where the node has taken part; `Locked`, where a process uses the folder.
+/// `ForeignFolder` if the folder's node has voted or followed a leader; `Locked` if a process is using the folder.
 pub fn hand_over(disk: &dyn Disk, owner: Identity) -> Result<(), StorageError> {
     let _lock = lock(disk)?;
     let Some(found) = read_whole(disk)? else {
@@ -98,7 +98,7 @@ pub fn hand_over(disk: &dyn Disk, owner: Identity) -> Result<(), StorageError> {
     if has_voted(disk)? {
         return owner.must_be(found.owner);
     }
-    // The vote goes last: what is left of a crash is still a folder that has not taken part.
+    // Remove the vote file last, so that after a crash the folder still shows that its node never voted.
     let mut names = others(disk)?;
     names.sort_by_key(|name| name == vote::FILE);
     for name in names {
@@ -114,8 +114,8 @@ fn others(disk: &dyn Disk) -> Result<Vec<String>, StorageError> {
     Ok(names)
 }
 
-/// Says, durably, that the folder is about to hold what only software that knows this format understands: older software
-/// refuses the folder from now on, before it has touched anything.
+/// Durably raises the folder's format version, before data in that format is written. From then on, older software refuses the
+/// folder without modifying it.
 pub(crate) fn raise_format(disk: &dyn Disk, format: u32) -> Result<(), StorageError> {
     match read_whole(disk)? {
         // The file's name may not be durable yet, if an earlier attempt failed to sync the folder.
@@ -134,7 +134,7 @@ struct IdentityFile {
 fn read_whole(disk: &dyn Disk) -> Result<Option<IdentityFile>, StorageError> {
     let names = list_files(disk)?;
     if !names.iter().any(|name| name == FILE) {
-        // Only the identity's own unfinished copy may precede it: it is the first file of a folder.
+        // The identity file is created first. So if it is missing, any file other than its temporary copy means damage.
         return match names.iter().find(|name| *name != NEW_FILE) {
             None => Ok(None),
             Some(other) => Err(StorageError::damaged(

@@ -1,9 +1,9 @@
 //! The vote file: two slots with two copies each, one sync per vote.
 //!
-//! A new vote goes to the slot that holds the older one, as two copies in pages of their own, and is answered after the sync.
-//! So an acknowledged vote has two good copies: a torn write can only hurt the slot that was being written, and one damaged
-//! copy is told from a torn write because its twin is whole. Log batches carry the sequence of the last vote, so a vote
-//! file that went back in time is noticed when the log is opened.
+//! A new vote overwrites the slot with the older vote, as two copies in separate pages, and is acknowledged after the sync.
+//! So an acknowledged vote has two good copies: a torn write can only affect the slot being written, and damage to one copy
+//! can be distinguished from a torn write because the other copy is intact. Log batches carry the last vote's sequence number,
+//! so opening the log detects a vote file that was rolled back.
 
 use std::io;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ pub(crate) const FILE: &str = "vote";
 const NEW_FILE: &str = "vote.new";
 const MAGIC: Magic = Magic(b"TRVOTE1\n");
 
-/// A page for each copy, so that no page holds two.
+/// The page size. Each copy of a vote gets its own page, so that damage to one page cannot destroy two copies.
 const PAGE_BYTES: usize = 4096;
 /// Largest vote, in bytes.
 pub(crate) const VOTE_BYTES_MAX: usize = 256;
@@ -75,7 +75,7 @@ impl VoteFile {
             sequence: best.as_ref().map_or(0, |found| found.0),
         };
         let Some((sequence, vote)) = best else {
-            // No vote was ever acknowledged: an acknowledged one has two good copies, and one flip leaves one of them.
+            // No copy is valid, so no vote was ever acknowledged: an acknowledged vote has two copies, and a bit flip destroys only one.
             return Ok((vote_file, FoundVote::default()));
         };
         let whole = slots[(sequence % 2) as usize]

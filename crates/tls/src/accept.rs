@@ -27,7 +27,7 @@ use crate::trust::client_config::{builder, without_sessions};
 use crate::trust::verify::{AnyClient, name_of};
 use crate::x509::certificate::quoted;
 
-/// What a node sends when it has accepted the certificate of another. In TLS 1.3 the handshake ends before that is known.
+/// The byte that a node sends after accepting a peer's certificate. In TLS 1.3, the peer's handshake ends before it knows the result.
 const WELCOME: u8 = 1;
 
 /// Whether a connection that begins with this byte begins a TLS handshake. HTTP begins with a letter.
@@ -95,7 +95,7 @@ impl Configs {
             let config = ServerConfig::builder_with_provider(provider())
                 .with_safe_default_protocol_versions()
                 .expect(HAS_THE_VERSIONS);
-            // A browser that is asked for a certificate would prompt its user.
+            // Do not request a client certificate over HTTP, because a browser would prompt its user for one.
             let asks = protocol != ClientProtocol::Http && checked.trust_of_clients().is_some();
             let config = match asks {
                 true => config.with_client_cert_verifier(Arc::new(AnyClient)),
@@ -128,7 +128,8 @@ fn for_nodes(nodes: &BetweenNodes) -> (Arc<ServerConfig>, ClientConfig) {
     (serving(accepting, &protocols), without_sessions(connecting))
 }
 
-/// Session resumption is not worth its memory: connections live long, and bursts of clients come from another node.
+/// Sets the ALPN protocols and disables session resumption, which is not worth its memory: connections are long-lived, and clients
+/// that reconnect in a burst had their sessions on another node.
 fn serving(mut config: ServerConfig, protocols: &[&[u8]]) -> Arc<ServerConfig> {
     config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
     config.session_storage = Arc::new(NoServerSessionStorage {});
@@ -136,7 +137,7 @@ fn serving(mut config: ServerConfig, protocols: &[&[u8]]) -> Arc<ServerConfig> {
     Arc::new(config)
 }
 
-/// Shows the certificate for nodes to a client that asks for a name which only that one has. A node that joins is such a client.
+/// Picks the certificate by SNI: `for_nodes` if only that one has the requested name (as for a joining node), otherwise `for_clients`.
 #[derive(Debug)]
 struct ByName {
     for_clients: Identity,
@@ -267,11 +268,11 @@ where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let gone = || HandshakeError::new(HandshakeFailure::Connection, "the connection ended");
-    // A turn is taken only after the whole ClientHello has arrived, so a slow client holds none.
+    // Acquire the handshake permit only after the whole ClientHello has arrived, so that a slow client does not hold one.
     let mut hello = LazyConfigAcceptor::new(Acceptor::default(), ReadAhead::new(stream)).await?;
     let turn = timeout(limits::TURN_WAIT_MAX, Arc::clone(turns).acquire_owned()).await;
     let turn = turn.map_err(|_| gone())?;
-    // Handshakes for clients that have given up would make the next clients time out, too.
+    // Skip the handshake if the client has already disconnected. The wasted work would make the next clients time out too.
     if hello.io.has_ended() {
         return Err(gone());
     }

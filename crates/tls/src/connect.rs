@@ -44,13 +44,13 @@ enum Source {
 }
 
 impl Connector {
-    /// A connector that trusts these CAs. If they are from a file and a node is not trusted, it reads the file again for the next attempt.
+    /// Creates a connector that trusts the given CAs. If they come from a file, it is reloaded whenever a node's certificate is not trusted.
     ///
-    /// A node's certificate must be for `server_name`. Without one it must be for the host that is connected to, or for
+    /// A node's certificate must be valid for `server_name`. If that is `None`, it must be valid for the host being connected to, or for
     /// [`CLUSTER_NAME`](crate::CLUSTER_NAME).
     ///
     /// # Errors
-    /// `server_name` is no DNS name or IP address.
+    /// `server_name` is neither a DNS name nor an IP address.
     pub fn new(trust: Trust, server_name: Option<&str>) -> Result<Self, Error> {
         let expected = match server_name {
             Some(name) => ExpectedName::Name(name_of(name)?),
@@ -85,7 +85,7 @@ impl Connector {
         let name = match &verifier.expected {
             ExpectedName::Name(name) => Ok(name.clone()),
             ExpectedName::Node(name) => name_of(name),
-            // Docker makes host names that are no DNS names.
+            // Fall back to the cluster name if the host is not a valid DNS name, as with some host names that Docker generates.
             ExpectedName::HostOrCluster => name_of(host).or_else(|_| name_of(limits::CLUSTER_NAME)),
         };
         let name = name.expect("names are checked when they are given");
@@ -147,7 +147,7 @@ impl Connector {
 }
 
 impl Certificates {
-    /// Connects this node to the port for clients of any node, as its console does. It shows no certificate.
+    /// Returns a connector to any node's client port that presents no certificate. The node's console uses it.
     #[must_use]
     pub fn connector(&self) -> Connector {
         Connector {
@@ -166,10 +166,10 @@ impl Certificates {
     }
 }
 
-/// Opens a TCP connection to `host:port` that sends at once. The host's addresses share the time, so a silent one hides no other.
+/// Connects to `host:port` with `TCP_NODELAY`. `wait` is split among the host's addresses, so an unresponsive one cannot use it all up.
 ///
 /// # Errors
-/// The host is not known, or why its last address failed.
+/// The host cannot be resolved, or all its addresses failed; the error is then that of the last address.
 pub async fn connect_tcp(address: &str, wait: Duration) -> io::Result<TcpStream> {
     let found = timeout(limits::LOOKUP_WAIT_MAX, lookup_host(address)).await;
     let found = found.map_err(|_| io::Error::other("its name was not resolved in time"))??;

@@ -1,4 +1,4 @@
-//! What goes wrong, in sentences for people.
+//! TLS errors, with human-readable messages.
 
 use std::{fmt, io};
 
@@ -38,11 +38,11 @@ pub enum HandshakeFailure {
     NotTls,
     /// This side does not accept the other side's certificate.
     Untrusted,
-    /// The other side refused the handshake, or the two have nothing in common.
+    /// The other side refused the handshake, or the two sides support no common TLS parameters.
     Refused,
 }
 
-/// A handshake that failed. The text calls the other side "it", and leaves its address to the caller.
+/// A failed handshake. The message refers to the other side as "it"; the caller is expected to add that side's address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HandshakeError {
     failure: HandshakeFailure,

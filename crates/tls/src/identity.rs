@@ -11,7 +11,7 @@ use crate::x509::certificate::Certificate;
 use crate::x509::key::{self, KeyUse};
 use crate::x509::pem::Pem;
 
-/// A certificate with its chain, and its key. Both may be the same text.
+/// A certificate with its chain, and its private key. One PEM text may contain both.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyPair {
     /// The certificate, and the intermediate ones.
@@ -24,7 +24,7 @@ pub struct KeyPair {
 #[derive(Clone, Debug)]
 pub struct ClientIdentity {
     pub(crate) certified: Arc<CertifiedKey>,
-    /// The files that it was read from, if both are files.
+    /// The paths of the certificate and the key, if both were read from files.
     files: Option<[std::path::PathBuf; 2]>,
 }
 
@@ -45,7 +45,7 @@ impl ClientIdentity {
     /// What the files contain now; `None` if they cannot be used, as in the middle of a renewal.
     pub(crate) fn read_again(&self) -> Option<Self> {
         let [certificate, key] = self.files.as_ref()?;
-        // A pipe cannot be read again.
+        // Reread only regular files: a pipe cannot be read a second time.
         let file = |path: &std::path::PathBuf| match path.is_file() {
             true => Pem::file(path).ok(),
             false => None,
@@ -59,9 +59,9 @@ impl ClientIdentity {
 pub(crate) struct Identity {
     /// The name of the certificate's file or setting in error messages.
     pub(crate) origin: String,
-    /// The certificate of the key, then the others in their order.
+    /// The certificate that matches the private key, followed by the file's other certificates in order.
     pub(crate) chain: Vec<Certificate>,
-    /// The certificate, the one that issued it, and so on, up to a trusted CA and without it. A file may have others, such as old CAs.
+    /// The certificate and its issuers, up to but excluding a trusted CA. Unlike `chain`, this omits unrelated certificates such as old CAs.
     pub(crate) path: Vec<Certificate>,
     pub(crate) certified: Arc<CertifiedKey>,
 }
@@ -93,14 +93,14 @@ impl Identity {
         &self.chain[0]
     }
 
-    /// When the first certificate of the path expires.
+    /// The earliest expiry time among the certificates in `path`.
     pub(crate) fn not_after(&self) -> SystemTime {
         let ends = self.path.iter().map(|one| one.not_after);
         ends.min().unwrap_or(self.leaf().not_after)
     }
 }
 
-/// Returns the certificates, with the key's own first, and the chain and key in the form that rustls needs.
+/// Returns the parsed certificates, starting with the one that matches the key, and the chain and key in the form that rustls needs.
 fn certified(pair: &KeyPair) -> Result<(Vec<Certificate>, Arc<CertifiedKey>), Error> {
     let mut chain = pair.certificate.certificates()?;
     let loaded = key::load(&pair.key.key()?, &chain);

@@ -44,10 +44,10 @@ impl Issued {
 }
 
 impl Ca {
-    /// Makes a CA, and returns it with its certificate and key. Its name ends in digits of its key, so that errors tell two apart.
+    /// Creates a CA, and returns it with its certificate and key. Its name ends in digits of its key, to distinguish CAs in error messages.
     ///
     /// # Errors
-    /// The system has no randomness.
+    /// The system's random number generator failed.
     pub fn create(valid: Range<SystemTime>) -> Result<(Self, Issued), Error> {
         let key = new_key()?;
         let digits = key.der_bytes()[1..5].iter();
@@ -61,10 +61,10 @@ impl Ca {
         Ok((Self::read(&issued.pair())?, issued))
     }
 
-    /// Reads a CA that [`Self::create`] made. The certificate may be one of a bundle.
+    /// Reads a CA that [`Self::create`] made. Its certificate may be part of a bundle.
     ///
     /// # Errors
-    /// A text is damaged, the key is that of no certificate there, or another program made the CA.
+    /// A PEM text is damaged, the key matches none of the certificates, or another program made the CA.
     pub fn read(pair: &KeyPair) -> Result<Self, Error> {
         let key = rcgen::KeyPair::try_from(&pair.key.key()?).ok();
         let public_key = key.as_ref().map(PublicKeyData::subject_public_key_info);
@@ -94,10 +94,11 @@ impl Ca {
         &self.certificate
     }
 
-    /// Issues a certificate with a new key for DNS names and IP addresses. Only the name of nodes makes it that of a node.
+    /// Issues a certificate with a new key for DNS names and IP addresses. It identifies a node only if the names include the node name
+    /// (`ticketrail-node` by default).
     ///
     /// # Errors
-    /// A name is no DNS name or IP address.
+    /// A name is neither a DNS name nor an IP address.
     pub fn issue(
         &self,
         subject: &str,
@@ -115,7 +116,7 @@ impl Ca {
         self.sign(params, subject, valid)
     }
 
-    /// Issues a certificate with a new key for a client, with `name` as its common name. It can never be that of a node.
+    /// Issues a client certificate with a new key, and with `name` as its common name. It is never accepted as a node's certificate.
     ///
     /// # Errors
     /// The name is empty.
@@ -159,7 +160,7 @@ impl fmt::Debug for Issued {
     }
 }
 
-/// rcgen's default is P-384, with which a handshake takes ten times as long.
+/// Generates a P-256 key. With rcgen's default, P-384, a handshake takes ten times as long.
 fn new_key() -> Result<rcgen::KeyPair, Error> {
     rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(failed)
 }

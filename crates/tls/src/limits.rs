@@ -1,30 +1,30 @@
-//! The names and numbers of this crate.
+//! This crate's constants: well-known certificate names, size limits and timeouts.
 
 use std::time::Duration;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// The name that clients accept for any node, besides the host that they connect to. One channel of gRPC verifies one name for
-/// all its addresses, and a forwarded port has another host than the certificate knows.
+/// The certificate name that clients accept for any node, in addition to the host that they connect to. It is needed because a gRPC
+/// channel verifies a single name for all its addresses, and because with port forwarding the host is not in the certificate.
 pub const CLUSTER_NAME: &str = "ticketrail";
-/// The name that makes a certificate that of a node, unless the settings give another.
+/// The default name that a certificate must contain to be accepted as a node's.
 pub const NODE_NAME: &str = "ticketrail-node";
 /// How long nodes accept each other's certificates after these have expired. A forgotten renewal must not stop the cluster at once.
 pub const NODE_GRACE: Duration = Duration::from_secs(30 * DAY.as_secs());
-/// How far the clock of one node may be behind that of another that has just got a certificate.
+/// How long before its start date a peer's certificate is accepted, to allow for clock skew between nodes.
 pub(crate) const NODE_CLOCK_SKEW: Duration = DAY;
 
 /// The largest file that is read. Debian's bundle of all public CAs has 220 KiB.
 pub(crate) const PEM_BYTES_MAX: u64 = 4 << 20;
 /// The length of the shortest private key in base64. An error never quotes a value that may be a key.
 pub(crate) const KEY_CHARS_MIN: usize = 64;
-/// The most names of one list that a sentence quotes.
+/// The maximum number of names that an error message quotes from one list.
 pub(crate) const NAMES_QUOTED_MAX: usize = 8;
 /// The most certificates that are examined for the cause of a refusal. rustls allows six intermediate ones.
 pub(crate) const PATH_LENGTH_MAX: usize = 8;
-/// The most characters of a name that are kept. A stranger chooses them, and a log shows them.
+/// Names from certificates are truncated to this many characters, because they are untrusted input and appear in logs.
 pub(crate) const NAME_CHARS_MAX: usize = 253;
-/// The most numbers of an object identifier that are kept. The other side chooses them, and a log shows them.
+/// Object identifiers are truncated to this many components, because they are untrusted input and appear in logs.
 pub(crate) const ID_NUMBERS_MAX: usize = 20;
 
 /// How long the addresses of a host may take to be looked up.

@@ -1,4 +1,4 @@
-//! The cryptography. Every configuration names it: a program that links a second provider has no default one.
+//! The rustls crypto provider. Every configuration sets it explicitly, since rustls has no default if a program links two providers.
 
 use std::sync::{Arc, LazyLock};
 
@@ -11,11 +11,11 @@ static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
         reason = "it lacks post-quantum key exchange: see docs/decisions.md"
     )]
     let mut provider = ring::default_provider();
-    // Every message is encrypted or decrypted six times on the nodes, and this is the cheapest suite.
+    // Prefer AES-128-GCM, the cheapest suite: the nodes encrypt or decrypt every message six times in total.
     provider
         .cipher_suites
         .sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
-    // rustls prefers P-384 whenever both sides have it, which makes a handshake ten times as expensive. Every client has one of these.
+    // Offer only these two groups; every client supports one. rustls would prefer P-384, which makes a handshake ten times as expensive.
     provider.kx_groups = vec![ring::kx_group::X25519, ring::kx_group::SECP256R1];
     Arc::new(provider)
 });

@@ -10,7 +10,7 @@ use tokio_rustls::TlsStream;
 
 use crate::limits;
 
-/// A connection with or without TLS. With TLS, what is written may stay here until it is flushed.
+/// A connection with or without TLS. With TLS, written data may stay buffered until it is flushed.
 #[derive(Debug)]
 pub struct Stream<S>(Inner<S>);
 
@@ -35,7 +35,7 @@ impl<S> Stream<S> {
         matches!(self.0, Inner::Tls(_))
     }
 
-    /// What the other side has shown, its own certificate first.
+    /// The certificate chain that the other side presented, leaf first.
     pub(crate) fn peer_certificates(&self) -> Option<&[CertificateDer<'static>]> {
         match &self.0 {
             Inner::Plain(_) => None,
@@ -69,7 +69,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Stream<S> {
         match &mut self.0 {
             Inner::Plain(stream) => Pin::new(stream).poll_read(cx, buf),
             Inner::Tls(stream) => match ready!(Pin::new(stream).poll_read(cx, buf)) {
-                // An end without TLS's `close_notify`, as when a process exits. Our protocols know the lengths of their messages.
+                // Treat a close without `close_notify` (as when a process exits) as a normal EOF. Our protocols detect truncation by message length.
                 Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Poll::Ready(Ok(())),
                 read => Poll::Ready(read),
             },
@@ -140,7 +140,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> ReadAhead<S> {
         }
     }
 
-    /// Whether the other side is known to have left.
+    /// Whether the other side is known to have closed the connection.
     pub(crate) fn has_ended(&mut self) -> bool {
         let filled = self.poll_fill(&mut Context::from_waker(Waker::noop()));
         filled.is_ready() && self.buffer.is_empty()

@@ -12,7 +12,7 @@ use super::RestoreError;
 use crate::compaction::normalise;
 use crate::state::rows::Reading;
 
-/// How many runs of messages one survey call visits. The number is large because no apply waits for a backup's state.
+/// How many runs of messages one `State::survey` call visits. It can be large, since scanning a backup's state blocks no apply loop.
 const SURVEY_RUNS: usize = 1 << 16;
 
 /// What is in a backup.
@@ -20,7 +20,7 @@ const SURVEY_RUNS: usize = 1 << 16;
 pub struct BackupContents {
     /// The backup's manifest.
     pub manifest: BackupManifest,
-    /// Work queues and streams, without the groups of these.
+    /// The number of work queues and streams, not counting consumer groups.
     pub queues: u64,
     /// Messages in any state.
     pub messages: u64,
@@ -49,14 +49,14 @@ pub(super) struct Opened {
     pub(super) backup: Backup,
     pub(super) state: State,
     pub(super) contents: BackupContents,
-    /// The messages of the state by their place in the log.
+    /// The state's live messages, as (log index, messages in that entry), sorted.
     wanted: Vec<(u64, Items)>,
 }
 
 /// A callback that gets an entry's index, its payload, and the live messages in that payload.
 pub(super) type EachBody<'a> = dyn FnMut(u64, Bytes, &[Items]) -> Result<(), BodyError> + 'a;
 
-/// Why a body cannot be taken.
+/// An error from the callback that processes an entry's message bodies.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum BodyError {
     #[error(transparent)]
@@ -160,7 +160,7 @@ impl Opened {
     }
 }
 
-/// All messages by their place in the log, each once.
+/// Lists the state's live messages as (log index, messages in that entry), sorted, and adds their count and size to `contents`.
 fn survey(state: &mut State, contents: &mut BackupContents) -> Vec<(u64, Items)> {
     let mut wanted = Vec::new();
     let mut tell = |run: LiveRun| {

@@ -16,7 +16,7 @@ pub use restore::{Expired, FirstMember, restore_backup};
 
 use crate::error::StartError;
 
-/// Why a backup is not good, or no cluster was made from it.
+/// Why a backup failed verification, or could not be restored.
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError {
     /// The backup's files cannot be used.
@@ -25,7 +25,7 @@ pub enum RestoreError {
     /// The files are intact, but do not contain a valid copy of a cluster.
     #[error("the backup is no copy of a cluster: {0}; use another one")]
     Broken(String),
-    /// It was written by a newer version of this software.
+    /// The backup was written by a newer version of this software.
     #[error(
         "the state in the backup has version {found}, this software knows up to {known}: use a newer one"
     )]
@@ -35,7 +35,7 @@ pub enum RestoreError {
         /// Newest version known here.
         known: u32,
     },
-    /// The new cluster would be taken for the old one.
+    /// The new cluster has the same id as the backed-up one, so the two could be confused.
     #[error(
         "the backup is of cluster {0:032x}, and the new cluster must have another id, so that their nodes and receipts are \
          not taken for each other's: leave out `cluster_id`, or give another one"
@@ -48,7 +48,7 @@ pub enum RestoreError {
     NotEmpty {
         /// The data folder.
         folder: String,
-        /// One of its entries.
+        /// The name of one file or folder found in the data folder.
         found: String,
     },
     /// An I/O operation on the data folder failed.

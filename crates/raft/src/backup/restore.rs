@@ -24,23 +24,23 @@ use crate::types::{
 };
 use crate::wire::codec;
 
-/// The first member of the cluster that takes over.
+/// The first member of the new cluster that is created from a backup.
 #[derive(Clone, Debug)]
 pub struct FirstMember {
-    /// The new cluster.
+    /// The id of the new cluster.
     pub cluster_id: u128,
-    /// The member.
+    /// The member's node id.
     pub node: NodeId,
-    /// Where it is reached.
+    /// The member's peer and client addresses.
     pub address: PeerAddress,
-    /// Its disk.
+    /// The id of the member's disk.
     pub disk: DiskId,
 }
 
 /// What becomes of messages whose time to live has ended since the backup.
 #[derive(Clone, Copy, Debug)]
 pub struct Expired {
-    /// The time of day.
+    /// The current wall-clock time.
     pub now: WallTime,
     /// If set, these messages lose their time to live and stay. Otherwise they expire when the node starts.
     pub keep: bool,
@@ -63,18 +63,18 @@ pub fn restore_backup(
         return Err(RestoreError::SameCluster(first_member.cluster_id));
     }
     opened.check_bodies()?;
-    // Counted before `take_over` ends the leases, which lets leased messages expire.
+    // Count the overdue messages first: `take_over` ends all leases, which lets leased messages expire.
     let overdue = opened.state.overdue(expired.now);
     if expired.keep {
         opened.state.keep_overdue(expired.now);
     }
-    // The disk id is always random. The cluster id would be a bad seed, since an operator may give the same one at each restore.
+    // Seed the hash with the disk id, which is always random. An operator may choose the same cluster id for every restore.
     let hash_seed = first_member.disk.0 as u64;
     let taken = opened.state.take_over(first_member.cluster_id, hash_seed);
     taken.map_err(|halt| RestoreError::Broken(halt.reason))?;
     begin(root)?;
     if let Err(error) = write(root, &opened, first_member) {
-        // The restore may have filled the disk. If the cleanup fails, the mark stays, and the first error is the one reported.
+        // Clean up, since the restore may have filled the disk. If that fails, the folder stays marked unfinished; report the first error.
         let _ = take_back(root);
         return Err(error);
     }
@@ -112,7 +112,7 @@ fn fill(
         .map_err(while_doing("writing the state"))
 }
 
-/// Removes the folders that were made behind the mark, and then the mark.
+/// Undoes a failed restore: removes the folders that it created, and then the `UNFINISHED` marker file.
 fn take_back(root: &Path) -> io::Result<()> {
     for folder in ["log", "snapshots", "checkpoint"].map(|name| root.join(name)) {
         if folder.exists() {
@@ -163,7 +163,7 @@ fn fill_log(log: &Log, opened: &Opened, node: NodeId, last: LogId) -> Result<(),
     wait_for(|done| log.purge(last.index, term_of(&last), done))
 }
 
-/// Waits until the log's writer has done something.
+/// Starts a log operation through `ask`, and blocks until the log's writer reports its result.
 fn wait_for(ask: impl FnOnce(ticketrail_storage::Done)) -> Result<(), RestoreError> {
     let (told, hear) = mpsc::sync_channel(1);
     // The receiver is only gone if this function has returned.

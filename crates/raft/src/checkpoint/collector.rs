@@ -1,6 +1,6 @@
-//! The changes for one checkpoint, taken from the state in parts. Apply waits while a part is copied, and goes on while it is encoded.
+//! Collects the changes for one checkpoint in parts. Applying entries is blocked while a part is copied, but not while it is encoded.
 //!
-//! A row that changes between two parts comes again, and the later one counts. So all parts together are the state at the last one.
+//! A row that changes between two parts is collected again, and the later copy wins. So the result is the state at the time of the last part.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use ticketrail_core::{Row, RowKey, State, digest};
 use ticketrail_proto::stored::{encode_row, encode_row_key};
 use ticketrail_storage::checkpoint::Changes;
 
-/// Parts grow by one row for every N rows taken. So there is a last part, however fast the state changes.
+/// The part size grows by one row per this many rows collected, so that collection finishes however fast the state changes.
 const GROWS_EVERY: usize = 64;
 
 /// Collects the changes for one checkpoint from the state, part by part.
@@ -29,7 +29,7 @@ pub(crate) struct ChangeCollector {
 }
 
 impl ChangeCollector {
-    /// Begins with all rows that a state had when its changes were last taken.
+    /// A collector for a full rewrite. `first` holds all rows of the state, as of the last time that its changes were drained.
     pub(crate) fn whole(first: Changes) -> Self {
         Self {
             is_whole: true,

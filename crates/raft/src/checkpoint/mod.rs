@@ -1,18 +1,18 @@
 //! Writes the checkpoint and the snapshot files in the background, so that no confirm waits for them.
 //!
-//! The rules of ordering:
+//! Ordering rules:
 //!
 //! * A checkpoint holds nothing beyond the log's durable index: apply may run ahead of the local
 //!   fsync, and a state without its log must not survive a crash.
-//! * A snapshot file is made of a checkpoint's rows, so it never goes beyond one.
-//! * Raft's log is purged to the *older* of two snapshot files, less what is kept for peers.
-//! * A segment is recycled when the state of a *durable* checkpoint refers to nothing in it: what a
-//!   crash brings back must find its bodies.
-//! * Where a few bodies stay in a segment, they are moved first (see `compaction`).
-//! * A full disk stops nothing here: the log is the durable state, and what found no space is tried
-//!   again (see `disk_space`). Nothing is recycled meanwhile.
-//! * While somebody reads a checkpoint (see `hold`), nothing in or after it is purged or recycled;
-//!   and since nothing could be purged, no snapshot file is made but those that are asked for.
+//! * A snapshot file is made from a checkpoint's rows, so it is never ahead of the checkpoint.
+//! * Raft's log is purged up to the *older* of the two snapshot files, except for the entries kept for lagging peers.
+//! * A segment is recycled only when the state of a *durable* checkpoint refers to nothing in it: the state
+//!   recovered after a crash must find its message bodies.
+//! * If a segment still has a few live bodies, they are moved first (see `compaction`).
+//! * A full disk is not fatal here: the log is the durable state, and the failed write is retried
+//!   (see `disk_space`). Nothing is recycled meanwhile.
+//! * While a checkpoint is being read (see `hold`), nothing in or after it is purged or recycled.
+//!   Snapshot files are then written only on request, since they would not allow any purging.
 
 mod collector;
 pub(crate) mod restore;
@@ -43,18 +43,18 @@ pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// The interval between checks of segments that were not verified at startup, one segment each time.
 const CHECK_EVERY: Duration = Duration::from_millis(250);
-/// The checks take at most 1/N of the time: with a large stream they go on for hours, and syncs need the disk, too.
+/// Segment checks use at most `1 / CHECK_SHARE` of the time: with a large stream they run for hours, and syncs need the disk too.
 const CHECK_SHARE: u32 = 4;
 /// The delay before a segment that could not be read is retried.
 const CHECK_AGAIN_AFTER: Duration = Duration::from_secs(10);
 /// The maximum number of attempts to read a segment for its check.
 const CHECKS_REFUSED_MAX: u32 = 5;
 
-/// How often the retry delay may double. It doubles with each store that is abandoned in a row, because a failed store keeps its
-/// files and memory until the process ends.
+/// How many times the retry delay may double. It doubles with each consecutive checkpoint store that is abandoned, because a failed
+/// store keeps its files and memory until the process ends.
 const DOUBLINGS_MAX: u32 = 10;
 
-/// A new snapshot file is in its folder: openraft shall know it, and purge up to an entry.
+/// Notifies openraft that a new snapshot file exists, and that it may purge the log up to `purge_upto`.
 pub(crate) struct SnapshotWritten {
     pub(crate) purge_upto: Option<u64>,
 }
@@ -115,7 +115,7 @@ struct Drained {
     meta: SnapshotMeta,
     version: u32,
     mark: Mark,
-    /// The dead segments, if it was time to look for them.
+    /// The segments that this state no longer refers to; `None` if it was not yet time to check for them.
     dead: Option<DeadSegments>,
     export: Option<Exporting>,
 }
@@ -285,7 +285,7 @@ impl Checkpointer {
         };
         let start = (self.shared.now)();
         if let Err(error) = self.write_checkpoint(&drained) {
-            // Callers that wait for an export ask again. The changes are kept, and later ones gather behind them.
+            // Drop the export; its callers will ask again. Keep the changes for a retry, while newer ones accumulate in the state.
             drained.export = None;
             self.drained = Some(drained);
             return Err(error);
@@ -308,7 +308,7 @@ impl Checkpointer {
 
     /// Writes the changes to the store. A retry after a full disk is safe, because writing a row twice does no harm.
     fn write_checkpoint(&mut self, drained: &Drained) -> Result<(), WriteError> {
-        // The free space that was measured a moment ago may be gone.
+        // Measure the free space again, since the last measurement may be out of date.
         if let Some(free) = self.opener.free_bytes() {
             self.shared.disk_space.set_free(free);
         }
@@ -335,7 +335,7 @@ impl Checkpointer {
     /// are not enough, and a rewrite of the whole state is scheduled.
     fn reopen(&mut self, drained: &Drained) -> Result<Box<dyn CheckpointStore>, WriteError> {
         let mut store = match self.opener.open() {
-            // Usually the failed store, which never closes, still locks the folder. Snapshot file and log hold the same data.
+            // Usually the failed store, which never closes, still locks the folder. Discard it: snapshot file and log hold the same data.
             Err(error) if !is_shortage(&error) => {
                 tracing::warn!(%error, "the store that found no space is given up for a new one");
                 self.opener.discard()?;
@@ -359,13 +359,13 @@ impl Checkpointer {
             return Err(WriteError::NoSpace(reason));
         }
         if held.is_none() {
-            // A first write that ended in the middle may have left rows without a meta.
+            // Clear the store: an interrupted first write may have left rows without a metadata record.
             store.clear()?;
         }
         Ok(store)
     }
 
-    /// Hands the file that was just written to the waiting callers, each with its own hold.
+    /// Sends the new snapshot file to each caller that waits for an export, with a `Hold` that keeps its data on disk.
     fn answer(&self, export: Exporting, drained: &Drained) {
         let file = self.snapshot_files.newest();
         let Some(file) = file.filter(|file| file.last_index() == drained.mark.index) else {
@@ -381,7 +381,7 @@ impl Checkpointer {
                 bodies: export.bodies.clone(),
                 hold,
             };
-            // An error means that nobody waits any more; the hold goes with it.
+            // Sending fails if the caller has stopped waiting. The export is then dropped, which releases its hold.
             let _ = waiting.send(Ok(export));
         }
     }
@@ -401,7 +401,7 @@ impl Checkpointer {
         let due = last
             || wanted
             || applied.replaced
-            // After a crash, a node without a leader lets in the users of its checkpoint.
+            // Save user changes promptly: after a crash, a node without a leader checks logins against its checkpoint.
             || applied.state.has_changed_users()
             || elapsed >= self.config.checkpoint_every
             || mark.bytes - self.checkpoint.bytes >= self.config.checkpoint_bytes
@@ -477,19 +477,19 @@ impl Checkpointer {
     }
 
     fn recycle(&mut self, dead: &DeadSegments) -> Result<(), WriteError> {
-        // A hold may have been taken since. Then recycling stays due.
+        // A reader may have taken a hold since `dead` was computed. If so, leave the recycling for a later round.
         if self.readers.holds.any() {
             return Ok(());
         }
         self.recycled_at = (self.shared.now)();
         if !dead.segments.is_empty() {
             let is_live = |first, last| !dead.segments.contains(&(first, last));
-            // The log has stopped if this fails, whatever the reason.
+            // Any failure here has stopped the log, so it is fatal.
             let recycled = self.log.recycle(is_live);
             recycled.map_err(|error| WriteError::Broken(error.to_string()))?;
         }
         if let Err(error) = self.log.remove_body_segments(&dead.bodies) {
-            // The segments are no longer read, and are removed after the next start.
+            // Not fatal: the segments are no longer read, and are removed after the next start.
             tracing::warn!(%error, "an old body segment could not be removed");
         }
         Ok(())
@@ -562,8 +562,8 @@ impl Checkpointer {
         Ok(())
     }
 
-    /// The last entry that nobody needs: covered by a snapshot file, and behind the newest bytes
-    /// that are kept for peers which lag.
+    /// The index up to which the log may be purged: at most `covered`, the end of a snapshot file, and early enough to keep the newest
+    /// `log_bytes_kept` bytes for lagging peers.
     fn purge_upto(&self, covered: u64) -> Option<u64> {
         let mut kept = 0;
         let log_bytes_kept = self.shared.disk_space.schedule(&self.config).log_bytes_kept;

@@ -1,4 +1,4 @@
-//! What a replica starts from: the checkpoint; else the newest good snapshot file; else nothing.
+//! Loads a replica's state at startup: from the checkpoint, or else from the newest intact snapshot file, or else as an empty state.
 
 use std::io;
 use std::path::PathBuf;
@@ -64,11 +64,11 @@ pub(crate) struct Restored {
 /// Whether the checkpoint holds the newest state on this disk.
 enum Checkpoint {
     Whole(Box<Restored>),
-    /// A snapshot file is newer: one came from a peer, and its install did not come to its end.
+    /// A snapshot file is newer than the checkpoint: it was fetched from a peer, and its install was interrupted.
     Behind(Box<dyn CheckpointStore>),
 }
 
-/// Restores the newest state that there is and checks that the log goes on from it.
+/// Restores the newest state on disk, and checks that the log continues from it without a gap.
 pub(crate) fn restore(
     opener: &mut dyn CheckpointOpener,
     snapshot_files: &SnapshotFiles,
@@ -82,7 +82,7 @@ pub(crate) fn restore(
             continue_log_after(restored.meta.last_log_id, log);
             restored
         }
-        // A shortage does not mean that the checkpoint is broken.
+        // Running out of a resource such as disk space does not mean that the checkpoint is broken, so keep it.
         Err(reason) if is_shortage(&reason) => {
             return Err(StartError::Io {
                 doing: "opening the checkpoint",
@@ -99,7 +99,7 @@ pub(crate) fn restore(
         }
     };
     if log.bodies_wait_for().is_some() {
-        // The waiting bodies belong to a snapshot other than the restored state.
+        // Fetched bodies are still waiting to be installed, but belong to a snapshot other than the restored state. Discard them.
         snapshot_files
             .discard_fetched(log, None)
             .map_err(bodies_failed)?;
@@ -122,7 +122,7 @@ fn continue_log_after(last: Option<LogId>, log: &Log) {
     let term = term_of(&last);
     if log.term_of(last.index) != Some(term) {
         tracing::warn!(index = last.index, "the log goes on behind a snapshot");
-        // If it fails, the log has stopped and its failure hook says so.
+        // Ignore the result: a failed purge stops the log, which reports that through its failure hook.
         log.purge(last.index, term, Box::new(|_| {}));
     }
 }
@@ -185,7 +185,7 @@ fn from_snapshot(
 ) -> Result<Restored, StartError> {
     let (state, meta) = read_newest(snapshot_files)?;
     if let Some(last) = meta.last_log_id {
-        // The bodies are still waiting if the install did not finish.
+        // If the snapshot's install was interrupted, its fetched bodies still have to be added to the log.
         let bodies = log.adopt_bodies(last.index).map_err(io::Error::other);
         bodies.map_err(bodies_failed)?.show();
     }
@@ -273,7 +273,7 @@ mod tests {
         checkpoint: MemoryCheckpoint,
     }
 
-    /// A log of entries 0 to `last`, of which `purged` are gone.
+    /// Simulated disks with a log of entries 0 to `last`, purged up to index `purged`.
     fn disks(last: u64, purged: Option<u64>) -> Disks {
         let owner = Identity {
             cluster_id: 1,
@@ -421,7 +421,7 @@ mod tests {
         assert_eq!(start(&disks).unwrap(), Some(5));
         let log = disks.log.state();
         assert_eq!((log.first_index, log.last.map(|id| id.index)), (5, Some(9)));
-        // With none left, what the log still holds is no state.
+        // With both snapshot files damaged, the purged log alone cannot rebuild the state.
         damage_next();
         let refused = start(&disks).unwrap_err();
         assert!(
@@ -433,7 +433,7 @@ mod tests {
 
     #[test]
     fn an_install_that_was_cut_off_is_brought_to_its_end() {
-        // The file came, the log was not purged: it ends before, or has other entries there.
+        // The snapshot file arrived, but the log was not purged. The log either ends before the snapshot does, or conflicts with it.
         for (term, last) in [(1, 12), (2, 8)] {
             let mut disks = disks(9, None);
             save(&mut disks.checkpoint, 5);
@@ -456,7 +456,7 @@ mod tests {
         }
     }
 
-    /// A snapshot that ends at `last` came, with a body of entry 20, and is not installed.
+    /// Simulates a fetched but not yet installed snapshot that ends at `last`, with one body for entry 20.
     fn fetch(disks: &Disks, last: u64) {
         let mut bodies = disks.log.body_writer().unwrap();
         bodies.push(20, b"fetched").unwrap();
@@ -489,7 +489,7 @@ mod tests {
         let mut disks = disks(9, None);
         save(&mut disks.checkpoint, 5);
         fetch(&disks, 12);
-        // Raft must not hear of it before it is installed.
+        // Raft must not see the fetched snapshot before it is installed.
         let newest = |upto| disks.snapshot_files.newest_upto(Some(log_id(1, upto)));
         assert!(newest(11).is_none());
         assert_eq!(newest(12).and_then(|file| file.last_index()), Some(12));

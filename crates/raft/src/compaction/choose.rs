@@ -9,17 +9,17 @@ use ticketrail_storage::{Holder, Holders, Log};
 const RUN_OVERHEAD_BYTES: u64 = 96;
 /// The overhead of each message.
 const MESSAGE_OVERHEAD_BYTES: u64 = 4;
-/// Live bytes that one job may always move.
+/// The limit on the live bytes that one compaction job moves, unless `JOB_SHARE` allows more.
 const MOVED_BYTES_MAX: u64 = 256 << 20;
-/// Live runs that one job may always remember.
+/// The limit on the runs of live messages that one compaction job tracks, unless `JOB_SHARE` allows more.
 const RUNS_MAX: u64 = 256 << 10;
-/// A job takes 1/N of all live data if that exceeds the limits above. Each job surveys all of it, which takes hours with a large
-/// stream: jobs of a fixed size would free ever less each second.
+/// A job may move `1 / JOB_SHARE` of all live data, if that exceeds `MOVED_BYTES_MAX` or `RUNS_MAX`. Each job scans all live data, which
+/// takes hours with a large stream, so fixed-size jobs would free space ever more slowly.
 const JOB_SHARE: u64 = 32;
-/// The number of small body segments of about the same size at which they are merged.
+/// Small body segments are merged once there are this many of about the same size.
 const SMALL_FILES_MAX: usize = 8;
 
-/// The files that could be compacted, and what a survey found live in them.
+/// The files that could be compacted, and how much live data a scan of the state found in each.
 pub(super) struct Files {
     holders: Holders,
     weights: BTreeMap<Holder, Weight>,
@@ -52,8 +52,8 @@ impl Weight {
 }
 
 impl Files {
-    /// All files that Raft no longer needs. Bodies beyond what is purged came with a snapshot, and the
-    /// log holds these entries too.
+    /// Lists the files that Raft no longer needs. Skips body segments that reach past the purged index: they came with a snapshot,
+    /// and the log still holds their entries.
     pub(super) fn of(log: &Log) -> Self {
         let purged = log.state().purged.map_or(0, |purged| purged.index);
         let mut weights = BTreeMap::new();
@@ -85,7 +85,7 @@ impl Files {
         let holder = self.holders.holder(run.body.position.index);
         if let Some(weight) = holder.and_then(|holder| self.weights.get_mut(&holder)) {
             let overhead = RUN_OVERHEAD_BYTES + u64::from(run.count) * MESSAGE_OVERHEAD_BYTES;
-            // A run that several queues report is stored only once.
+            // Each queue with a copy of these messages reports them, but they are stored once, so divide by the number of copies.
             let share = (run.bytes + overhead) / u64::from(run.copies.max(1));
             weight.live_bytes = weight.live_bytes.saturating_add(share);
             weight.runs += 1;

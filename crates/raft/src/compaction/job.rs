@@ -12,13 +12,13 @@ use crate::state::applied::ReplicaState;
 /// Bytes that are read or written in one round of the worker; with one every 50 ms, 40 MiB each second.
 const BYTES_PER_ROUND: u64 = 2 << 20;
 
-/// What became of a round.
+/// The result of one round of a compaction job.
 pub(super) enum Progress {
     /// There is more to do.
     Continues,
     /// The state was replaced, or too many messages moved during the survey. The job must start again.
     Overtaken,
-    /// The chosen files are gone, but for those that are `left`.
+    /// The job is finished. The chosen files were freed, except for those in `left`.
     Done {
         moved: u64,
         freed: u64,
@@ -59,8 +59,8 @@ enum Stage {
     /// Waiting for a durable checkpoint that reaches this index.
     Waiting(u64),
     Moving(Box<BodyWriter>),
-    /// Waiting for the readers of a checkpoint: bodies that died since are not in the new files, which are read before the
-    /// old ones.
+    /// Waiting until no one reads a checkpoint. Such a reader may need bodies that have died since, and the new files, which take
+    /// precedence over the old ones, lack those bodies.
     Holding(Box<BodyWriter>),
     Freeing,
 }
@@ -193,7 +193,7 @@ impl Job {
         log.recycle(|first, last| !ranges.contains(&(first, last)))?;
         let bodies: Vec<u64> = self.chosen.iter().filter_map(id_of).collect();
         if let Err(error) = log.remove_body_segments(&bodies) {
-            // The segments are no longer read, and are removed after the next start.
+            // Not fatal: the segments are no longer read, and are removed after the next start.
             tracing::warn!(%error, "an old body segment could not be removed");
         }
         let after = self.bytes_of_chosen(log);

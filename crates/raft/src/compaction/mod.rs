@@ -1,20 +1,19 @@
-//! Compaction: the few bodies that stay are moved together, so that the many dead ones around them
-//! free the disk.
+//! Compaction: copies the few live message bodies out of mostly dead files, so that those files can be freed.
 //!
-//! When the dead bytes in what Raft no longer needs pass a budget, one job runs, in small rounds between
+//! When the dead bytes in the files that Raft no longer needs exceed a budget, one job runs, in small rounds between
 //! checkpoints:
 //!
-//! 1. A survey of the state tells how much of each file is live; the emptiest are chosen (`choose`).
-//! 2. A second survey tells which messages those are.
-//! 3. A checkpoint at or beyond the survey's end becomes durable: what a crash brings back from then on
-//!    refers to nothing else in these files.
+//! 1. A *survey* (a scan of the state) measures how much of each file is live, and the emptiest files are chosen (`choose`).
+//! 2. A second survey lists the live messages in the chosen files.
+//! 3. The job waits for a durable checkpoint at or after the end of that survey. A state recovered after a crash then
+//!    refers to no other messages in these files.
 //! 4. The live bodies are rewritten into body segments and synced.
-//! 5. When nobody reads a checkpoint (see `hold`), the new segments are shown, and only then are the old
-//!    files freed. What was live in a checkpoint may have died before the survey, and new segments are
-//!    read before old ones.
+//! 5. Once no one reads a checkpoint (see `hold`), the new segments are made visible, and only then are the old
+//!    files freed. The wait is needed because such a reader may want bodies that died before the survey, and new segments take
+//!    precedence over old ones.
 //!
-//! A crash at any point leaves the old files, the new ones, or both with the same bytes. A body that is
-//! moved was among at most half of its file's, so a message that stays for ever is moved O(log) times.
+//! A crash at any point leaves the old files, the new ones, or both with the same bytes. Apart from merges of small files, only files that are
+//! at most half live are compacted, so a message that stays for ever is moved O(log) times.
 
 mod choose;
 mod job;
@@ -32,13 +31,13 @@ pub(crate) use self::job::normalise;
 use self::job::{Job, Progress};
 use crate::state::applied::ReplicaState;
 
-/// Runs of live messages that are looked at while apply waits.
+/// How many runs of live messages are scanned each time the state is locked, which blocks apply.
 const SURVEY_RUNS: usize = 256;
 /// How many survey calls one round of the worker makes.
 const SURVEYS_PER_ROUND: usize = 32;
-/// Buckets of live bodies that are counted while apply waits: some ten microseconds.
+/// How many buckets of live bodies are counted each time the state is locked. This blocks apply for tens of microseconds.
 const BUCKETS_PER_HOLD: usize = 1_024;
-/// What a small message costs beside its bytes, for the estimate that starts a job.
+/// The storage overhead of a small message, used in the estimate that decides whether to start a compaction job.
 const MESSAGE_OVERHEAD_BYTES: u64 = 16;
 
 /// What compaction did since the start.
@@ -64,9 +63,9 @@ pub(crate) struct Compactor {
     phase: Phase,
     /// How many snapshots were installed before this phase began. The phase is only valid for the state of that time.
     installs: u64,
-    /// Dead bytes below which another survey would find no more than the last one did.
+    /// No new job starts until the dead bytes exceed this value, since another scan would find no more than the last one did.
     unproductive_upto: u64,
-    /// Files that could not be compacted, until nothing else is left to do.
+    /// Files that could not be compacted. They are skipped until there is nothing else to compact.
     stuck: BTreeSet<Holder>,
     counts: Arc<CompactionCounts>,
 }
@@ -77,12 +76,12 @@ enum Phase {
     Working(Box<Job>),
 }
 
-/// What the compactor must know of the rest of the worker.
+/// The checkpoint's status, which the checkpoint worker passes to the compactor.
 #[derive(Clone, Copy)]
 pub(crate) struct CheckpointStatus {
     /// The last entry of the durable checkpoint.
     pub(crate) checkpoint_index: Option<u64>,
-    /// Somebody reads a checkpoint.
+    /// Whether a checkpoint is being read, so that no bodies may be removed.
     pub(crate) is_held: bool,
 }
 
@@ -108,12 +107,12 @@ impl Compactor {
         }
     }
 
-    /// Does one small step of compaction, if any is due.
+    /// Does one small step of compaction, if any is needed.
     ///
     /// # Errors
-    /// Only when the log has stopped. What else goes wrong ends the job: the old files are still there.
+    /// Only when the log has stopped. Any other failure just ends the job, and leaves the old files in place.
     pub(crate) fn run_once(&mut self, status: CheckpointStatus) -> Result<(), String> {
-        // Read after `is_held`: a snapshot install keeps a hold until it is counted.
+        // Read `installs` after `is_held`. A snapshot install keeps its hold until it has incremented `installs`, so none is missed.
         let installs = self.shared.lock().installs;
         if std::mem::replace(&mut self.installs, installs) != installs {
             self.phase = Phase::Idle;
@@ -207,8 +206,8 @@ impl Compactor {
     }
 }
 
-/// What the bodies and the log of a replica take on its disk, in bytes: all of its folder `log` but the
-/// one segment that is made ahead, and a few small files.
+/// The disk space used by a replica's log and message bodies, in bytes. Covers the whole `log` folder, except for the
+/// one preallocated segment and a few small files.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DiskUse {
     /// Log segments that Raft still needs.
@@ -219,7 +218,7 @@ pub struct DiskUse {
     pub body_bytes: u64,
     /// What is live in purged log segments and body segments, estimated.
     pub live_bytes: u64,
-    /// The dead bytes in these segments.
+    /// The dead bytes in purged log segments and body segments.
     pub dead_bytes: u64,
     /// The size that purged log segments and body segments may reach before compaction shrinks them, given the current live
     /// bytes.
@@ -253,7 +252,7 @@ impl DiskUse {
             found.live_bytes = live_bytes_upto(purged, shared).min(stored);
         }
         found.dead_bytes = stored - found.live_bytes;
-        // See `choose`.
+        // Compaction keeps the files within twice the live bytes plus the budget; see `choose`.
         found.stored_bytes_max = found
             .live_bytes
             .saturating_mul(2)

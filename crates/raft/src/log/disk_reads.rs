@@ -20,7 +20,7 @@ type Job = Box<dyn FnOnce() + Send>;
 pub(crate) struct DiskReads {
     budget: Arc<Semaphore>,
     bytes_read: Arc<AtomicU64>,
-    /// [`Runtime::blocking`], for those who do not know the runtime's type.
+    /// [`Runtime::blocking`] as a function pointer, so that this type need not be generic over the runtime.
     blocking: fn(Job) -> BoxFuture<'static, io::Result<()>>,
 }
 
@@ -33,7 +33,7 @@ impl DiskReads {
         }
     }
 
-    /// Runs `read` on a stretch on another thread, in the order of the calls. Fails if the runtime is shutting down.
+    /// Runs `read` on a blocking thread, once the budget has room for `stretch`. Reads start in call order. Fails if the runtime shuts down.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         stretch: Stretch,

@@ -1,8 +1,8 @@
-//! openraft's log and vote on `ticketrail-storage`'s log.
+//! Implements openraft's log and vote storage on top of `ticketrail-storage`'s log.
 //!
-//! Order on the disk is the order of the calls, and a later operation is never durable before an
-//! earlier one. So only the vote is waited for: an append that follows a truncation is acknowledged
-//! after both.
+//! Operations reach the disk in call order, and a later one is never durable before an earlier one.
+//! So only saving a vote waits for the disk. A truncation need not: the append that follows it is acknowledged
+//! only once both are durable.
 
 use std::fmt::Debug;
 use std::io;
@@ -64,7 +64,7 @@ impl<R: Runtime> LogStore<R> {
         Ok(entries)
     }
 
-    /// Reads on the calling thread: openraft asks for whole ranges only before it runs.
+    /// Reads a whole range, blocking the calling thread. That is acceptable, since openraft asks for whole ranges only during startup.
     fn read_all(&self, range: impl RangeBounds<u64>) -> io::Result<Vec<Entry>> {
         let state = self.log.state();
         let (start, end) = first_and_end(&range);

@@ -20,7 +20,7 @@ use crate::types::{LogId, Vote};
 use crate::wire::codec;
 use crate::wire::transport::{PeerRequest, PeerResponse};
 
-/// Stands for election in place of `dead`, if it leads in `term` as far as this node knows.
+/// Starts an election to replace the leader `dead`, provided that this node still considers it the leader of `term`.
 pub(crate) async fn succeed<R: Runtime>(node: Arc<Node<R>>, dead: NodeId, term: u64) {
     let me = node.config.node_id.0;
     let metrics = node.metrics();
@@ -62,7 +62,7 @@ fn turn_of(me: u64, own: Option<LogId>, others: &[(u64, Option<Option<LogId>>)])
     others.iter().filter(goes_first).count()
 }
 
-/// Where a voter's log ends, if it says so in time. It is asked by a pre-vote, which changes nothing there.
+/// Asks a voter for its last log id, with a pre-vote, which has no side effects. The outer `None` means that no answer came in time.
 async fn last_log_id_of<R: Runtime>(
     node: &Node<R>,
     other: NodeId,

@@ -1,4 +1,4 @@
-//! A follower's answer to the offer of a snapshot. It carries the fetch to its end whoever leads meanwhile, and then installs the
+//! How a follower handles a leader's snapshot offer. It completes the fetch even if the leader changes meanwhile, and then installs the
 //! snapshot into Raft with the newest leader's vote.
 
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::transfer::{FetchError, FetchState};
 use crate::types::{LogId, Vote, term_of};
 use crate::wire::codec;
 
-/// Answers a leader that offers a snapshot of entries up to `wanted`, or asks how far it is.
+/// Answers a leader that offers a snapshot of entries up to `wanted`, or repeats its offer to check the progress of the fetch.
 pub(crate) fn on_offer<R: Runtime>(
     node: &Arc<Node<R>>,
     sender: NodeId,
@@ -99,7 +99,7 @@ async fn fetch_and_install<R: Runtime>(
     from: NodeId,
     wanted: LogId,
 ) -> Result<Option<LogId>, String> {
-    // Compaction waits: it would work on a state that is about to be replaced.
+    // Take a hold to pause compaction, which would otherwise work on a state that is about to be replaced.
     let _hold = {
         let applied = node.shared.lock();
         let holds = &node.transfers.readers.holds;
@@ -128,19 +128,19 @@ async fn fetch_and_install<R: Runtime>(
 /// The outcome of handing a snapshot to Raft.
 enum Installed {
     Yes,
-    /// The log came further meanwhile.
+    /// Raft skipped the snapshot, because the committed log had already caught up with it.
     Overtaken,
     Refused,
 }
 
-/// After an error, Raft has stopped and the snapshot's fate is unknown: the next start checks what is on disk.
+/// Hands a fetched snapshot to Raft. On an error, Raft has stopped and may or may not have installed it: the next start checks the disk.
 async fn install<R: Runtime>(
     node: &Arc<Node<R>>,
     stored: StoredSnapshot,
     last: LogId,
 ) -> Result<Installed, String> {
     let vote = node.transfers.receiving.newest_vote();
-    // Raft takes a snapshot that is newer than the leader who offers it for a broken one.
+    // Refuse a snapshot from a later term than that of the leader who offered it: Raft would treat it as corrupt.
     let Some(vote) = vote.filter(|vote| vote.leader_id().term >= term_of(&last)) else {
         return Ok(Installed::Refused);
     };

@@ -18,25 +18,25 @@ use crate::types::{PeerAddress, Types};
 /// One change of the members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MemberChange {
-    /// A node follows from now on and does not vote.
+    /// Adds a node as a learner, which replicates the log but does not vote.
     AddLearner {
-        /// The node; no member yet.
+        /// The node to add, which must not be a member yet.
         node: NodeId,
-        /// Where it is reached.
+        /// The node's peer and client addresses.
         address: PeerAddress,
     },
     /// A member has a new address. The same node must be behind it: two processes with one id would count twice.
     SetAddress {
         /// The member.
         node: NodeId,
-        /// Where it is reached.
+        /// The member's new peer and client addresses.
         address: PeerAddress,
     },
     /// A learner becomes a voter.
     Promote(NodeId),
     /// A voter becomes a learner.
     Demote(NodeId),
-    /// A learner is no member any more.
+    /// Removes a learner from the cluster.
     RemoveLearner(NodeId),
     /// Completes a change of voters that an earlier leader left unfinished. Otherwise does nothing.
     Finish,
@@ -102,8 +102,8 @@ fn refusal<R: Runtime>(error: ClientWriteError<Types<R>>) -> ChangeError {
 }
 
 impl<R: Runtime> Node<R> {
-    /// Whether a node was removed for good, as far as this node knows. A node that is not known is
-    /// not refused for that: a leader may have been added by entries that are still to come.
+    /// Whether a node was permanently removed, as far as this node knows. An unknown node does not count as removed:
+    /// it may be a leader that was added by entries which this node has not received yet.
     pub(crate) fn is_retired(&self, node: NodeId) -> bool {
         let metrics = self.raft.server_metrics();
         let is_member = metrics

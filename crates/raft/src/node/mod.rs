@@ -1,4 +1,4 @@
-//! The running Raft node on one runtime. [`crate::Replica`] is the same without the type parameter.
+//! The running Raft node, generic over its runtime. [`crate::Replica`] wraps it and hides the type parameter.
 
 mod dead_leader;
 mod install_snapshot;
@@ -51,7 +51,7 @@ const LEASE_PAUSE: Duration = Duration::from_millis(5);
 /// Longest wait for openraft's tasks to end.
 const SHUTDOWN_MAX: Duration = Duration::from_millis(1_500);
 
-/// A proposal that came through: committed, and applied here.
+/// A proposal that was committed, and applied on this node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Committed {
     /// Index of its entry.
@@ -197,7 +197,7 @@ impl<R: Runtime> Node<R> {
         mut written: mpsc::Receiver<SnapshotWritten>,
     ) {
         while let Some(snapshot) = written.recv().await {
-            // Errors mean that openraft ended; the receiver's other end ends too.
+            // Ignore errors: they mean that openraft has stopped, and then `written` closes too, which ends this loop.
             let _ = raft.trigger().snapshot().await;
             if let Some(upto) = snapshot.purge_upto {
                 let _ = raft.trigger().purge_log(upto).await;
@@ -315,7 +315,7 @@ impl<R: Runtime> Engine for Node<R> {
                 let membership = state.membership_state.effective().membership();
                 to != me && membership.voter_ids().any(|voter| voter == to.0)
             };
-            // An error means that the replica stopped, and with that it leads no more either.
+            // Ignore errors: they mean that the replica has stopped, and so is no longer the leader anyway.
             if raft.with_raft_state(votes).await.is_ok_and(|votes| votes) {
                 let _ = raft.trigger().transfer_leader(to.0).await;
             }
@@ -428,8 +428,8 @@ enum Refusal {
 }
 
 impl<R: Runtime> Attempt<R> {
-    /// The proposal is in openraft's queue when this returns, unless that is full: the order of the
-    /// calls is the order in the log.
+    /// Submits a proposal. It is in openraft's queue when this returns (unless that queue is full), so proposals
+    /// enter the log in call order.
     fn start(raft: &Openraft<R>, term: u64, payload: Bytes) -> Self {
         let (responder, answer) = OneshotResponder::new_pair();
         let raft = raft.clone();

@@ -1,10 +1,10 @@
-//! The order of proposals while a leader has no lease: those that were refused for want of one go
-//! again in the order of their calls, and what is proposed meanwhile waits behind them.
+//! Keeps proposals in order while the leader's Raft lease has expired. Proposals that openraft refused for that reason are retried
+//! in their original order, and new proposals wait behind them.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-/// The proposals that wait for a lease.
+/// The proposals that wait for the leader to regain its Raft lease.
 #[derive(Default)]
 pub(crate) struct ProposalQueue {
     state: Mutex<State>,

@@ -1,6 +1,6 @@
-//! Linearizable reads: an index from the leader, then a wait for the local state to reach it. All
-//! readers that wait share a round; one that comes while a round runs waits for the next, since the
-//! running one may have read the index before.
+//! Linearizable reads: get a read index from the leader, then wait until the local state has reached it.
+//! All waiting readers share one request, called a round. A reader that arrives during a round waits for the next one,
+//! since the current round's index may predate its call.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -42,7 +42,7 @@ pub(crate) async fn read_index<R: Runtime>(node: Arc<Node<R>>) -> Result<(), Rea
         !std::mem::replace(&mut waiting.running, true)
     };
     if start {
-        // A task of its own: a reader that gives up must not take the others with it.
+        // Run the rounds in a separate task, so that cancelling this reader does not cancel the other readers' round.
         drop(R::spawn(run_rounds(node.clone())));
     }
     let index = index.await.unwrap_or(Err(ReadError::Stopped))?;

@@ -166,7 +166,7 @@ async fn handle_transfer<R: Runtime>(
             let opened = match check() {
                 Ok(()) => {
                     let opened = serving.open(sender, request.last_index_min).await;
-                    // The version may have been raised while the snapshot was being made.
+                    // Check again: the state's version may have been raised while the snapshot was being made.
                     opened.and_then(|opened| check().map(|()| opened))
                 }
                 Err(refused) => Err(refused),
@@ -206,8 +206,8 @@ fn check_sender<R: Runtime>(
             node_id: node.config.node_id,
         });
     }
-    // Anybody else of this cluster is heard: a leader, or a candidate that is needed, may have been
-    // added by entries that this node has still to get.
+    // Refuse only this node's own id and removed nodes. An unknown sender may be a leader, or a needed candidate, that was
+    // added by entries which this node has not received yet.
     if sender == node.config.node_id || node.is_retired(sender) {
         return Err(PeerRefusal::UnknownSender { sender });
     }

@@ -18,12 +18,12 @@ const ASK_EVERY: Duration = Duration::from_millis(50);
 const ANSWER_WAIT_MAX: Duration = Duration::from_millis(500);
 /// How often a verified node checks that it is still verified.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// How long a refused node keeps answering: others that started with it need its answer to go on without it.
+/// How long a node with an outdated disk keeps answering before it stops. Nodes that started with it need its answer to proceed without it.
 const LINGER: Duration = Duration::from_secs(2);
-/// The delay before a wait is first logged. The interval doubles each time.
+/// The delay before the first warning that the disk is still unverified. The interval doubles with each warning.
 const TELL_AFTER: Duration = Duration::from_secs(2);
 
-/// Runs as long as the node does.
+/// Queries the other voters whenever this node's disk is unverified, and stops the node if its disk is refused. Runs as long as the node.
 pub(crate) async fn run<R: Runtime>(node: Weak<Node<R>>) {
     let mut tell_at = TELL_AFTER;
     while let Some(node) = node.upgrade() {
@@ -76,7 +76,7 @@ async fn ask<R: Runtime>(node: &Node<R>, voter: NodeId) {
     }
 }
 
-/// Gives an unverified node a floor once its wait is over. To be called after each round of questions to these voters.
+/// Lets an unverified node proceed without the absent voters, once it has waited long enough. Call after each round of queries to `voters`.
 async fn go_on_if_due<R: Runtime>(node: &Node<R>, voters: &BTreeSet<u64>) {
     let guard = &node.rollback;
     let Some(away) = guard.overdue(voters) else {
@@ -84,7 +84,7 @@ async fn go_on_if_due<R: Runtime>(node: &Node<R>, voters: &BTreeSet<u64>) {
     };
     let now = node.config.past.started_at + (node.shared.now)();
     let term = guard.unused_term(now);
-    // A vote for nobody stores the term. Raft refuses it while a leader is heard.
+    // Persist the new term by voting for the nonexistent node 0. Raft refuses this vote while it still hears from a leader.
     let vote = VoteRequest::new(Vote::new(term, 0), node.last_log_id());
     let answer = node.raft.vote(vote).await;
     if answer.is_ok_and(|answer| answer.vote_granted) {

@@ -1,4 +1,4 @@
-//! One stream of appends to a peer: many requests are on their way, and the answers come in their order.
+//! A pipelined stream of appends to one peer: many requests are in flight, and the answers arrive in request order.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -13,7 +13,7 @@ use crate::runtime::Runtime;
 use crate::runtime::in_order::InOrder;
 use crate::types::{LogId, Types};
 
-/// A peer's answer, and where its request ended.
+/// A peer's answer to an append, and the last log id that the append covered.
 pub(crate) type Answered<R> = Result<(StreamAppendResult<Types<R>>, Option<LogId>), Failure<R>>;
 
 /// The stream of a peer's answers. It ends after the first answer that is not a full success; openraft then starts again where

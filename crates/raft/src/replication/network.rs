@@ -109,7 +109,7 @@ impl PeerLink {
         Ok(response)
     }
 
-    /// Compares the newest digest that a member reported.
+    /// Compares the newest state digest that a member reported with this node's own.
     fn compare(&self, member: NodeId, digest: Option<peer::Digest>) {
         let Some(digest) = digest.and_then(codec::digest_from_peer) else {
             return;
@@ -171,7 +171,7 @@ fn invalid_answer<R: Runtime>(what: &str) -> Failure<R> {
     RPCError::Network(NetworkError::new(&error))
 }
 
-/// Fails as for an unreachable node, so that the next call comes after a pause.
+/// The error for an unverified disk. It is reported as `Unreachable`, so that openraft backs off before the next call.
 fn unverified<R: Runtime>() -> Failure<R> {
     RPCError::Unreachable(Unreachable::new(&io::Error::other(
         "a disk is not verified",
@@ -275,7 +275,7 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
         request: VoteRequest<Types<R>>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types<R>>, Failure<R>> {
-        // A candidate votes for itself.
+        // A candidate votes for itself, so this node may request votes only if it is allowed to vote.
         if !self
             .link
             .rollback

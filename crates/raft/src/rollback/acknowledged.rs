@@ -1,4 +1,4 @@
-//! What each member is known to have had on its disk. Such knowledge stays true, however old it is and whoever passes it on.
+//! Tracks the term and log index that each member has acknowledged. Such a record stays true, however old it is and whoever relays it.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
@@ -59,12 +59,12 @@ impl Held {
 
     /// Describes what the disk has lost, if anything.
     pub(super) fn lacks(self, had: &Acknowledged) -> Option<String> {
-        // The disk has entries from a later leader, which had all committed entries unless an operator accepted their loss.
-        // Stopping would not bring them back.
+        // Report no loss if the disk has entries from a later leader. That leader had all committed entries, unless an operator accepted
+        // their loss, and then stopping this node would not bring them back.
         if self.entry_term > had.term {
             return None;
         }
-        // A later leader may cut off what was not committed.
+        // A later leader may have truncated uncommitted entries, so in a later term only the committed ones must still be there.
         let kept = match self.term > had.term {
             true => had.committed_index,
             false => had.index,

@@ -1,8 +1,8 @@
-//! A majority that went on without a voter may lack what that voter has confirmed. The voter finds that out when it returns, and stops before
-//! Raft changes its log.
+//! Detects a forked log. A majority that proceeded without a voter may lack entries that this voter has confirmed. The voter detects that
+//! when it returns, and stops before Raft changes its log.
 //!
-//! It compares its committed entries with those that its leader names. The leader may have purged the place where the two logs part, so the
-//! nodes remember that place in an [`Absence`]. They pass it on with entries and their answers, until the voter is back or removed.
+//! The voter compares its committed entries with the log ids in the leader's requests. The leader may have purged the point where the logs
+//! diverge, so the nodes record that point in an [`Absence`], which they send with appends and answers until the voter is back or removed.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
@@ -14,7 +14,7 @@ use ticketrail_storage::Log;
 use super::RollbackGuard;
 use super::acknowledged::Held;
 
-/// The earliest absence of each voter that is still away.
+/// For each absent voter, the earliest record that the cluster proceeded without it.
 #[derive(Default)]
 pub(super) struct Absences(Mutex<BTreeMap<u64, Absence>>);
 
@@ -25,7 +25,7 @@ impl Absences {
 }
 
 impl RollbackGuard {
-    /// Takes in absences that this node, its leader or one of its followers knows of.
+    /// Merges records of absent voters from this node, its leader or a follower, keeping the earliest for each voter.
     pub(super) fn note_absences(&self, told: &[Absence]) {
         let order = |one: &Absence| (one.term, one.boundary.is_empty());
         for new in told.iter().filter(|new| !self.is_back(new)) {
@@ -37,13 +37,13 @@ impl RollbackGuard {
         }
     }
 
-    /// The absences that have not ended.
+    /// The records of the voters that the cluster proceeded without, and that have neither returned nor been removed.
     pub(crate) fn absences(&self) -> Vec<Absence> {
         let mut all = self.absences.lock();
         if all.is_empty() {
             return Vec::new();
         }
-        // Empty until Raft has reported the voters.
+        // `voters` is empty until Raft has reported them; that must not be mistaken for their removal.
         let voters = self.voters();
         all.retain(|node, one| (voters.is_empty() || voters.contains(node)) && !self.is_back(one));
         for one in all.values_mut().filter(|one| one.boundary.is_empty()) {
@@ -53,7 +53,7 @@ impl RollbackGuard {
         all.values().cloned().collect()
     }
 
-    /// The voters without which the cluster has committed entries since it stopped waiting for them.
+    /// The absent voters that the cluster stopped waiting for, and without which it has since committed entries.
     pub(crate) fn went_on_without(&self) -> Vec<NodeId> {
         let all = self.absences().into_iter();
         all.filter(|one| !one.boundary.is_empty())
@@ -61,7 +61,7 @@ impl RollbackGuard {
             .collect()
     }
 
-    /// Whether this node has committed what the leader of `term` lacks; then it stops. `named`: some entries of that leader's log.
+    /// Stops this node and returns true if it has committed entries that the leader of `term` lacks. `named` are log ids from that leader's log.
     pub(crate) fn stops_if_forked(
         &self,
         leader: NodeId,
@@ -73,7 +73,7 @@ impl RollbackGuard {
         let Some(committed) = self.committed() else {
             return false;
         };
-        // Raft assumes that committed entries are equal. Terms only grow along a log, so entries that this log lacks can be judged, too.
+        // Raft assumes that committed entries match, so check here. Terms never decrease along a log, so ids outside this log can be checked too.
         let differs = |id: &LogId| match id.index <= committed.index {
             true => {
                 (self.log.term_of(id.index)).map_or(id.term > committed.term, |own| own != id.term)
@@ -83,7 +83,7 @@ impl RollbackGuard {
         let own = absences.iter().filter(|one| one.node_id == node.0);
         let boundary = own.flat_map(|one| one.boundary.iter().copied());
         let other = boundary.chain(named).find(differs);
-        // An outdated leader may lack anything.
+        // Ignore a mismatch with a leader of an older term, which may legitimately lack committed entries.
         let Some(LogId { index, .. }) = other.filter(|_| term >= Held::by(&self.log).term) else {
             return false;
         };
@@ -107,7 +107,7 @@ impl RollbackGuard {
         self.id_at(state.committed.max(self.committed_at_start).max(purged)?)
     }
 
-    /// The last committed entry before a term, and the next one. None before that is committed, and once it is purged.
+    /// The ids of the last entry before `term` and of the entry after it. `None` until both are committed, and after they are purged.
     fn boundary(&self, term: u64) -> Option<[LogId; 2]> {
         let (mut before, mut after) = (0, self.committed().filter(|id| id.term >= term)?.index);
         while after - before > 1 {
@@ -126,7 +126,7 @@ impl RollbackGuard {
     }
 }
 
-/// How far these acknowledgements prove a log to be committed. The log itself notes a commit only with its next write.
+/// The highest index of `log` that these acknowledgements prove committed. The log itself records a commit only with its next write.
 pub(super) fn committed_by(all: &[Acknowledged], log: &Log) -> Option<u64> {
     all.iter()
         .filter(|had| log.term_of(had.committed_index) == Some(had.term))

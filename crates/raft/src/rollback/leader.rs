@@ -1,4 +1,4 @@
-//! The leader's half: it notes what members acknowledge, passes that on, and gives unverified members their floor.
+//! The leader's part of rollback protection: it records and relays what members acknowledge, and tells unverified ones how far to catch up.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, OnceLock};
@@ -13,7 +13,7 @@ use crate::wire::codec;
 /// Returns the voters in force: two sets while they are being changed.
 type Voters = Box<dyn Fn() -> Vec<BTreeSet<u64>> + Send + Sync>;
 
-/// The members that wait for a floor.
+/// The members with unverified disks, which wait for the leader to tell them how far to catch up (their `Floor`).
 #[derive(Default)]
 pub(crate) struct UnverifiedMembers {
     /// Set once Raft runs.
@@ -43,7 +43,7 @@ impl RollbackGuard {
         sets.into_iter().flatten().flatten().collect()
     }
 
-    /// Completes a request of this leader. Returns what the target acknowledges if it answers with success.
+    /// Fills in the rollback-protection fields of an outgoing append. Returns what `target` will have acknowledged if it answers with success.
     pub(crate) fn complete(
         &self,
         target: NodeId,
@@ -78,8 +78,8 @@ impl RollbackGuard {
         up_to(target, last.map_or(0, |id| id.index))
     }
 
-    /// The floor for an unverified member, once a majority without it has followed this leader since the member's start. Then no
-    /// later term has committed anything, and this log holds every entry that the member helped to commit.
+    /// The log position that an unverified member must reach. `None` until a majority without that member has answered this leader since the
+    /// member started. That proves that no later term has committed anything, so this log holds every entry that the member helped to commit.
     fn floor_of(&self, target: NodeId, term: u64) -> Option<peer::Floor> {
         let asked = self
             .members
@@ -98,7 +98,7 @@ impl RollbackGuard {
         })
     }
 
-    /// Handles the answer to a request for which [`RollbackGuard::complete`] returned `sent`. False if the member takes no part yet.
+    /// Handles the answer to an append for which [`RollbackGuard::complete`] returned `sent`. False if the member's disk is unverified or old.
     pub(crate) fn takes_part(
         &self,
         sent: Acknowledged,

@@ -1,13 +1,13 @@
-//! A disk that was put back to an older state has forgotten votes and entries that the others rely on. Raft does not bear that: such
-//! a node and one that was away would elect a leader without what was confirmed. Two things stand against it.
+//! Protection against a disk that was rolled back to an older state, and so has lost votes and entries that other nodes rely on. Raft cannot
+//! tolerate that: such a node and one that was offline could elect a leader that lacks confirmed entries. There are two defences.
 //!
-//! * **Evidence** (`acknowledged`). Nodes remember what each member has acknowledged, and tell it. A node that holds less stops.
-//! * **Doubt** (`verify`). Those who have the evidence may be away. So a node that cannot tell whether its disk is the one that it left
-//!   is *unverified*: it neither votes nor acknowledges until it knows a [`Floor`] that is at least all that it may have promised.
-//!   It is verified once its own disk has reached that floor.
+//! * **Evidence** (`acknowledged`). Nodes remember what each member has acknowledged, and report it to that member, which stops if it has less.
+//! * **Doubt** (`verify`). The nodes with the evidence may be offline. So a node that cannot tell whether its disk was rolled back
+//!   is *unverified*: it neither votes nor acknowledges until it knows a [`Floor`], a term and log position that cover everything it may
+//!   have promised. It is verified once its own disk has reached that floor.
 //!
 //! A floor comes from a leader that has a majority without this node (`leader`), or from the answers of the other voters (`verify`).
-//! A majority that gets none in time goes on all the same (`timer`), and a voter that then returns with more stops (`fork`).
+//! A majority that gets no floor in time proceeds anyway (`timer`); a voter that later returns with more committed entries stops (`fork`).
 
 mod acknowledged;
 mod fork;
@@ -44,23 +44,23 @@ struct Floor {
 struct DiskVerification {
     /// Why the disk is unverified; `None` if it is verified.
     doubt: Option<&'static str>,
-    /// `None` while the node may neither vote nor acknowledge entries.
+    /// The term and log position that this disk must reach. While it is `None`, the node may neither vote nor acknowledge entries.
     floor: Option<Floor>,
-    /// The voters whose answers are missing for a floor.
+    /// The voters that must still answer before `floor` can be computed.
     waits_for: BTreeSet<u64>,
     /// Why the node must stop.
     refusal: Option<String>,
-    /// What the node had, and this disk lacks. It is kept over restarts, since the peer that reported it may be away then.
+    /// An earlier acknowledgement by this node that proves its disk outdated. Kept across restarts, since the reporting peer may then be down.
     evidence: Option<peer::Acknowledged>,
-    /// What the others have said of themselves since this process started.
+    /// The term, last entry and voters that each other node has reported since this process started.
     answers: BTreeMap<u64, Answer>,
     /// The boot ids of the other nodes that are unverified.
     doubters: BTreeMap<NodeId, u64>,
-    /// When each of the others last spoke while this node was unverified.
+    /// When each other node was last heard from while this node was unverified.
     heard: BTreeMap<u64, Duration>,
     /// Since when this node has heard from a majority without following a leader.
     majority_since: Option<Duration>,
-    /// Which other node last said what it waits for, and when.
+    /// The latest report from another unverified node, as (node, what it waits for, time received).
     peer_doubt: Option<(NodeId, String, Duration)>,
 }
 
@@ -166,14 +166,14 @@ impl RollbackGuard {
              If the newest disk is there, mount that at `data_dir`. Else start this node once with --catch-up (`catch_up = true`): \
              it takes what it lacks from the others, which must all be up or have a leader"
         );
-        // A node that has not taken part yet is stopped a moment later, by the task `verify_disk`.
+        // Stop immediately if this node was already taking part in Raft. Otherwise the task `verify_disk` stops it a moment later.
         if took_part {
             self.shared.fail(&refusal);
         }
         disk.refusal = Some(refusal);
     }
 
-    /// Each floor is enough by itself, so the lowest counts: a higher one may stand on entries that were never committed, and are gone.
+    /// Records a `Floor`, keeping the lowest. Any floor is sufficient, and a higher one may include uncommitted entries that no longer exist.
     fn learn(&self, new: Floor) {
         let mut disk = self.lock();
         let evidence = disk.evidence.filter(|_| !self.accept_loss);
@@ -187,7 +187,7 @@ impl RollbackGuard {
         }
     }
 
-    /// Whether a candidate with this log, this node or another, holds all that this node may have acknowledged.
+    /// Whether a candidate (this node or another) whose log ends at `last` has every entry that this node may have acknowledged.
     pub(crate) fn is_complete(&self, last: Option<LogId>) -> bool {
         self.lock().floor.is_some_and(|floor| last >= floor.last)
     }
@@ -213,7 +213,7 @@ impl RollbackGuard {
         let term = request.vote.map_or(0, |vote| vote.term);
         let entries = request.entries.iter().filter_map(|entry| entry.log_id);
         let named = request.prev_log_id.into_iter().chain(entries);
-        // First, so that a forked node learns nothing, and finds the same at its next start.
+        // Check for a fork first, so that a forked node records nothing from this request, and detects the fork again after a restart.
         if self.stops_if_forked(leader, term, named, &request.absences) {
             return Err(AppendOutcome::Unverified);
         }
@@ -227,7 +227,7 @@ impl RollbackGuard {
         if !request.absences.is_empty() && term >= Held::by(&self.log).term {
             self.note_absences(&request.absences);
         }
-        // Raft itself tells an outdated leader that its term is over.
+        // Also let an outdated leader's request through, so that Raft can tell that leader that its term is over.
         if self.may_follow(term) || term < Held::by(&self.log).term {
             return Ok(());
         }
@@ -244,7 +244,7 @@ impl RollbackGuard {
         all
     }
 
-    /// Whether this node surely holds all that it has promised.
+    /// Whether this node's disk is known to hold every vote and entry that the node has acknowledged.
     pub(crate) fn is_verified(&self) -> bool {
         self.lock().doubt.is_none()
     }

@@ -1,8 +1,8 @@
-//! A majority that has waited long enough for the other voters goes on without them. That loses nothing unless one of its disks was put back.
+//! Lets a majority proceed without the other voters after a timeout. That loses nothing, unless one of the majority's disks was rolled back.
 //!
-//! Such a disk has forgotten terms, too. If they were used again, two different entries would have one id, or the voter that returns would win
-//! an election and undo what was confirmed meanwhile. So the majority goes on in a term beyond all that it may have forgotten: the time in
-//! seconds since 1970. A fixed step would not do, because the forgotten terms may include such a step.
+//! A rolled-back disk has also forgotten terms. If those were reused, two different entries could have the same id, or a returning voter could
+//! win an election and undo what was confirmed meanwhile. So the majority jumps to a term above any that it may have forgotten: the Unix
+//! time in seconds. A fixed increment would not work, because the forgotten terms may already include such a jump.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use super::{DiskVerification, Floor, RollbackGuard};
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 
 impl RollbackGuard {
-    /// A term beyond all that the majority may have forgotten. `now` is the time since 1970.
+    /// A term higher than any that a rolled-back disk may have forgotten. `now` is the time since the Unix epoch.
     pub(crate) fn unused_term(&self, now: Duration) -> u64 {
         let told = self.lock().newest_term();
         now.as_secs().max(told.max(Held::by(&self.log).term) + 1)
@@ -44,11 +44,12 @@ impl RollbackGuard {
         let wait = self
             .wait_max
             .filter(|_| disk.evidence.is_none() || self.accept_loss)?;
-        // A node with a floor allows time for a leader to appear. None does if the only node that reached the floor has left.
+        // With a known floor, allow extra time for an election. Still time out: the only node that reached the floor may have left.
         Some(disk.floor.map_or(wait, |_| wait.max(SILENCE_MAX)))
     }
 
-    /// The voters that are away, once the wait is over. Only time beside a majority counts: the network may come up long after the machines.
+    /// The absent voters, once the wait for them has timed out. The wait runs only while a majority is reachable, since the network may
+    /// come up long after the machines.
     pub(crate) fn overdue(&self, voters: &BTreeSet<u64>) -> Option<BTreeSet<u64>> {
         let (now, me) = ((self.shared.now)(), self.shared.node_id.0);
         let follows = self

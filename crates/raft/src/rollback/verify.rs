@@ -1,7 +1,7 @@
-//! An unverified node asks the voters how far they are, until its own disk is as far.
+//! An unverified node asks the voters for their term and last entry, until its own disk has caught up with them.
 //!
-//! The question is a pre-vote that nobody can grant: it changes nothing, and every release answers it with its term and its last entry. A voter that has moved, or
-//! came after an old disk's time, cannot be asked. It reports the same with its own pre-votes.
+//! It asks with a pre-vote that nobody can grant: that has no side effects, and every release answers it with those two values. A voter whose
+//! address has changed, or that an old disk does not know yet, cannot be asked. Such a voter sends the values with its own pre-votes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,10 +15,10 @@ use crate::log::store::id_of;
 use crate::types::log_id;
 use crate::wire::codec;
 
-/// How long another node's report of its wait is passed on to clients.
+/// How long another node's report that it awaits disk verification is still shown to clients.
 const PEER_DOUBT_AGE_MAX: Duration = Duration::from_secs(2);
 
-/// What a node said of itself since this process started.
+/// The term, last entry and voters that another node has reported since this process started.
 #[derive(Clone, Default)]
 pub(super) struct Answer {
     holds: Floor,
@@ -28,14 +28,14 @@ pub(super) struct Answer {
 }
 
 impl DiskVerification {
-    /// The highest term that another node has told.
+    /// The highest term that another node has reported.
     pub(super) fn newest_term(&self) -> u64 {
         let terms = self.answers.values().map(|answer| answer.holds.term);
         terms.max().unwrap_or(0)
     }
 }
 
-/// The voters as the longest log has them: an old disk may not know who came and went.
+/// The voters according to the node with the longest log, since an outdated disk may have missed membership changes.
 fn newest_voters(answers: &BTreeMap<u64, Answer>) -> BTreeSet<u64> {
     let told = answers.values().filter(|answer| !answer.voters.is_empty());
     let newest = told.max_by_key(|answer| answer.holds.last);
@@ -79,7 +79,7 @@ impl RollbackGuard {
         newest_voters(&self.lock().answers)
     }
 
-    /// Takes a floor from the answers, if they suffice. `voters` are those of this node's log. Returns those of the longest log.
+    /// Computes this node's `Floor`, if enough voters have answered. `voters` come from this node's log; returns the voters of the longest log.
     pub(crate) fn end_round(&self, voters: BTreeSet<u64>) -> BTreeSet<u64> {
         let mut answers = self.lock().answers.clone();
         let own = Answer {
@@ -118,7 +118,7 @@ impl RollbackGuard {
         }
     }
 
-    /// What goes with a pre-vote to a node that is unverified.
+    /// This node's term, last entry and voters, to attach to a pre-vote for `target`. `None` unless `target` is unverified.
     pub(crate) fn report_to(&self, target: NodeId) -> Option<peer::Report> {
         let boot_id = self.lock().doubters.get(&target).copied()?;
         Some(peer::Report {
@@ -157,7 +157,7 @@ impl RollbackGuard {
         ((self.shared.now)() < *at + PEER_DOUBT_AGE_MAX).then(|| (*node, doubt.clone()))
     }
 
-    /// What this node would find after a crash.
+    /// The term and the last entry that are durable on this node's disk.
     fn durable(&self) -> Floor {
         let state = self.log.state();
         let synced = state
@@ -169,7 +169,7 @@ impl RollbackGuard {
         }
     }
 
-    /// Ends the doubt where the disk has reached its floor. Answers whether the node is verified.
+    /// Marks the disk as verified if it has reached the required term and log position (its floor). Returns whether it is verified.
     pub(crate) fn verify_if_caught_up(&self) -> bool {
         let own = self.durable();
         let mut disk = self.lock();
@@ -181,7 +181,7 @@ impl RollbackGuard {
             tracing::info!(doubt, "this node's disk is verified");
             disk.evidence = None;
             disk.majority_since = None;
-            // From here on Raft's own rule about logs is enough.
+            // Drop the required log position: from now on, Raft's own check that a candidate's log is up to date is enough.
             disk.floor = Some(Floor {
                 last: None,
                 ..floor

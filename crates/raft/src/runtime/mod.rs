@@ -1,4 +1,4 @@
-//! The seam to threads and time: openraft's runtime, and a worker for the checkpoint.
+//! The abstraction over threads and time: openraft's runtime, and a background worker for the checkpoint.
 
 pub(crate) mod in_order;
 pub(crate) mod production;
@@ -17,8 +17,8 @@ use self::production::NodeRuntime;
 /// What this crate needs of a runtime besides openraft's tasks. Production: [`NodeRuntime`]. The
 /// simulator brings one that runs everything on one thread from a seed.
 pub trait Runtime: AsyncRuntime {
-    /// Runs `work` again and again with pauses of `every`, where blocking on a disk holds up no
-    /// task, until the worker is stopped or dropped; `work(true)` is its last run.
+    /// Calls `work(false)` repeatedly, with pauses of `every`, in a context where blocking on the disk delays no async task.
+    /// When the worker is stopped or dropped, it makes one last call, `work(true)`.
     fn worker(name: &str, every: Duration, work: Box<dyn FnMut(bool) + Send>) -> Worker;
 
     /// Runs a job that may block on the disk. Fails if the runtime is shutting down. The default, for a single thread, runs the
@@ -36,7 +36,7 @@ pub struct Worker {
     done: oneshot::Receiver<()>,
 }
 
-/// Says that a worker shall stop.
+/// The signal that asks a worker to stop.
 #[derive(Default)]
 pub struct Stop {
     asked: Mutex<bool>,

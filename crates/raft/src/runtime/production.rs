@@ -1,4 +1,4 @@
-//! The runtime of a node: tokio's, but for the watch channels of openraft.
+//! The production runtime: tokio, except that openraft gets our own watch channels.
 
 use std::future::Future;
 use std::io;

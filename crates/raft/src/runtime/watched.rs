@@ -59,7 +59,7 @@ impl<T> Deref for Look<'_, T> {
 }
 
 impl<T> Watched<T> {
-    /// Begins with this value.
+    /// Creates a channel with this initial value.
     pub fn new(value: T) -> Self {
         let value = Versioned {
             value,
@@ -203,7 +203,7 @@ impl<T> Watcher<T> {
     }
 }
 
-/// openraft's kind of channel: [`Watched`] and [`Watcher`].
+/// Plugs [`Watched`] and [`Watcher`] into openraft as its watch channel.
 pub struct WatchInOrder;
 
 impl Watch for WatchInOrder {

@@ -9,13 +9,13 @@ use tokio::sync::oneshot;
 use super::files::StoredSnapshot;
 use super::hold::Hold;
 
-/// Requests that may wait at a time.
+/// Maximum export requests that may wait at a time.
 const WAITING_MAX: usize = 16;
 
 /// A consistent copy of the replica: a snapshot file, the places of its live bodies, and a hold on them.
 pub(crate) struct Export {
     pub(crate) file: StoredSnapshot,
-    /// Live bodies are in these entries, from first to last, ascending; what else is there is dead.
+    /// The ranges of log entries that contain live bodies, as (first index, last index), ascending. All other bodies are dead.
     pub(crate) bodies: Vec<(u64, u64)>,
     /// Keeps the live bodies, and the log entries after the snapshot, on disk.
     pub(crate) hold: Hold,
@@ -27,7 +27,7 @@ pub(crate) enum ExportError {
     /// Nothing was applied yet.
     #[error("this node has no state yet")]
     Empty,
-    /// Others are waiting already.
+    /// Too many export requests are waiting, or a peer's snapshot is about to be installed.
     #[error("too many wait for a snapshot of this node")]
     Busy,
     /// The replica stops or failed.
@@ -37,7 +37,7 @@ pub(crate) enum ExportError {
 
 pub(crate) type Exported = Result<Export, ExportError>;
 
-/// An export that was asked for; dropping it gives it up.
+/// A requested export. Dropping this value cancels the request.
 pub(crate) struct PendingExport(oneshot::Receiver<Exported>);
 
 impl PendingExport {

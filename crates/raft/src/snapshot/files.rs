@@ -12,7 +12,7 @@ use crate::state::rows::{Reading, StateAndRows};
 use crate::types::{LogId, SnapshotMeta, term_of};
 use crate::wire::codec;
 
-/// Name of the file that a peer's snapshot comes in.
+/// The name of the temporary file into which a peer's snapshot is received.
 const INCOMING: &str = "incoming-snapshot";
 
 /// A file whose presence says that the state on this node's disk is wrong.
@@ -61,7 +61,7 @@ pub(crate) struct SnapshotFiles {
     owner: Identity,
     /// Newest first, at most two.
     files: Mutex<Vec<StoredSnapshot>>,
-    /// Taken while a file is written: unfinished ones share a name.
+    /// Held while a snapshot file is written, since all unfinished files use the same temporary name.
     writing: Mutex<()>,
 }
 
@@ -103,7 +103,7 @@ impl SnapshotFiles {
         self.files.lock().expect("no panic under this lock")
     }
 
-    /// A file for what a peer sends; one at a time.
+    /// Creates the file that receives a peer's snapshot, replacing any earlier one.
     pub(crate) fn incoming(&self) -> io::Result<Incoming> {
         self.drop_incoming()?;
         Ok(Incoming {
@@ -113,7 +113,7 @@ impl SnapshotFiles {
         })
     }
 
-    /// Removes what a peer has sent, if there is any.
+    /// Removes the temporary file for a peer's snapshot, if there is one.
     pub(crate) fn drop_incoming(&self) -> io::Result<()> {
         remove_incoming(&*self.disk)
     }
@@ -131,13 +131,13 @@ impl SnapshotFiles {
         Ok(self.disk.list()?.iter().any(|name| name == WRONG))
     }
 
-    /// Removes the mark, after the state was replaced.
+    /// Removes the `WRONG` marker file, after the diverged state has been replaced.
     pub(crate) fn unmark(&self) -> io::Result<()> {
         self.disk.remove(WRONG)?;
         self.disk.sync_dir()
     }
 
-    /// Whether the file is one of this folder's, or was.
+    /// Whether the snapshot file came from this folder, even if it has been removed since.
     pub(crate) fn is_of(&self, file: &StoredSnapshot) -> bool {
         Arc::ptr_eq(&self.disk, &file.disk)
     }
@@ -163,7 +163,7 @@ impl SnapshotFiles {
         self.drop_incoming()
     }
 
-    /// Uses the folder's listing, because a file that could not be synced or read is not in our list.
+    /// Removes the files that end at `last_index`. Lists the folder, since a file that could not be synced or read is not in `self.files`.
     fn remove(&self, last_index: u64) -> io::Result<()> {
         let _writing = self.writing.lock().expect("no panic under this lock");
         let names = snapshot::list(&*self.disk, GROUP)?.into_iter();
@@ -238,7 +238,7 @@ fn remove_incoming(disk: &dyn Disk) -> io::Result<()> {
     }
 }
 
-/// A snapshot file on its way from a peer, as it is on that peer's disk.
+/// A snapshot file being received from a peer, as a byte-for-byte copy of the peer's file.
 pub(crate) struct Incoming {
     disk: Arc<dyn Disk>,
     file: Arc<dyn DiskFile>,
@@ -285,7 +285,7 @@ impl Incoming {
     }
 }
 
-/// A snapshot file from a peer that is whole.
+/// A snapshot file from a peer that was received completely and verified.
 pub(crate) struct Checked {
     file: Snapshot,
     meta: SnapshotMeta,
@@ -296,7 +296,7 @@ impl Checked {
         &self.meta
     }
 
-    /// The version of the state machine that its state is of.
+    /// The state machine version of the snapshot's state.
     pub(crate) fn version(&self) -> u32 {
         self.file.manifest().machine_version
     }
@@ -353,7 +353,7 @@ mod tests {
         assert_eq!(disk.used_bytes(), 1_000);
         snapshot_files.drop_incoming().unwrap();
         assert_eq!(disk.used_bytes(), 0);
-        // Nor after a process that died meanwhile.
+        // A partial file left by a crash is removed when the folder is opened again.
         begin();
         SnapshotFiles::open(Arc::new(disk.clone()), owner).unwrap();
         assert_eq!(disk.used_bytes(), 0);

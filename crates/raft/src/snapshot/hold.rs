@@ -1,8 +1,8 @@
-//! Holds: whoever reads a checkpoint's rows and bodies over a longer time keeps what it refers to.
+//! A *hold* keeps a checkpoint's data on disk while a long-running reader reads its rows and bodies.
 //!
-//! While a hold lives, the log is not purged beyond its checkpoint, and no body is recycled or
-//! compacted away. So that one slow reader does not fill the disk, a hold is broken when entries of
-//! too many bytes were applied since it was taken; its reader is told at its next read.
+//! While a hold exists, the log is not purged beyond its checkpoint, and no body is recycled or
+//! compacted away. To keep a slow reader from filling the disk, a hold is *broken* (revoked) once too many bytes
+//! of entries have been applied since it was taken; the reader finds out at its next read.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -26,7 +26,7 @@ struct Held {
     broken: Arc<AtomicBool>,
 }
 
-/// Keeps what a checkpoint refers to, until it is dropped or broken.
+/// Keeps the log entries and bodies that a checkpoint needs on disk, until this guard is dropped or revoked.
 pub(crate) struct Hold {
     holds: Arc<Holds>,
     number: u64,
@@ -62,12 +62,12 @@ impl Holds {
         !self.lock().held.is_empty()
     }
 
-    /// How far the log may be purged. The outer `None` means that there is no limit.
+    /// The index up to which the holds allow purging the log. `None` means no limit, and `Some(None)` that nothing may be purged.
     pub(crate) fn purge_upto(&self) -> Option<Option<u64>> {
         self.lock().held.values().map(|held| held.index).min()
     }
 
-    /// Breaks the holds since which entries of more than `bytes_max` were applied.
+    /// Revokes each hold if more than `bytes_max` bytes of entries have been applied since it was taken.
     pub(crate) fn break_old(&self, applied_bytes: u64, bytes_max: u64) {
         self.lock().held.retain(|_, held| {
             let keep = applied_bytes.saturating_sub(held.applied_bytes) <= bytes_max;

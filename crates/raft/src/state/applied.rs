@@ -26,10 +26,10 @@ use crate::runtime::watched::Watched;
 use crate::status::Leadership;
 use crate::types::{Answer, Entry, LogId, StoredMembership, term_of};
 
-/// Hears of every applied entry, in log order, on every node. Called with the state locked: it must
+/// Is notified of every applied entry, in log order, on every node. Its methods are called with the state locked: they must
 /// be short, must not block, and must not call back into the replica.
 pub trait AppliedSink: Send + Sync + 'static {
-    /// `state` is as it is right after the entry.
+    /// Called after each entry is applied, with the resulting state.
     fn applied(&self, state: &State, applied: AppliedEntry<'_>);
 
     /// A snapshot replaced the state. The entries in between were never applied here, so their effects show only in the state.
@@ -39,7 +39,7 @@ pub trait AppliedSink: Send + Sync + 'static {
     fn polls(&self) -> bool;
 }
 
-/// Where a snapshot that was put in the place of the state ends.
+/// The last entry of a snapshot that has replaced the state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Replaced {
     /// Index of the last entry in it.
@@ -52,7 +52,7 @@ pub struct Replaced {
 /// state: for them all the slices are empty.
 #[derive(Debug)]
 pub struct AppliedEntry<'a> {
-    /// Its place in the log.
+    /// The entry's log index.
     pub index: u64,
     /// Term of the leader that made it.
     pub term: u64,
@@ -62,7 +62,7 @@ pub struct AppliedEntry<'a> {
     pub bodies: stored::Bodies,
     /// The commands.
     pub entry: &'a CoreEntry,
-    /// The origin of each command, which waits for its outcome.
+    /// For each command, the caller that waits for its outcome, if any.
     pub origins: &'a [Option<Origin>],
     /// For each command, the answer.
     pub outcomes: &'a [Outcome],
@@ -74,13 +74,13 @@ pub struct AppliedEntry<'a> {
     pub replaying: bool,
 }
 
-/// Time on the node's own steady clock, since some moment before the start of the replica.
+/// Reads the node's monotonic clock: the time since an arbitrary moment before the replica started.
 pub(crate) type Clock = Arc<dyn Fn() -> Duration + Send + Sync>;
 
 /// Durably records that this node's state is wrong.
 pub(crate) type OnDivergence = Box<dyn Fn() -> io::Result<()> + Send + Sync>;
 
-/// Makes it durable that only programs which know this version of the state machine may start from this disk.
+/// Durably records a state machine version, so that programs which do not know that version refuse to start from this disk.
 pub(crate) type OnVersion = Box<dyn Fn(u32) -> Result<(), StorageError> + Send + Sync>;
 
 /// What the state machine, the checkpoint and the handles share.
@@ -114,7 +114,7 @@ pub(crate) struct AppliedState {
     pub(crate) replaced: bool,
     /// The rows of an installed snapshot, until the checkpoint takes them. Encoding them again would lock the state for long.
     snapshot_rows: Option<Changes>,
-    /// Snapshots that were put in the place of the state since the start.
+    /// How many snapshots have been installed since the start.
     pub(crate) installs: u64,
     waiters: BTreeMap<(u64, u64), oneshot::Sender<()>>,
     waiters_made: u64,
@@ -135,7 +135,7 @@ impl AppliedState {
         }
     }
 
-    /// Returns all rows if the checkpoint must be rewritten, except for the changes that the state has not reported yet.
+    /// Returns all rows if the checkpoint must be rewritten. The rows may lack changes that have not been drained from the state yet.
     pub(crate) fn take_all_rows(&mut self) -> Option<Changes> {
         if !std::mem::take(&mut self.replaced) {
             return None;
@@ -221,7 +221,7 @@ impl ReplicaState {
         let mut applied = self.lock();
         if self.planted_divergence == Some(id.index) {
             let stamp = &mut decoded.entry.stamps.wall_now;
-            // A stamp that is behind the state's clock changes nothing.
+            // Move the timestamp past the state's clock, since an earlier one would be ignored and cause no divergence.
             stamp.0 = applied.state.wall_now().max(*stamp).0 + 1;
         }
         let result = applied
@@ -246,7 +246,7 @@ impl ReplicaState {
                 replaying: self.is_replay(id.index),
             },
         );
-        // Local waiters come first, because this step only serves other nodes.
+        // Notify the peers that wait for this commit. This comes last, so that it does not delay local waiters.
         if self.leadership.borrow().is_leader {
             let (origins, events) = (&decoded.origins, &result.events);
             self.commits.applied(id.index, origins, events);
@@ -307,14 +307,14 @@ impl ReplicaState {
         applied.wake(id.index);
     }
 
-    /// Stops this node if it differs from a majority.
+    /// Handles the result of a digest comparison: stops this node if its state differs from the majority's.
     pub(crate) fn compared(&self, compared: Result<(), Diverged>) {
         let Err(diverged) = compared else { return };
         if self.failure.borrow().is_some() {
             return;
         }
         let Diverged { index, own, agreed } = diverged;
-        // First of all: the next start must not go on from this state.
+        // Record the divergence on disk first, so that a restart does not continue from this state.
         let marked = self.on_divergence.get().map_or(Ok(()), |mark| mark());
         if let Err(error) = marked {
             tracing::error!(%error, "that this node's state is wrong could not be written down");
@@ -364,7 +364,7 @@ impl ReplicaState {
             applied.wake(last.index);
         }
         drop(applied);
-        // Dropping a large state takes time.
+        // Drop the old state only after unlocking, since freeing a large state is slow.
         drop(old);
     }
 
@@ -394,7 +394,7 @@ impl ReplicaState {
         });
     }
 
-    /// Whether somebody here waits for messages to become ready.
+    /// Whether a client on this node waits for messages to become ready.
     pub(crate) fn polls(&self) -> bool {
         self.sink.polls()
     }

@@ -18,18 +18,18 @@ pub(crate) struct Commits(Mutex<State>);
 #[derive(Default)]
 struct State {
     peers: BTreeMap<NodeId, Peer>,
-    /// The newest entry that concerns whoever is in a long poll.
+    /// The index of the newest entry that may wake a long poll.
     ready: u64,
 }
 
 #[derive(Default)]
 struct Peer {
     waited: Arc<AwaitedCommit>,
-    /// Somebody is in a long poll, as the peer last said.
+    /// Whether the peer has a client in a long poll, according to its latest report.
     polls: bool,
 }
 
-/// The last entry that somebody on one peer waits for.
+/// The highest log index whose commit a caller on one peer is waiting for.
 #[derive(Default)]
 pub(crate) struct AwaitedCommit {
     upto: AtomicU64,
@@ -46,7 +46,7 @@ impl Peer {
 }
 
 impl AwaitedCommit {
-    /// Ready when somebody on a peer that was told of commits up to `told` waits for more.
+    /// Ready once the peer waits for a commit beyond `told`, the highest commit index that it has been sent.
     pub(crate) fn poll_beyond(&self, told: u64, context: &Context<'_>) -> Poll<()> {
         self.stream.register(context.waker());
         match self.upto.load(Ordering::Acquire) > told {
@@ -84,7 +84,7 @@ impl Commits {
         self.lock().peers.entry(node).or_default().up_to(index);
     }
 
-    /// A peer said whether somebody there is in a long poll.
+    /// Records whether a peer has a client in a long poll.
     pub(crate) fn polls(&self, node: NodeId, polls: bool) {
         let mut state = self.lock();
         let ready = state.ready;
@@ -103,7 +103,7 @@ impl Commits {
     }
 }
 
-/// The node that an event concerns; none where it may be any, or nobody waits for it.
+/// The node that an event concerns; `None` if it may concern any node, or if no node waits for it.
 fn owner(event: &Event) -> Option<NodeId> {
     match event {
         Event::Delivered { owner, .. }

@@ -14,13 +14,13 @@ use crate::config::ReplicaConfig;
 
 /// The delay before a write that ran out of space is retried.
 pub(crate) const AGAIN_AFTER: Duration = Duration::from_secs(1);
-/// What a checkpoint may take beside its rows: sled writes whole leaves, and twice.
+/// Disk space that a checkpoint may need in addition to its rows: sled writes whole leaf pages, and writes them twice.
 const CHECKPOINT_SPACE_BYTES: u64 = 16 << 20;
-/// On a disk that is short, a snapshot file is written this often while something changes...
+/// When disk space is low, the interval between snapshot files, as long as the state keeps changing.
 const SHORT_SNAPSHOT_EVERY: Duration = Duration::from_secs(10);
-/// ...or when this many bytes of entries were applied since the last one...
+/// When disk space is low, a snapshot file is written once this many bytes of entries have been applied since the last file.
 const SHORT_SNAPSHOT_BYTES: u64 = 64 << 20;
-/// ...and this many bytes of the log are kept for lagging peers.
+/// When disk space is low, the maximum bytes of log that are kept for lagging peers.
 const SHORT_LOG_BYTES_KEPT: u64 = 64 << 20;
 
 /// The last measurement of the disk. Until the first one, space counts as unlimited.

@@ -17,14 +17,14 @@ pub(crate) struct Digests {
     counts: DigestCounts,
 }
 
-/// What the comparison found, for the node's figures.
+/// Counts the results of comparing state digests between nodes, for metrics.
 #[derive(Debug, Default)]
 pub struct DigestCounts {
     /// Indexes at which a majority was found to agree.
     pub agreed: AtomicU64,
-    /// Indexes at which nodes differed, without a majority known.
+    /// The number of log indexes at which the nodes' digests differed and no digest had a majority yet.
     pub undecided: AtomicU64,
-    /// Other nodes that were found to differ from a majority; each is told, and stops.
+    /// How often another node's digest differed from the majority's. That node is notified, and stops.
     pub others_differ: AtomicU64,
 }
 
@@ -36,7 +36,7 @@ struct State {
     told: BTreeMap<u64, BTreeMap<NodeId, u64>>,
     /// On the leader: the newest digest that a majority has.
     agreed: Option<DigestAt>,
-    /// From a leader: what a majority has at indexes that are not applied here yet.
+    /// The majority's digests as reported by a leader, by log index, for entries that this replica has not applied yet.
     expected: BTreeMap<u64, u64>,
     /// Indexes at which a difference between nodes was already reported.
     undecided: BTreeSet<u64>,
@@ -117,8 +117,8 @@ impl Digests {
         Ok(())
     }
 
-    /// On the leader: records a member's newest digest. `voters` is only called if that is new, and not
-    /// under our lock: it looks at the applied state, under whose lock ours is taken.
+    /// On the leader: records a member's newest digest. `voters` is called only if the digest is new, and never while `self` is locked:
+    /// `voters` locks the applied state, which comes before `self` in the lock order.
     pub(crate) fn heard(
         &self,
         member: NodeId,
@@ -149,7 +149,7 @@ impl Digests {
             state.agreed = Some((index, agreed));
             self.counts.agreed.fetch_add(1, Ordering::Relaxed);
         }
-        // A member that differs may have reported before there was a majority.
+        // Check earlier reports too: a member may have reported a differing digest before a majority was known.
         let told = state.told.get(&index).into_iter().flatten();
         let differ = told
             .filter(|(node, digest)| **node != this_node && **digest != agreed)

@@ -35,7 +35,7 @@ impl Counts {
         self.leader_changes.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// A checkpoint up to an entry is on disk since `now`; it took from `start` to `now`.
+    /// Records a checkpoint that covers the log up to `index`, and was written between `start` and `now`.
     pub(crate) fn note_checkpoint(&self, index: Option<u64>, start: Duration, now: Duration) {
         self.checkpoints.record_duration(now.saturating_sub(start));
         self.checkpoint_index
@@ -49,8 +49,7 @@ impl Counts {
     }
 }
 
-/// A replica in numbers, at one moment; counted since the start of the process where nothing else
-/// is said.
+/// The metrics of a replica at one moment. Counters run from the start of the process, unless documented otherwise.
 #[derive(Clone, Debug)]
 pub struct Figures {
     /// How often this node learned of a leader that it did not have before.
@@ -67,7 +66,7 @@ pub struct Figures {
     pub log_syncs: HistogramCounts,
     /// Bytes that the log wrote.
     pub log_bytes_written: u64,
-    /// Bytes that were read from the disk for the messages in them.
+    /// Bytes that were read from the log on disk to load messages.
     pub log_bytes_read: u64,
     /// Segments that were begun.
     pub log_segments_begun: u64,

@@ -20,7 +20,7 @@ pub(crate) fn as_changes(rows: Vec<(Vec<u8>, Vec<u8>)>) -> Changes {
         .collect()
 }
 
-/// Makes a state of rows while they are read: they are never in memory all at once.
+/// Rebuilds a state from its rows one at a time, so that the rows are never all in memory at once.
 #[derive(Default)]
 pub(crate) struct Reading {
     restoring: Restoring,
@@ -43,7 +43,7 @@ impl Reading {
         taken.map_err(|error| error.to_string())
     }
 
-    /// The state of all rows; without any, the state before the first entry.
+    /// Returns the state built from the rows, or the initial state if there were no rows.
     pub(crate) fn state(self) -> io::Result<State> {
         let broken = |reason| io::Error::new(io::ErrorKind::InvalidData, reason);
         if let Some(reason) = self.broken {

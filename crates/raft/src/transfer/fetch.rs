@@ -26,12 +26,12 @@ use crate::wire::transport::{PeerRequest, PeerResponse, Transport, TransportErro
 /// The timeout for opening a snapshot or reading a piece. The request is then repeated; the peer keeps preparing the snapshot
 /// meanwhile (see `serving`).
 const PIECE_MAX: Duration = Duration::from_secs(3);
-/// A connection that breaks is tried again after this pause...
+/// The pause before a request is retried after a broken connection.
 const AGAIN_AFTER: Duration = Duration::from_millis(200);
-/// ...up to this many times for the same piece.
+/// The maximum number of retries for one piece of a snapshot.
 const AGAIN_MAX: u32 = 25;
 
-/// Why a fetch failed. What it had fetched of the bodies is of use for the next.
+/// Why a snapshot fetch failed. The next fetch can reuse the message bodies that were already received.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FetchError {
     /// The peer does not answer.
@@ -87,16 +87,16 @@ impl Fetcher {
     /// node's answer as a promise of durability.
     pub(crate) fn keeps(&self, index: u64) -> bool {
         let in_log = self.log.state().durable_index;
-        // What is still to be installed may be discarded.
+        // A snapshot file that is not installed yet does not count, because it may still be discarded.
         let waits = self.log.bodies_wait_for();
         let in_file = self.snapshot_files.newest_index();
         let in_file = in_file.filter(|last| waits != Some(*last));
         in_log.max(in_file) >= Some(index)
     }
 
-    /// Fetches a snapshot that ends at `last_index_min` or later. When it returns, bodies and file
-    /// are on this node's disk, verified, and the file is the newest in its folder. The bodies wait for
-    /// the install; where it does not come, the caller discards the snapshot.
+    /// Fetches a snapshot that ends at `last_index_min` or later. On success, the message bodies and the snapshot file are verified and
+    /// on this node's disk, and the file is the newest in its folder. The bodies are not used until the snapshot is installed.
+    /// The caller must either install or discard the snapshot.
     pub(crate) async fn fetch<R: Runtime>(
         &self,
         from: NodeId,

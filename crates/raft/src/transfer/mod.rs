@@ -1,13 +1,13 @@
-//! Snapshots from node to node: pulled by the one that needs them, in checked pieces.
+//! Snapshot transfer between nodes. The node that needs a snapshot pulls it in checksummed pieces.
 //!
-//! * `source`: an open snapshot that is read from, here (`Replica::export`) or by a peer (`serving`).
-//! * `offer`: the leader tells a peer that its log does not reach, and waits until it has caught up.
-//! * `fetch`: what a receiver does: rows, bodies, verification, the file in its own folder.
-//! * `receive`: one fetch at a time. `node/install_snapshot.rs` starts it at an offer, and installs the result.
-//! * `rejoin`: the same before Raft starts, for a node whose state is lost or proved wrong.
+//! * `source`: an open snapshot, read locally (`Replica::export`) or by a peer (`serving`).
+//! * `offer`: the leader offers a snapshot to a peer that needs purged entries, and waits until the peer has caught up.
+//! * `fetch`: the receiver downloads and verifies the rows and bodies, and stores the snapshot file in its own folder.
+//! * `receive`: allows one fetch at a time. `node/install_snapshot.rs` starts the fetch on an offer, and installs the result.
+//! * `rejoin`: fetches a snapshot before Raft starts, for a node whose state is lost or proved wrong.
 //!
-//! On a receiver, the bodies become durable first, then the snapshot file, and then comes the install. After a crash, the node
-//! so finds either its old state or a complete newer snapshot (see `restore`). The new bodies are not read before the install,
+//! A receiver makes the bodies durable, then the snapshot file, and then installs the snapshot. So after a crash, the node
+//! finds either its old state or a complete newer snapshot (see `restore`). The new bodies are not read before the install,
 //! since they lack messages that are still live in the old state.
 
 mod fetch;
@@ -43,13 +43,13 @@ pub struct TransferCounts {
     pub bytes_received: AtomicU64,
     /// Snapshots that were installed here.
     pub installed: AtomicU64,
-    /// Pieces that did not come and were asked for again: fetches that went on where they were.
+    /// How often a fetch resumed by requesting a piece again that had not arrived.
     pub resumed: AtomicU64,
     /// Fetches and installs that failed.
     pub failed: AtomicU64,
-    /// At the start, a state that was proved wrong was replaced by a peer's.
+    /// How often the state was replaced by a peer's at startup because it was proved wrong.
     pub replaced_wrong: AtomicU64,
-    /// At the start, a state that ended before the log began was replaced by a peer's.
+    /// How often the state was replaced by a peer's at startup because it ended before the log began.
     pub replaced_lost: AtomicU64,
 }
 
@@ -102,7 +102,7 @@ impl Transfers {
         self.to_members.lock().expect("no panic under this lock")
     }
 
-    /// As the leader knows it: what its members are fetching.
+    /// On the leader: the progress of each member that is fetching a snapshot.
     pub(crate) fn to_members(&self) -> BTreeMap<NodeId, TransferProgress> {
         self.members().clone()
     }

@@ -1,5 +1,5 @@
-//! The leader's half: a peer needs entries that the log does not have any more. The peer is told,
-//! and asked again and again how far it is; while it fetches, the log from the snapshot on is kept for it.
+//! The leader's side of a snapshot transfer, for a peer that needs purged log entries. The leader offers a snapshot and polls the
+//! peer's progress. While the peer fetches, the leader keeps the log entries that follow the snapshot.
 
 use std::future::Future;
 use std::pin::pin;
@@ -21,14 +21,13 @@ use crate::wire::codec;
 use crate::wire::header::PeerHeader;
 use crate::wire::transport::{PeerRequest, PeerResponse, Transport, TransportError};
 
-/// How often the peer is asked.
+/// How often the leader polls the peer for the progress of its fetch.
 const ASK_EVERY: Duration = Duration::from_millis(100);
 /// Longest wait for one answer.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 /// After this many unanswered calls in a row, the peer is left to Raft's own backoff.
 const SILENT_MAX: u32 = 5;
-/// How long the log is kept after the peer has installed the snapshot: Raft has to ask it for what
-/// follows.
+/// How long the log is kept after the peer has installed the snapshot, so that Raft can read the entries that follow the snapshot.
 const LINGER: Duration = Duration::from_secs(10);
 
 /// Offers snapshots to peers that lag beyond the log.
@@ -47,7 +46,7 @@ fn unreachable<R: Runtime>(what: impl ToString) -> Failure<R> {
 }
 
 impl Offering {
-    /// Brings `target` to the end of the snapshot, or later.
+    /// Offers a snapshot to `target`, and waits until `target` has caught up to at least the snapshot's last entry.
     pub(crate) async fn run<R: Runtime>(
         &self,
         target: NodeId,
@@ -110,8 +109,8 @@ impl Offering {
         }
     }
 
-    /// Keeps the log after the offered snapshot, where Raft resumes even if the peer fetches a newer one. The hold is taken only
-    /// once the peer fetches, so that an absent peer cannot fill this disk.
+    /// Prevents purging of the log after the offered snapshot: Raft resumes there, even if the peer fetches a newer snapshot.
+    /// Called only once the peer has begun to fetch, so that an absent peer cannot fill this node's disk.
     fn hold(&self, wanted: LogId) -> Hold {
         let applied_bytes = self.shared.lock().bytes;
         let holds = &self.transfers.readers.holds;
@@ -212,7 +211,7 @@ mod tests {
         }
     }
 
-    /// A peer that answers as it is told to, and notes whether the log was held when it was asked.
+    /// A fake peer that gives scripted answers, and records at each request whether the log was protected from purging.
     struct Peer {
         answers: Mutex<VecDeque<Option<OfferOutcome>>>,
         readers: Readers,
@@ -299,7 +298,7 @@ mod tests {
         (is_ok, held, readers.holds.any())
     }
 
-    /// Its disk may be in repair for a week: it must not keep this one from being purged.
+    /// A peer may be down for a week of disk repair. That must not keep the leader from purging its log.
     #[tokio::test]
     async fn a_peer_that_does_not_answer_holds_nothing() {
         let (is_ok, held, is_held) = offer(&[]).await;

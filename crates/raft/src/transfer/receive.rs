@@ -6,7 +6,7 @@ use super::fetch::Fetcher;
 use crate::status::TransferProgress;
 use crate::types::Vote;
 
-/// What this node fetches.
+/// This node's snapshot fetcher, and the state of its current fetch.
 pub(crate) struct Receiving {
     pub(crate) fetcher: Fetcher,
     state: Mutex<FetchState>,
@@ -16,7 +16,7 @@ pub(crate) struct Receiving {
 pub(crate) enum FetchState {
     #[default]
     Idle,
-    /// Under way, for the leader of this vote.
+    /// A fetch is running. The vote identifies the leader that offered the snapshot.
     Running(Vote),
     /// The fetch failed. The answer to the next offer reports that, once.
     Failed(String),

@@ -1,10 +1,9 @@
-//! A node whose state is lost, or ends before its log begins, or was proved wrong: identity, vote and
-//! log are good, so it fetches a snapshot from a peer before it starts Raft, and goes on from there.
+//! Recovers a node whose state is lost, ends before its log begins, or was proved wrong. The node's identity, vote and log are
+//! intact, so it fetches a snapshot from a peer before starting Raft, and continues from that snapshot.
 //!
-//! That is safe for what it has voted and acknowledged: the snapshot holds only what is committed, the
-//! vote stays as it is, and the log stays where it goes on from the snapshot. Where it does not (the
-//! snapshot is beyond its end, or of another term there), what is dropped is covered by the snapshot
-//! or was never committed.
+//! This is safe for the node's earlier votes and acknowledgements: the snapshot holds only committed entries, the vote is unchanged,
+//! and the log is kept if it continues the snapshot. Otherwise (the log ends before the snapshot's last entry, or has another term at
+//! that index), each dropped entry is either covered by the snapshot or was never committed.
 
 use std::time::Duration;
 

@@ -108,7 +108,7 @@ impl Serving {
             now,
             exports,
             counts,
-            // So that the id of an earlier run's snapshot does not name one of this run.
+            // Derive ids from the boot id, so that a snapshot id from before a restart does not match a new snapshot.
             first_id: config.boot_id.0 << 16,
             piece_bytes: config.snapshot_piece_bytes,
             table: Mutex::default(),
@@ -119,7 +119,7 @@ impl Serving {
         self.table.lock().expect("no panic under this lock")
     }
 
-    /// Closes what nobody reads any more.
+    /// Closes the snapshots that have been idle for [`IDLE_MAX`].
     fn close_idle(&self, table: &mut Table) {
         let now = (self.now)();
         let is_recent = |at: Duration| now.saturating_sub(at) < IDLE_MAX;
@@ -127,7 +127,7 @@ impl Serving {
         table.asked.retain(|_, (since, _)| is_recent(*since));
     }
 
-    /// Called now and then, so that a hold does not outlive its reader.
+    /// Closes idle snapshots. Called periodically, so that a reader that has disappeared does not block log purging forever.
     pub(crate) fn look(&self) {
         self.close_idle(&mut self.lock());
     }
@@ -189,7 +189,7 @@ impl Serving {
     fn reserve(&self, reader: NodeId) -> Result<Opening<'_>, Refused> {
         let mut table = self.lock();
         self.close_idle(&mut table);
-        // A peer that opens another one has lost the first.
+        // Close the peer's previous snapshot: a peer that opens a new one has abandoned the old one.
         table.open.remove(&reader);
         let asked_by_others = table.asked.keys().filter(|other| **other != reader);
         if table.open.len() + asked_by_others.count() + table.opening >= OPEN_MAX {
@@ -307,7 +307,7 @@ fn body_piece(from_index: u64, found: Bodies) -> peer::BodyPiece {
     }
 }
 
-/// The check of a piece of bodies: over all indexes and payloads, in order.
+/// The checksum of a batch of snapshot bodies, over all indexes and payloads in order.
 pub(super) fn crc_of(bodies: &[peer::SnapshotBody]) -> u32 {
     bodies.iter().fold(0, |crc, body| {
         let crc = crc32c::crc32c_append(crc, &body.index.to_le_bytes());
@@ -332,7 +332,7 @@ mod tests {
 
     const READER: NodeId = NodeId(2);
 
-    /// Answers those who wait with a snapshot of nothing up to entry 10; how many there were.
+    /// Answers all pending export requests with an empty snapshot that ends at entry 10. Returns how many were answered.
     fn make(exports: &Exports, snapshot_files: &SnapshotFiles) -> usize {
         let meta = SnapshotMeta {
             last_log_id: Some(log_id(1, 10)),
@@ -373,14 +373,14 @@ mod tests {
         }
         assert_eq!(make(&exports, &snapshot_files), 1);
         let opened = open().unwrap().unwrap();
-        // Its answer may be lost, too.
+        // The response may get lost, so a repeated request returns the same snapshot.
         assert_eq!(open().unwrap().unwrap(), opened);
         assert!(!exports.is_wanted());
-        // One that was begun to be read is not read by two.
+        // Once reading has begun, the snapshot is not handed out again: the next request waits for a new one.
         serving.find(READER, opened.snapshot_id).unwrap();
         assert!(open().is_none());
 
-        // Nobody came for this one.
+        // A snapshot that the peer never collects is dropped after the idle timeout.
         assert_eq!(make(&exports, &snapshot_files), 1);
         seconds.fetch_add(IDLE_MAX.as_secs(), Ordering::Relaxed);
         serving.look();

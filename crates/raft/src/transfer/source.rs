@@ -9,8 +9,8 @@ use ticketrail_storage::{DiskFile, Log, StorageError};
 use crate::snapshot::export::Export;
 use crate::types::{LogId, term_of};
 
-/// A consistent copy of a replica, to be read in pieces. What it refers to is kept until it is
-/// dropped, or taken away when it is read for too long.
+/// A consistent copy of a replica, to be read in pieces. The data that it refers to stays on disk until the `Source` is dropped,
+/// unless the reader takes too long.
 pub struct Source {
     file: Arc<dyn DiskFile>,
     file_bytes: u64,
@@ -40,14 +40,14 @@ pub enum SourceError {
 /// One piece of a snapshot's bodies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Bodies {
-    /// Log index and bytes of each, ascending.
+    /// The bodies as (log index, bytes), in ascending order of index.
     pub bodies: Vec<(u64, Bytes)>,
-    /// From where to read on; none: these were the last.
+    /// The log index at which the next piece starts; `None` if this is the last piece.
     pub next_index: Option<u64>,
 }
 
 impl Bodies {
-    /// Takes the bodies that fit. Returns where to continue in this run, unless it is done.
+    /// Adds the bodies from `stored` that fit into `bytes_left`. Returns the index after the last body added, or `None` if none was added.
     fn take(&mut self, stored: Vec<(u64, Bytes)>, bytes_left: &mut usize) -> Option<u64> {
         let mut next = None;
         for (index, body) in stored {
@@ -83,7 +83,7 @@ impl Source {
         self.last
     }
 
-    /// The last entry that it covers.
+    /// The index of the snapshot's last entry.
     #[must_use]
     pub fn last_index(&self) -> u64 {
         self.last.index
@@ -107,8 +107,8 @@ impl Source {
         self.body_bytes
     }
 
-    /// Reads up to `bytes_max` of the file; nothing at its end. The frames in it are checked with this
-    /// node's identity.
+    /// Reads up to `bytes_max` bytes of the snapshot file; the result is empty at the end of the file. Verifying the file's frames
+    /// requires this node's identity.
     ///
     /// # Errors
     /// See [`SourceError`].
@@ -143,7 +143,7 @@ impl Source {
             if bytes_left == 0 {
                 break;
             }
-            // What does not fit is left for the next piece: within a run nothing is passed over.
+            // Read this range of entries in order, skipping none. Bodies that do not fit are left for the next piece.
             let mut next = first;
             while next <= last && bytes_left > 0 {
                 let stored = self.log.read_bodies(next..=last, bytes_left)?;
@@ -153,7 +153,7 @@ impl Source {
                 next = run_on;
             }
         }
-        // Checked last: everything that was read before the hold broke is complete.
+        // Check the hold on the log after reading: if it is still intact, no body was removed during the read.
         if self.export.hold.is_broken() {
             return Err(SourceError::Gone);
         }
@@ -161,7 +161,7 @@ impl Source {
     }
 }
 
-/// An estimate: live entries are taken for as large as their neighbours in the segment.
+/// Estimates the bytes of the entries in the `live` index ranges, from the average entry size of each segment.
 fn live_bytes(log: &Log, live: &[(u64, u64)]) -> u64 {
     let of_run = |first: u64, last: u64, bytes: u64| {
         let overlap = |(from, to): &(u64, u64)| {

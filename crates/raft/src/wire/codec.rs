@@ -1,5 +1,4 @@
-//! openraft's types from and to our own formats: what is on disk and on the wire is never an image
-//! of a library's types.
+//! Converts between openraft's types and our own formats, so that the disk and wire formats never depend on a library's types.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -16,9 +15,9 @@ use crate::types::{
     log_id, term_of,
 };
 
-/// First byte of a record that is a blank, and its only one. An encoded message never starts with a
-/// byte below 8 (its field number would be 0), so a proposer's payload needs no frame: its bytes are
-/// written, sent and applied as the proposer made them.
+/// The single byte that encodes a blank Raft entry. A protobuf message never starts with a byte below 8 (its field number
+/// would be 0), so a normal payload needs no type tag: its bytes are written, sent and applied exactly as the proposer
+/// encoded them.
 const BLANK: u8 = 0;
 /// First byte of a record that changes the members; an encoded `store.v1.Membership` follows.
 const MEMBERSHIP: u8 = 1;
@@ -90,7 +89,7 @@ pub(crate) fn entry_of(record: Record) -> io::Result<Entry> {
     })
 }
 
-/// Whether these bytes, as a proposer's payload, would not read as another kind of record.
+/// Whether `bytes` can be a normal entry's payload: not empty, and not starting with the tag of a blank or membership record.
 pub(crate) fn is_payload(bytes: &Bytes) -> bool {
     bytes.first().is_some_and(|first| *first > MEMBERSHIP)
 }
@@ -136,7 +135,7 @@ fn membership_from(membership: &store::Membership) -> io::Result<Membership> {
     Membership::new(configs, nodes).map_err(|_| broken("a membership"))
 }
 
-/// What a checkpoint or a snapshot file covers, as it is stored beside the rows.
+/// Encodes the metadata that a checkpoint or snapshot file stores beside its rows: the last applied entry and the membership.
 pub(crate) fn meta_to(last_applied: Option<LogId>, membership: &StoredMembership) -> Bytes {
     let meta = store::CheckpointMeta {
         version: META_VERSION,
@@ -202,7 +201,7 @@ pub(crate) fn id_from_peer(id: peer::LogId) -> LogId {
     log_id(id.term, id.index)
 }
 
-/// A digest on the wire: ours have 64 bits.
+/// Converts a digest to its wire form, of which our digests use only the low 64 bits.
 pub(crate) fn digest_to_peer((index, digest): DigestAt) -> peer::Digest {
     peer::Digest {
         index,
@@ -211,7 +210,7 @@ pub(crate) fn digest_to_peer((index, digest): DigestAt) -> peer::Digest {
     }
 }
 
-/// A digest from the wire; none of a kind that is not known here.
+/// Converts a digest from its wire form. Returns `None` for an unknown kind of digest, which uses more than 64 bits.
 pub(crate) fn digest_from_peer(digest: peer::Digest) -> Option<DigestAt> {
     (digest.high == 0).then_some((digest.index, digest.low))
 }

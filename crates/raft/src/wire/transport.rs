@@ -1,4 +1,4 @@
-//! The seam to the network: messages of `ticketrail.peer.v1`, one call each.
+//! The interface to the network. Each request of `ticketrail.peer.v1` is one call.
 
 use std::time::Duration;
 
@@ -9,23 +9,23 @@ use ticketrail_proto::peer;
 /// What one replica asks of another.
 #[derive(Clone, Debug, PartialEq)]
 pub enum PeerRequest {
-    /// A vote.
+    /// Requests the peer's vote.
     Vote(peer::VoteRequest),
-    /// Whether a vote would be granted.
+    /// Asks whether the peer would grant its vote.
     PreVote(peer::PreVoteRequest),
-    /// To append entries, or none as a heartbeat.
+    /// Asks the peer to append entries. A request without entries is a heartbeat.
     AppendEntries(peer::AppendEntriesRequest),
-    /// To become the leader.
+    /// Asks the peer to become the leader.
     TransferLeader(peer::TransferLeaderRequest),
-    /// A read index.
+    /// Requests a read index from the leader.
     ReadIndex(peer::ReadIndexRequest),
-    /// To fetch a snapshot from the sender, and how far that is.
+    /// Asks the peer to fetch a snapshot from the sender, and to report its progress.
     OfferSnapshot(peer::OfferSnapshotRequest),
-    /// To open a snapshot for reading.
+    /// Asks the peer to open a snapshot for reading.
     OpenSnapshot(peer::OpenSnapshotRequest),
-    /// A piece of an open snapshot.
+    /// Requests a piece of an open snapshot.
     ReadSnapshot(peer::ReadSnapshotRequest),
-    /// To close an open snapshot.
+    /// Asks the peer to close an open snapshot.
     CloseSnapshot(peer::CloseSnapshotRequest),
 }
 
@@ -107,12 +107,12 @@ pub trait Transport: Send + Sync + 'static {
 /// Why a call brought no answer. Whether the request arrived is not known.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TransportError {
-    /// No connection: the next call is better made after a pause.
+    /// There is no connection to the peer. The caller should pause before retrying.
     #[error("node {target} cannot be reached: {reason}")]
     Unreachable {
         /// The node.
         target: NodeId,
-        /// What the network said.
+        /// The text of the network error.
         reason: String,
     },
     /// No answer in time.
@@ -121,12 +121,12 @@ pub enum TransportError {
         /// The node.
         target: NodeId,
     },
-    /// The other side refused, or what it said makes no sense.
+    /// The peer refused the request, or sent an invalid response.
     #[error("node {target} refused: {reason}")]
     Refused {
         /// The node.
         target: NodeId,
-        /// What it said.
+        /// The peer's reason for refusing, or what is wrong with its response.
         reason: String,
     },
 }

@@ -20,7 +20,7 @@ pub enum BackupError {
     /// There is something in the folder already.
     #[error("the folder is not empty, it holds `{found}`; name one that is empty or not there")]
     NotEmpty {
-        /// One of its entries.
+        /// The name of one entry that was found in the folder.
         found: String,
     },
     /// The files of a backup are there already, without a manifest.
@@ -66,7 +66,7 @@ pub enum BackupError {
         /// How the file differs.
         what: String,
     },
-    /// It was written by a newer version of this software.
+    /// The backup was written by a newer version of this software.
     #[error(
         "`{file}` of the backup has format version {found}, this software knows up to {known}: use a newer one"
     )]

@@ -1,4 +1,4 @@
-//! The manifest's bytes: one header sector.
+//! The encoding of a backup's manifest, which consists of a single header sector.
 
 use crate::header::{self, EXTRA_BYTES, HEADER_BYTES, Identity, u32_at, u64_at};
 use crate::log::LogPosition;
@@ -10,17 +10,17 @@ use super::{BackupError, MANIFEST, MANIFEST_MAGIC};
 pub struct BackupManifest {
     /// The cluster, and the node that the copy was made on.
     pub owner: Identity,
-    /// Everything up to this entry is in it, and nothing after.
+    /// The last log entry that the backup covers.
     pub last: LogPosition,
-    /// When it was finished, UTC, milliseconds since 1970.
+    /// When the backup was finished, in milliseconds since 1970 (UTC).
     pub taken_at_ms: u64,
-    /// Log entries whose bodies are in it.
+    /// The number of log entries whose bodies are in the backup.
     pub body_count: u64,
     pub(super) state: Seal,
     pub(super) bodies: Seal,
 }
 
-/// Length and check of a whole file.
+/// The length and checksum of a whole file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Seal {
     pub(super) bytes: u64,

@@ -33,14 +33,14 @@ const BODIES: &str = "bodies";
 const MANIFEST_MAGIC: Magic = Magic(b"TRBACKU\n");
 const BODIES_MAGIC: Magic = Magic(b"TRBKBOD\n");
 
-/// Length of what is before a body: check, length, index.
+/// The size of the header before each body: checksum, body length and log index.
 const RECORD_HEADER_BYTES: usize = 16;
 /// A longer body means damage, since an entry is at most half this size.
 const BODY_BYTES_MAX: usize = 64 << 20;
 /// Files are read and written in pieces of about this size.
 const PIECE_BYTES: usize = 1 << 20;
 
-/// The head of a body's record; its check is over the rest of the head and the body.
+/// Builds the header of a body's record. Its checksum covers the rest of the header and the body.
 fn record_head(owner: Identity, index: u64, body: &[u8]) -> [u8; RECORD_HEADER_BYTES] {
     let mut head = [0; RECORD_HEADER_BYTES];
     head[4..8].copy_from_slice(&(body.len() as u32).to_le_bytes());

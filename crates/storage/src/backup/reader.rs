@@ -1,4 +1,4 @@
-//! Reading a backup: nothing is given out that was not checked.
+//! Reads a backup, and verifies all data before returning it.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ impl Backup {
     /// # Errors
     /// `Unfinished` where there is no manifest; else see [`BackupError`].
     pub fn open_in(folder: &Path) -> Result<Self, BackupError> {
-        // A folder that is not there must not be made.
+        // Check first, because opening the folder as a disk would create it.
         if !folder.is_dir() {
             return Err(BackupError::Unfinished);
         }

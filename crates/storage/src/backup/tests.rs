@@ -27,7 +27,7 @@ fn snapshot_bytes(owner: Identity, last: LogPosition, rows: u8) -> Vec<u8> {
 }
 
 fn bodies() -> Vec<(u64, Vec<u8>)> {
-    // One is longer than what is read at a time.
+    // One body is longer than the reader's buffer.
     let long = PIECE_BYTES + 17;
     [(3, 0), (4, 100), (64, long), (90, 1)]
         .into_iter()
@@ -52,10 +52,10 @@ fn backup(rows: u8) -> Arc<SimDisk> {
     disk
 }
 
-/// Rows of the state, and the bodies.
+/// The number of rows in the state, and the bodies as (log index, bytes).
 type Contents = (u64, Vec<(u64, Vec<u8>)>);
 
-/// Reads all of it.
+/// Reads the whole backup on `disk`.
 fn read(disk: &Arc<SimDisk>) -> Result<Contents, BackupError> {
     let backup = Backup::open(disk.clone())?;
     let rows = backup.state()?.row_count();
@@ -87,7 +87,7 @@ fn without_its_manifest_it_is_no_backup_wherever_the_writer_stopped() {
     assert!(matches!(read(&disk), Err(BackupError::Unfinished)));
     drop(written(&disk, 9));
     assert!(matches!(read(&disk), Err(BackupError::Unfinished)));
-    // Cut off by a crash at any operation: whole, or no backup.
+    // Crash at each disk operation in turn: the result must be either a complete backup or none.
     let all = {
         let disk = Arc::new(SimDisk::new(1));
         written(&disk, 9).finish(1).unwrap();
@@ -157,7 +157,7 @@ fn a_file_that_is_gone_cut_off_or_anothers_is_refused() {
         let gone = read(&disk).unwrap_err();
         assert!(matches!(gone, BackupError::Missing { file } if file == name));
     }
-    // Of the same length and whole, but of another time.
+    // Swap in a state file that is intact and has the same length, but ends at a different log entry.
     let disk = backup(9);
     let other = snapshot_bytes(OWNER, LogPosition { index: 91, ..LAST }, 9);
     replace(&disk, STATE, &other);
@@ -245,7 +245,7 @@ fn a_backup_that_does_not_end_removes_what_it_made_and_nothing_else() {
         first.push_state(&[1; 2 * PIECE_BYTES]).unwrap();
         let second = BackupWriter::create_in(&folder, OWNER, LAST);
         assert!(matches!(second, Err(BackupError::Leftover)));
-        // One that found the folder empty a moment ago.
+        // Simulate a racing writer that has already passed the check for an empty folder.
         let racing = Arc::new(crate::OsDisk::new(&folder).unwrap());
         assert!(BackupWriter::create(racing, OWNER, LAST).is_err());
         assert!(folder.join(STATE).exists());

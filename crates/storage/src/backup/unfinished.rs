@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use crate::disk::{Disk, DiskFile};
 
-/// Removes what it made when it is dropped, and nothing else: another backup may be writing to the same folder.
+/// A guard that, when dropped, removes the files that this backup created. Other files stay: another backup may share the folder.
 pub(super) struct Unfinished {
     pub(super) disk: Arc<dyn Disk>,
     files: Vec<&'static str>,
@@ -43,7 +43,7 @@ impl Unfinished {
 
 impl Drop for Unfinished {
     fn drop(&mut self) {
-        // The newest first, so that no manifest is left without its files. The caller sees what could not be removed.
+        // Remove the newest file first, so that a manifest never outlives its files. After an error, the rest stays for the caller to find.
         for name in self.files.iter().rev() {
             if self.disk.remove(name).is_err() {
                 return;

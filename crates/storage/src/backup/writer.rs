@@ -26,7 +26,7 @@ pub struct BackupWriter {
     last_body: Option<u64>,
 }
 
-/// A file that grows.
+/// A file of the backup that is being appended to.
 struct Output {
     name: &'static str,
     file: Arc<dyn DiskFile>,
@@ -35,8 +35,8 @@ struct Output {
 }
 
 impl BackupWriter {
-    /// Starts a backup in a folder that is empty or not there yet. `owner`: the cluster, and the node that the copy is made on;
-    /// `last`: the newest entry in it.
+    /// Starts a backup in a folder that is empty or does not exist yet. `owner` identifies the cluster and the node that is backed up.
+    /// `last` is the last log entry that the backup covers.
     ///
     /// # Errors
     /// `NotEmpty`, `Leftover`; `Io`.
@@ -124,10 +124,10 @@ impl BackupWriter {
         Ok(())
     }
 
-    /// Syncs all, reads all of it back, and only then writes the manifest.
+    /// Syncs the backup's files, verifies them by reading them back, and only then writes the manifest.
     ///
     /// # Errors
-    /// `Io`; `Damaged` and its like where what is read back, or was pushed, is no copy. Nothing is left then.
+    /// `Io`; `Damaged` or a similar error if the data that is read back is not a valid backup. On any error, the files are removed.
     pub fn finish(mut self, taken_at_ms: u64) -> Result<BackupManifest, BackupError> {
         self.state.sync()?;
         self.bodies.sync()?;

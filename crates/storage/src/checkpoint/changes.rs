@@ -1,8 +1,8 @@
-//! What changed since the last write: there may be hundreds of thousands of rows, so they are packed.
+//! The rows that changed since the last checkpoint. There may be hundreds of thousands, so they are packed into large buffers.
 
-/// The size of one piece, unless a single row is larger.
+/// The size of one buffer of packed rows, unless a single row is larger.
 const PIECE_BYTES: usize = 1 << 20;
-/// Lengths of key and value in front of them.
+/// The size of the prefix before each row, which holds the lengths of its key and value.
 const LENGTHS_BYTES: usize = 8;
 /// The value length that marks a row as removed.
 const REMOVED: u32 = u32::MAX;

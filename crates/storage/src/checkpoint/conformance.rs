@@ -112,7 +112,7 @@ fn random_batches_match_a_map(open: &mut dyn FnMut() -> Box<dyn CheckpointStore>
     }
 }
 
-/// More rows than a store may write at a time.
+/// Checks writes that have more rows than a store puts into one internal batch.
 fn large_writes_are_whole(open: &mut dyn FnMut() -> Box<dyn CheckpointStore>) {
     let mut rows = Model::new();
     let mut store = open();

@@ -1,4 +1,4 @@
-//! A checkpoint in memory, with what is flushed and what is not told apart: for tests and for the simulator.
+//! An in-memory checkpoint store for tests and the simulator, which keeps flushed and unflushed data apart.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -13,7 +13,7 @@ use crate::disk::sim::{OpKind, SimDisk};
 /// Name under which the operations of a checkpoint are counted on a simulated disk.
 const NAME: &str = "checkpoint";
 
-/// Clones are further handles to the same store, as a process would find it after a restart.
+/// An in-memory checkpoint store. Clones share its contents, so a clone acts like the store reopened after a restart.
 #[derive(Clone, Default)]
 pub struct MemoryCheckpoint {
     stored: Arc<Mutex<Stored>>,
@@ -39,7 +39,7 @@ impl MemoryCheckpoint {
         Self::default()
     }
 
-    /// An empty store whose writes and flushes are operations of that disk: they stop and fail with it.
+    /// Creates an empty store whose writes and flushes count as operations of `disk`, so the disk's faults and stop points apply to them.
     pub fn on(disk: &SimDisk) -> Self {
         Self {
             disk: Some(disk.clone()),
@@ -47,7 +47,7 @@ impl MemoryCheckpoint {
         }
     }
 
-    /// The machine loses power: a batch that was written and not flushed is there whole or not at all, as the seed says.
+    /// Simulates a power loss. `seed` decides whether an unflushed batch survives completely or is lost completely.
     pub fn crash(&self, seed: u64) {
         let mut stored = self.lock();
         if let Some(pending) = stored.pending.take()
@@ -57,7 +57,7 @@ impl MemoryCheckpoint {
         }
     }
 
-    /// A second, independent store in the same state, on that disk.
+    /// Returns an independent copy of this store, attached to `disk`.
     pub fn fork(&self, disk: &SimDisk) -> Self {
         let stored = self.lock();
         let copy = Stored {
@@ -70,7 +70,7 @@ impl MemoryCheckpoint {
         }
     }
 
-    /// Flips bits in a stored value (in the meta for `None`); false where there is no such byte.
+    /// Flips the bits of `mask` in byte `at` of a row's value, or of the metadata if `key` is `None`. Returns whether that byte exists.
     pub fn flip(&self, key: Option<&[u8]>, at: usize, mask: u8) -> bool {
         let mut stored = self.lock();
         let value = match key {
@@ -81,7 +81,7 @@ impl MemoryCheckpoint {
         byte.map(|byte| *byte ^= mask).is_some()
     }
 
-    /// Loses a row without a trace, as a store that cannot be trusted might; false where there is none.
+    /// Silently drops a row, as a faulty store might. Returns whether the row existed.
     pub fn lose_row(&self, key: &[u8]) -> bool {
         self.lock().durable.rows.remove(key).is_some()
     }
@@ -92,7 +92,7 @@ impl MemoryCheckpoint {
             .expect("nothing panics while it holds the memory checkpoint")
     }
 
-    /// Counts an operation and lets it happen.
+    /// Runs `happen` as one operation of the simulated disk, which may inject a failure.
     fn operate(&self, kind: OpKind, happen: impl FnOnce(&mut Stored)) -> io::Result<()> {
         let charge = self
             .disk

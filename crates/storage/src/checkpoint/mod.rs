@@ -1,8 +1,8 @@
-//! The checkpoint: the state machine's rows between restarts, written behind.
+//! The checkpoint, which keeps the state machine's rows across restarts. It is written in the background and lags behind the log.
 //!
-//! Not trusted alone: a checkpoint that does not open, panics or fails its check is an error here; the caller then sets the
-//! folder aside ([`set_aside`]) and rebuilds from the newest good snapshot file and the log. Every write is one
-//! atomic write with the caller's meta, so that rows and meta are always of the same moment.
+//! The checkpoint is never the only copy. If it does not open, panics or fails its check, the caller gets an error, moves the folder
+//! away ([`set_aside`]), and rebuilds the state from the newest good snapshot file and the log. Each write stores the rows and the
+//! caller's metadata ("meta") atomically, so the two always match.
 
 mod changes;
 pub mod conformance;

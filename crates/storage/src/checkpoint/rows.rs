@@ -9,7 +9,7 @@ use crate::header::{u32_at, u64_at};
 const CRC_BYTES: usize = 4;
 const META_HEADER_BYTES: usize = 20;
 
-/// What all rows together must add up to.
+/// The number of rows and the sum of their checksums. Stored with the metadata, to detect missing or stale rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Tally {
     pub(crate) rows: u64,
@@ -30,14 +30,14 @@ impl Tally {
     }
 }
 
-/// Two independent checksums, so that two wrong rows do not cancel out.
+/// A row's contribution to the tally's sum. It combines two independent checksums, so that errors in two rows do not cancel out.
 fn weight(key: &[u8], stored: &[u8]) -> u64 {
     let low = crc32c::crc32c_append(crc32c::crc32c(key), stored);
     let high = crc32c::crc32c_append(crc32c::crc32c_append(0x5bd1_e995, stored), key);
     u64::from(high) << 32 | u64::from(low)
 }
 
-/// The value as it is stored.
+/// Encodes a value for storage: a checksum over key and value, followed by the value.
 pub(crate) fn seal(key: &[u8], value: &[u8]) -> Vec<u8> {
     let mut stored = Vec::with_capacity(CRC_BYTES + value.len());
     stored.extend_from_slice(&crc(key, value).to_le_bytes());
@@ -45,7 +45,7 @@ pub(crate) fn seal(key: &[u8], value: &[u8]) -> Vec<u8> {
     stored
 }
 
-/// The value that was stored, if it is whole.
+/// Verifies a stored row's checksum, and returns the value without the checksum.
 pub(crate) fn unseal<'a>(key: &[u8], stored: &'a [u8]) -> Result<&'a [u8], CheckpointError> {
     let value = stored
         .get(CRC_BYTES..)
@@ -60,7 +60,7 @@ fn crc(key: &[u8], value: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c_append(seed, key), value)
 }
 
-/// The meta as it is stored.
+/// Encodes the metadata for storage, together with the tally and a checksum.
 pub(crate) fn seal_meta(tally: Tally, meta: &[u8]) -> Vec<u8> {
     let mut stored = vec![0; META_HEADER_BYTES];
     stored[4..12].copy_from_slice(&tally.rows.to_le_bytes());
@@ -71,7 +71,7 @@ pub(crate) fn seal_meta(tally: Tally, meta: &[u8]) -> Vec<u8> {
     stored
 }
 
-/// Tally and meta that were stored, if they are whole.
+/// Verifies and decodes what [`seal_meta`] encoded.
 pub(crate) fn unseal_meta(stored: &[u8]) -> Result<(Tally, Bytes), CheckpointError> {
     if stored.len() < META_HEADER_BYTES || crc32c::crc32c(&stored[4..]) != u32_at(stored, 0) {
         return Err(CheckpointError::damaged("its meta fails its check"));
@@ -88,7 +88,7 @@ pub(crate) fn tally_of(meta: Option<&[u8]>) -> Result<Tally, CheckpointError> {
     meta.map_or(Ok(Tally::default()), |stored| Ok(unseal_meta(stored)?.0))
 }
 
-/// Compares what was read with what the meta promises.
+/// Checks that the tally of the rows that were read matches the tally stored in `meta`.
 pub(crate) fn check_tally(meta: Option<&[u8]>, read: Tally) -> Result<(), CheckpointError> {
     let promised = tally_of(meta)?;
     if promised == read {

@@ -1,7 +1,7 @@
-//! The checkpoint in sled, the only place that names it.
+//! The checkpoint store backed by sled. No other module uses sled.
 //!
-//! One tree, one writer, one flush per write, which is atomic; no background flusher (it aborts the process on an error), no
-//! merge operators. Panics inside sled become errors.
+//! It uses one tree, one writer, and one atomic flush per write. It uses neither merge operators nor the background flusher,
+//! which aborts the process on an error. Panics inside sled become errors.
 
 use std::io;
 use std::path::Path;
@@ -18,8 +18,8 @@ use super::{Changes, CheckpointError, CheckpointStore};
 /// Rows per leaf. A leaf is rewritten whole when one row changes. Compared with sled's default of 1,024, a checkpoint of 100,000
 /// queues costs a third if 100 of them changed, and 1.3 times as much if 10,000 did.
 const LEAF_FANOUT: usize = 256;
-/// sled's own default is 512 MiB. Whatever it is, every leaf that was written stays in memory, 200 bytes a row. Closing and
-/// opening the folder would give that back, but each opening runs `sync` for the whole machine.
+/// The size of sled's cache (its default is 512 MiB). Regardless of this size, every written leaf stays in memory, at 200 bytes per row.
+/// Reopening the database would free that memory, but each open runs `sync` for the whole machine.
 const CACHE_BYTES: usize = 32 << 20;
 const META_KEY: &[u8] = b"m";
 /// Rows live under this prefix, so that no key of the caller can be the meta's.
@@ -32,7 +32,7 @@ const LOCK_POLL: Duration = Duration::from_millis(5);
 /// The maximum rows in one batch, which sled copies.
 const BATCH_ROWS: usize = 4_096;
 
-/// A folder kept by sled.
+/// A checkpoint store backed by a sled database in one folder.
 pub struct SledCheckpoint {
     db: Option<sled::Db<LEAF_FANOUT>>,
     /// A write began and has not come to its end.
@@ -124,7 +124,7 @@ impl CheckpointStore for SledCheckpoint {
         let mut batch = sled::Batch::default();
         for (count, (key, value)) in changes.iter().enumerate() {
             if count > 0 && count.is_multiple_of(BATCH_ROWS) {
-                // If a later batch fails, what sled still flushes when it is closed fails its tally.
+                // Remove the metadata until the last batch: if a batch fails, sled still flushes on close, and that partial write must fail its check.
                 batch.remove(META_KEY);
                 self.apply(std::mem::take(&mut batch))?;
             }
@@ -149,7 +149,7 @@ impl CheckpointStore for SledCheckpoint {
     }
 
     fn clear(&mut self) -> Result<(), CheckpointError> {
-        // The meta goes first: what is left after a crash in between fails its tally and is never taken for a state.
+        // Remove the metadata first: rows left behind by a crash then fail the tally check, and are never mistaken for a valid state.
         self.is_unfinished = true;
         let mut batch = sled::Batch::default();
         batch.remove(META_KEY);
@@ -163,14 +163,14 @@ impl CheckpointStore for SledCheckpoint {
 
 impl Drop for SledCheckpoint {
     fn drop(&mut self) {
-        // sled flushes when its last handle goes, and may panic there on a broken disk; everything that matters was flushed.
+        // Dropping sled's last handle flushes, which may panic on a broken disk. Ignore that panic: all completed writes are already flushed.
         let db = self.db.take();
         let (closing, closed) = mpsc::sync_channel::<()>(0);
         let close = move || {
             drop(caught(move || drop(db)));
             drop(closing);
         };
-        // After a failed flush the next one hangs, so another thread closes. The folder then stays locked, which the next open reports.
+        // Close on another thread, because a flush hangs after a failed one. The folder then stays locked, which the next open reports.
         let waiting = thread::Builder::new().name("sled-closing".to_owned());
         drop(waiting.spawn(close));
         if !self.is_unfinished {
@@ -180,7 +180,7 @@ impl Drop for SledCheckpoint {
     }
 }
 
-/// A handle dropped a moment ago may still hold sled's lock: its thread is not joined.
+/// Opens sled, retrying while the folder is locked. A recently dropped handle may still hold the lock, since its thread is not joined.
 fn open_when_free(config: &sled::Config) -> Result<sled::Db<LEAF_FANOUT>, CheckpointError> {
     let deadline = Instant::now() + LOCK_WAIT_MAX;
     loop {
@@ -227,7 +227,7 @@ mod tests {
         conformance::run(|| Box::new(SledCheckpoint::open(&path).unwrap()));
     }
 
-    /// 1,000 were run once: 4,012 damaged folders, none served a wrong row, none ended the process.
+    /// Bit flips to try per file. A one-off run with 1,000 made 4,012 damaged folders; none returned a wrong row or crashed the process.
     const FLIPS_PER_FILE: usize = 10;
 
     /// The files of a closed checkpoint.
@@ -264,7 +264,7 @@ mod tests {
 
     type Content = (Option<Bytes>, Vec<(Vec<u8>, Vec<u8>)>);
 
-    /// Everything that can be read, or that it cannot.
+    /// Opens the checkpoint at `path` and reads all its contents.
     fn read_all(path: &Path) -> Result<Content, CheckpointError> {
         let checkpoint = SledCheckpoint::open(path)?;
         let mut rows = Vec::new();
@@ -348,7 +348,7 @@ mod tests {
         );
     }
 
-    /// Names the folder to the process that is to die.
+    /// The environment variable that passes the checkpoint folder to a child process, which writes to it and then aborts.
     const DIES_AFTER_A_WRITE: &str = "TICKETRAIL_TEST_DIES_AFTER_A_WRITE";
 
     #[test]
@@ -356,7 +356,7 @@ mod tests {
         if let Some(path) = std::env::var_os(DIES_AFTER_A_WRITE) {
             let mut checkpoint = SledCheckpoint::open(Path::new(&path)).unwrap();
             write_rows(&mut checkpoint);
-            // Nothing is dropped, which would flush.
+            // Abort without running destructors, since dropping the store would flush it.
             std::process::abort();
         }
         let folder = tempfile::tempdir().unwrap();

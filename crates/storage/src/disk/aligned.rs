@@ -1,4 +1,4 @@
-//! Bytes that a disk can take straight from memory.
+//! A byte buffer that is aligned for direct I/O.
 
 use std::ops::{Deref, DerefMut};
 
@@ -8,7 +8,7 @@ pub(super) const MEMORY_ALIGN: usize = 4096;
 /// A growable byte buffer that begins at a multiple of [`MEMORY_ALIGN`].
 #[derive(Default)]
 pub(crate) struct AlignedBytes {
-    /// Padding, then the bytes. It never grows by itself, which would move it.
+    /// Alignment padding, followed by the data. The `Vec` must never reallocate by itself, since that would break the alignment.
     memory: Vec<u8>,
     padding: usize,
 }

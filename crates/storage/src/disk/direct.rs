@@ -9,7 +9,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::aligned::{AlignedBytes, is_aligned};
 
-/// Larger writes are faster through the page cache, by half at 512 KiB.
+/// The largest write that uses direct I/O. Larger writes are faster through the page cache: about 50% faster at 512 KiB.
 pub(super) const BYTES_MAX: usize = 128 << 10;
 
 /// A second descriptor, for direct I/O, of a file that is already open.
@@ -21,7 +21,7 @@ enum DirectFile {
     /// Not tried yet, or closed.
     #[default]
     Unknown,
-    /// The file system, or the size of the disk's blocks, does not allow it.
+    /// Direct I/O is not possible with this file system, or with the disk's block size.
     None,
     Open(File),
 }
@@ -40,7 +40,7 @@ impl Direct {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Writes and syncs, if that can be done this way; `false`: nothing was written.
+    /// Writes and syncs with direct I/O. Returns `false`, having written nothing, if direct I/O is not possible for this write.
     pub(super) fn write(&self, file: &File, bytes: &[u8], offset: u64) -> io::Result<bool> {
         if bytes.len() > BYTES_MAX {
             return Ok(false);
@@ -62,7 +62,7 @@ impl Direct {
         };
         match file.write_all_at(aligned, offset) {
             Ok(()) => Ok(true),
-            // The disk's blocks are larger than the write's. It was refused before anything was written.
+            // `EINVAL` means that the write is not aligned to the disk's block size. Nothing was written.
             Err(error) if error.raw_os_error() == Some(libc::EINVAL) => {
                 *way = DirectFile::None;
                 Ok(false)
@@ -124,7 +124,7 @@ mod tests {
         let mut expected = vec![0_u8; 3 * DURABLE_BYTES];
         file.write_durable(&expected, 0).unwrap();
         disk.rename("file", "renamed").unwrap();
-        // The last two cannot go past the page cache, and neither can what comes after them.
+        // Writes as (offset, length). The unaligned `(9, 77)` cannot use direct I/O, and turns it off for all later writes.
         let writes = [
             (0, 512),
             (512, 4096),

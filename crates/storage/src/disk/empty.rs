@@ -1,4 +1,4 @@
-//! Whether a folder is empty, as its owner sees it.
+//! Checks whether a folder is empty, ignoring entries that the file system creates, such as `lost+found`.
 
 use std::ffi::OsStr;
 use std::path::Path;
@@ -12,7 +12,7 @@ pub fn is_of_the_file_system(name: &OsStr) -> bool {
     OF_THE_FILE_SYSTEM.iter().any(|own| name == *own)
 }
 
-/// The name of something in the folder that is not the file system's own; none where it is empty.
+/// Returns the name of any one entry in the folder, or `None` if it is empty. Entries such as `lost+found` are ignored.
 pub fn something_in(folder: &Path) -> io::Result<Option<String>> {
     for entry in fs::read_dir(folder)? {
         let name = entry?.file_name();

@@ -5,7 +5,7 @@ use std::io;
 use std::ops::Range;
 use std::os::fd::AsRawFd;
 
-/// As `linux/fs.h` and `linux/fiemap.h` have them.
+/// These constants come from `linux/fs.h` and `linux/fiemap.h`.
 const FS_IOC_FIEMAP: u64 = 0xc020_660b;
 const FIEMAP_EXTENT_UNWRITTEN: u32 = 0x0800;
 const FIEMAP_EXTENT_SHARED: u32 = 0x2000;
@@ -56,14 +56,14 @@ pub(super) fn reserve(_: &File, _: u64) -> io::Result<bool> {
     Ok(false)
 }
 
-/// The shared ranges from an offset on. Writing over them takes fresh space.
+/// The byte ranges, starting at `from`, that the file shares with a snapshot or a copy. Overwriting them needs new disk space.
 pub(super) fn shared(file: &File, from: u64) -> Vec<Range<u64>> {
     with_flag(file, from, FIEMAP_EXTENT_SHARED)
 }
 
-/// The ranges from an offset on that have space, and were never written.
+/// The byte ranges, starting at `from`, that are allocated but were never written.
 pub(super) fn reserved(file: &File, from: u64) -> Vec<Range<u64>> {
-    // XFS also reserves space behind the end of a file that grows.
+    // Clip the ranges to the file's length: XFS also preallocates space past the end of a growing file.
     let len = file.metadata().map_or(0, |metadata| metadata.len());
     let ranges = with_flag(file, from, FIEMAP_EXTENT_UNWRITTEN).into_iter();
     let within = ranges.map(|range| range.start..range.end.min(len));

@@ -10,7 +10,7 @@ use rustix::fs::{IFlags, fstatfs, ioctl_getflags, ioctl_setflags};
 const BTRFS: u32 = 0x9123_683e;
 const EXT4: u32 = 0xef53;
 const XFS: u32 = 0x5846_5342;
-/// The other file systems that are known to copy on write.
+/// The known copy-on-write file systems other than btrfs, as (`statfs` magic number, name).
 const COPIES: [(u32, &str); 2] = [(0x2fc1_2fc1, "ZFS"), (0xca45_1a4e, "bcachefs")];
 
 /// Turns copy-on-write off for new files in a folder. If the file system copies on write and that cannot be turned off,
@@ -42,13 +42,13 @@ pub(super) fn may_be_shared(file: &File) -> bool {
     matches!(kind_of(file), Ok(BTRFS | XFS))
 }
 
-/// Whether space that is only reserved can be written on a full disk.
+/// Whether the file system guarantees that space preallocated with `fallocate` stays writable when the disk is full.
 pub(super) fn keeps_reserved_space(file: &File) -> bool {
     matches!(kind_of(file), Ok(EXT4 | XFS))
 }
 
 fn kind_of(file: &File) -> io::Result<u32> {
-    // The number has 32 bits, whatever type a platform gives it.
+    // File system magic numbers fit into 32 bits, whichever type the platform uses for `f_type`.
     Ok(fstatfs(file)?.f_type as u32)
 }
 

@@ -46,7 +46,7 @@ pub trait Disk: Send + Sync + 'static {
     fn list(&self) -> io::Result<Vec<String>>;
     /// Makes creations, renames and removals durable.
     fn sync_dir(&self) -> io::Result<()>;
-    /// Takes the folder for this process; `WouldBlock` when another holds it.
+    /// Locks the folder for this process. Fails with `WouldBlock` if another process holds the lock.
     fn lock(&self) -> io::Result<DiskLock>;
     /// Bytes that can still be written to files of this folder; `None` where that is not known.
     fn free_bytes(&self) -> io::Result<Option<u64>> {
@@ -54,7 +54,7 @@ pub trait Disk: Send + Sync + 'static {
     }
 }
 
-/// See [`DiskFile::write_durable`].
+/// The largest size at which [`DiskFile::write_durable`] bypasses the page cache, and so delays other syncs the least.
 pub(crate) const DURABLE_BYTES: usize = direct::BYTES_MAX;
 
 /// An open file. All methods may be called from several threads.
@@ -79,12 +79,12 @@ pub trait DiskFile: Send + Sync {
     fn shared_ranges(&self, _from: u64) -> Vec<Range<u64>> {
         Vec::new()
     }
-    /// Takes the space for the first `len` bytes without writing them; what the file did not have reads as zeros. `false`: the file
-    /// system does not keep such a promise, and nothing was done. Durable after [`DiskFile::sync_data`].
+    /// Preallocates the first `len` bytes without writing them; new bytes read as zeros. Durable after [`DiskFile::sync_data`].
+    /// Returns `false` and does nothing if the file system cannot guarantee preallocated space.
     fn reserve(&self, _len: u64) -> io::Result<bool> {
         Ok(false)
     }
-    /// What is reserved and was never written, from an offset on. The first sync of a write there must sync the file system's journal, too.
+    /// The preallocated, never written ranges from an offset on. The first sync of a write there must also sync the file system's journal.
     fn reserved_ranges(&self, _from: u64) -> Vec<Range<u64>> {
         Vec::new()
     }
@@ -98,7 +98,7 @@ pub trait DiskFile: Send + Sync {
     }
 }
 
-/// Holds a folder until it is dropped.
+/// An exclusive lock on a folder, released on drop.
 pub struct DiskLock {
     _holder: Box<dyn Send + Sync>,
 }

@@ -28,7 +28,7 @@ pub fn create_private_folder(folder: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o750).create(folder)
 }
 
-/// A folder of the operating system.
+/// A [`Disk`] backed by a folder in the real file system.
 #[derive(Debug, Clone)]
 pub struct OsDisk {
     root: PathBuf,
@@ -41,14 +41,14 @@ impl OsDisk {
     pub fn new(root: impl Into<PathBuf>) -> io::Result<Self> {
         let root = root.into();
         create_private_folder(&root)?;
-        // The folder's own name must survive too, or everything in it is lost with it.
+        // Sync the parent, so that a crash cannot lose the folder's own directory entry and with it all its files.
         if let Some(parent) = root
             .parent()
             .filter(|parent| !parent.as_os_str().is_empty())
         {
             File::open(parent)?.sync_all()?;
         }
-        // A caller that needs to know whether this had an effect calls it again.
+        // Try to turn copy-on-write off. A caller that needs to know whether that worked calls `write_in_place` again.
         write_in_place(&root)?;
         let folder = Arc::new(File::open(&root)?);
         Ok(Self { root, folder })
@@ -143,7 +143,7 @@ impl DiskFile for OsFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        // An explicit sync means that small durable writes are over for now: a log segment is complete.
+        // Close the direct I/O descriptor: an explicit sync means that a log segment is complete, and gets no more small durable writes.
         self.direct.close();
         self.file.sync_data()
     }

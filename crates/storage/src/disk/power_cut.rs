@@ -12,7 +12,7 @@ use super::os::{OsDisk, read_full};
 use super::{Disk, DiskFile, DiskLock};
 
 const PAGE_BYTES: u64 = 4096;
-/// Real name of a file whose name is not durable yet.
+/// The prefix of a new file's name on the real disk, until a folder sync makes its intended name durable.
 const HIDDEN_PREFIX: &str = ".unsynced-";
 
 /// A folder of the operating system that forgets what was not synced when the process ends.
@@ -22,7 +22,7 @@ pub struct PowerCutDisk {
 }
 
 struct Names {
-    /// What the process sees.
+    /// The files by name as this process sees them, including unsynced changes.
     files: BTreeMap<String, Arc<CutFile>>,
     /// Changes of names that wait for a sync of the folder, in order.
     unsynced: Vec<Change>,
@@ -148,7 +148,7 @@ struct CutFile {
 
 struct Unsynced {
     len: u64,
-    /// Whole pages, as the process sees them, by number.
+    /// The full contents of each page that has unsynced writes, by page number.
     pages: HashMap<u64, Box<[u8]>>,
 }
 
@@ -177,7 +177,7 @@ impl CutFile {
     }
 }
 
-/// The parts of a range that lie in one page each: page number, start in the page, start in the range, length.
+/// Splits a byte range at page boundaries. Yields (page number, offset in the page, offset in the range, length).
 fn page_parts(offset: u64, length: usize) -> impl Iterator<Item = (u64, usize, usize, usize)> {
     let mut at = 0;
     std::iter::from_fn(move || {

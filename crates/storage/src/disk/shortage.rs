@@ -22,7 +22,7 @@ pub fn is_out_of_files(error: &impl Display) -> bool {
 fn tells_of(text: &str, codes: [i32; 2]) -> bool {
     codes.into_iter().any(|code| {
         let said = io::Error::from_raw_os_error(code).to_string();
-        // Without the number, which a panic shows in another way.
+        // Match the message without its "(os error N)" suffix, because a panic message formats the number differently.
         text.contains(said.split(" (").next().unwrap_or(&said))
     })
 }

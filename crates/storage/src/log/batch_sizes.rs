@@ -1,11 +1,11 @@
-//! Whether the log's batches are large or small. That decides whether zeros are written ahead of them.
+//! Tracks whether the log's batches are large or small, which decides whether segments are filled with zeros in advance.
 //!
-//! Zeros make the sync of a small batch quick, since the file system then has nothing to note in its journal. For large batches
-//! they would double what is written, and gain little.
+//! Overwriting zeros makes the sync of a small batch fast, since the file system has nothing to record in its journal. For large
+//! batches, the zeros would double the bytes written, and gain little.
 
 use crate::disk::DURABLE_BYTES;
 
-/// Larger batches are written through the page cache.
+/// The largest batch that counts as small. Larger batches are written through the page cache.
 const SMALL_BYTES: u64 = DURABLE_BYTES as u64;
 /// After this many small batches in a row, more of them are expected.
 const SMALL_IN_A_ROW: u32 = 16;
@@ -13,7 +13,7 @@ const SMALL_IN_A_ROW: u32 = 16;
 /// Tracks whether the log's recent batches were large or small.
 #[derive(Default)]
 pub(super) struct BatchSizes {
-    /// The batches of the active segment, and their bytes.
+    /// The number of batches in the active segment; `bytes` is their total size.
     count: u64,
     bytes: u64,
     /// How many more small batches are needed to reach [`SMALL_IN_A_ROW`].
@@ -30,7 +30,7 @@ impl BatchSizes {
         };
     }
 
-    /// Nothing was written for a while.
+    /// Records that the log has been idle for a while, after which small batches are expected.
     pub(super) fn note_rest(&mut self) {
         self.small_missing = 0;
     }

@@ -1,4 +1,4 @@
-//! The newest entries in memory: readable before they are on disk, and without a read afterwards.
+//! Caches the newest log entries, so that they can be read before they are on disk, and without disk I/O afterwards.
 
 use std::collections::VecDeque;
 
@@ -14,7 +14,7 @@ pub(crate) struct Cache {
 
 struct Cached {
     record: Record,
-    /// Number of the append that brought it: an index can be appended again after a truncation.
+    /// The sequence number of the append that added this entry. The index is not unique: it can be appended again after a truncation.
     append: u64,
 }
 
@@ -62,7 +62,7 @@ impl Cache {
                 self.bytes -= cost(&first.record);
             }
         }
-        // A burst must not leave a large ring behind for ever.
+        // Shrink the buffer after a burst, so that it does not keep a large allocation forever.
         if self.records.capacity() > 1024 && self.records.len() < self.records.capacity() / 8 {
             self.records.shrink_to(self.records.len() * 2);
         }

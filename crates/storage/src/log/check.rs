@@ -29,7 +29,7 @@ pub(crate) fn next_segment(shared: &Shared) -> Result<bool, StorageError> {
             }
         })?;
     }
-    // Removed only now, so that a segment that could not be read stays on the list.
+    // Take the segment off the list only after the check, so that it is retried after a read error.
     shared.lock().unchecked.retain(|other| *other != epoch);
     Ok(true)
 }

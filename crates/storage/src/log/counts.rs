@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::histogram::Histogram;
 
-/// Counted since the start of the process, by the writer alone.
+/// The log's counters since the process started. Only the writer updates them.
 #[derive(Debug)]
 pub struct LogCounts {
     /// Duration of each sync of the log, in nanoseconds.

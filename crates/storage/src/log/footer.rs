@@ -16,7 +16,7 @@ use bytes::Bytes;
 use super::format::ALIGN_BYTES;
 use crate::header::{u32_at, u64_at};
 
-/// What a segment leaves free for its trailer.
+/// The bytes that are reserved for the trailer at the end of each segment.
 pub(crate) const TRAILER_BYTES: u64 = ALIGN_BYTES;
 const TRAILER_MAGIC: u32 = u32::from_le_bytes(*b"TRE1");
 const NONE: u64 = u64::MAX;
@@ -24,7 +24,7 @@ const HEAD_BYTES: usize = 32;
 const PLACE_BYTES: usize = 8;
 const TERM_BYTES: usize = 16;
 
-/// The index of a complete segment: the place and term of each entry, and what its truncations removed.
+/// The table of contents of a complete segment: each entry's offset, length and term, and how far the segment truncated the log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Footer {
     /// Number of the segment's first batch.
@@ -35,7 +35,7 @@ pub(crate) struct Footer {
     pub(crate) first_index: u64,
     /// Offset and whole length of each entry's record.
     places: Vec<(u32, u32)>,
-    /// The first index of each run of entries of one term.
+    /// Each run of entries with the same term, as (first index, term).
     terms: Vec<(u64, u64)>,
 }
 
@@ -55,7 +55,7 @@ impl Footer {
         }
     }
 
-    /// The index that the next entry must have, once there is one.
+    /// The index that the next entry must have; `None` while the footer has no entries.
     pub(crate) fn next_index(&self) -> Option<u64> {
         (!self.places.is_empty()).then(|| self.first_index + self.places.len() as u64)
     }
@@ -104,7 +104,7 @@ impl Footer {
             })
     }
 
-    /// Length of [`Footer::encode`] with `more_entries` added, each of a term of its own.
+    /// The length of [`Footer::encode`] after adding `more_entries`, in the worst case that each starts a new term.
     pub(crate) fn encoded_bytes(&self, more_entries: usize) -> usize {
         HEAD_BYTES
             + (self.places.len() + more_entries) * PLACE_BYTES
@@ -169,7 +169,7 @@ pub(crate) fn encode_trailer(
     bytes
 }
 
-/// Where the seal of a complete segment lies; `None` for anything but this segment's trailer.
+/// Returns the offset of the segment's seal (the batch with its footer); `None` if `bytes` is not this segment's trailer.
 pub(crate) fn decode_trailer(crc_seed: u32, epoch: u64, bytes: &[u8]) -> Option<u64> {
     let head = bytes.get(..24)?;
     let seal_at = u64_at(head, 16);

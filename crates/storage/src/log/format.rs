@@ -36,9 +36,9 @@ pub(crate) struct Position {
 /// The kinds of batches, each with the code that is stored on disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum BatchKind {
-    /// Records, or only a change of what the header says.
+    /// A batch of records. It may have none if only the watermarks in its header changed.
     Data = 0,
-    /// An empty batch, written when the log is idle. Its mark proves that the previous batch was synced.
+    /// An empty batch, written when the log is idle. The synced position in its header proves that the previous batch was synced.
     Marker = 1,
     /// The index footer, the last batch of a segment.
     Seal = 2,
@@ -55,7 +55,7 @@ pub(crate) struct BatchHeader {
     pub(crate) watermarks: Watermarks,
 }
 
-/// What every batch header repeats, so that no single batch must be kept for it.
+/// Log state that is repeated in every batch header, so that no old batch has to be kept to recover it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Watermarks {
     pub(crate) committed: Option<u64>,
@@ -84,7 +84,7 @@ pub(crate) struct FoundRecord {
     pub(crate) index: u64,
     /// Where the record starts in the bytes that were parsed.
     pub(crate) start: usize,
-    /// Its whole length.
+    /// The record's length, including its header.
     pub(crate) length: usize,
 }
 
@@ -117,17 +117,17 @@ pub(crate) fn align_up(bytes: u64) -> u64 {
     bytes.div_ceil(ALIGN_BYTES) * ALIGN_BYTES
 }
 
-/// Bytes that a batch with such a body takes in a segment.
+/// The bytes that a batch with a body of `body_bytes` takes in a segment, including header and padding.
 pub(crate) fn batch_bytes(body_bytes: u64) -> u64 {
     align_up(BATCH_HEADER_BYTES as u64 + body_bytes)
 }
 
-/// The size of a segment's seal with a footer of `footer_bytes`.
+/// The size of a segment's final batch (its seal) if that holds a footer of `footer_bytes`.
 pub(crate) fn seal_bytes(footer_bytes: usize) -> u64 {
     batch_bytes((RECORD_HEADER_BYTES + footer_bytes) as u64)
 }
 
-/// A record by itself, as body segments hold it: of group 0 and no term.
+/// Appends a standalone record to `bytes`, as body segments store them: outside any batch, with group 0 and term 0.
 pub(crate) fn write_record(
     bytes: &mut Vec<u8>,
     crc_seed: u32,
@@ -210,7 +210,7 @@ impl BatchBuilder {
         start
     }
 
-    /// Completes the batch and empties the builder into `write`; `header` gets its counts here.
+    /// Fills in the size and record count of `header`, passes the encoded batch to `write`, and resets the builder.
     pub(crate) fn finish<T>(
         &mut self,
         crc_seed: u32,
@@ -315,7 +315,7 @@ pub(crate) fn looks_like_a_batch(epoch: u64, segment: &[u8], at: u64) -> bool {
     head.is_some_and(|head| u32_at(head, 0) == BATCH_MAGIC && u64_at(head, 16) == epoch)
 }
 
-/// A whole batch that lies at `at` of a segment, and all its records; `None` if one of them is not good.
+/// Decodes the batch at offset `at` of a segment, with all its records; `None` if the header or any record is invalid.
 pub(crate) fn decode_batch(
     crc_seed: u32,
     epoch: u64,

@@ -1,11 +1,11 @@
-//! The segmented log: the message store and Raft's log in one.
+//! The segmented log, which is both the message store and the Raft log.
 //!
-//! A [`Log`] is a cheap handle: it changes the visible state at once and queues the change for the one [`LogWriter`], which drains
-//! what waits into one write and one sync and then answers. Entries are readable from the moment they are appended, from a bounded
-//! cache or from the segments. A failed write or sync stops the log for good: nothing after it is acknowledged.
+//! A [`Log`] is a cheap handle: it changes the visible state at once and queues the change for the single [`LogWriter`]. That combines
+//! the queued changes into one write and one sync, and then acknowledges them. Entries are readable as soon as they are appended, from a
+//! bounded cache or from the segments. A failed write or sync stops the log permanently: nothing after it is acknowledged.
 //!
-//! Start reading at [`Log`]; `format` tells the bytes, `segment` the files, `writer` the only code that writes, `recovery` what a
-//! start accepts.
+//! Start reading at [`Log`]. `format` defines the byte layout, `segment` manages the files, `writer` is the only code that writes, and
+//! `recovery` validates the log at startup.
 
 mod batch_sizes;
 mod bodies;
@@ -68,7 +68,7 @@ pub struct LogPosition {
     pub term: u64,
 }
 
-/// What the log holds, as its callers see it: appended entries are in, durable or not.
+/// The state of the log as callers see it, including appended entries that are not durable yet.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LogState {
     /// First index that can be read; one past `last` when the log is empty.
@@ -90,17 +90,17 @@ pub struct LogState {
 pub struct SegmentInfo {
     /// Number of the segment, growing, never used twice.
     pub epoch: u64,
-    /// First and last entry in it; `None` when it holds none.
+    /// The indexes of the segment's first and last entry; `None` if it is empty.
     pub indexes: Option<(u64, u64)>,
     /// Size of the file.
     pub bytes: u64,
-    /// Bytes of the entries in it.
+    /// The total bytes of the segment's entries.
     pub entry_bytes: u64,
-    /// Whether nothing will be written to it any more.
+    /// Whether the segment is complete, and gets no more writes.
     pub sealed: bool,
 }
 
-/// How a log is kept.
+/// The settings of a log.
 #[derive(Debug, Clone)]
 pub struct LogConfig {
     /// The cluster; in every file's header.
@@ -109,13 +109,13 @@ pub struct LogConfig {
     pub node_id: u64,
     /// Size of a segment file, `64 MiB`. At least 8 KiB, at most 1 GiB, rounded up to sectors.
     pub segment_bytes: u64,
-    /// Bytes of newest entries kept in memory, `64 MiB`. What is not durable yet is kept beyond it.
+    /// The size of the cache for the newest entries, `64 MiB` by default. Entries that are not durable yet stay cached even beyond this limit.
     pub cache_bytes: usize,
     /// The maximum bytes of one write and sync, `8 MiB`.
     pub drain_bytes_max: usize,
-    /// Unused segment files that are kept for later, `16`: a replica frees about 1 GiB at once, and what is
-    /// not kept has to be written in full again (measured with `4`: 1.8 bytes written per byte and node,
-    /// with `16`: 1.2, at a third less CPU).
+    /// Maximum unused segment files that are kept for reuse, `16` by default. A replica frees about 1 GiB at once, and each file that is
+    /// not kept must later be written in full again. Measured write amplification per node: 1.8 with `4`, and 1.2 with `16`,
+    /// which also uses a third less CPU.
     pub spare_segments_max: usize,
 }
 
@@ -181,8 +181,8 @@ impl Log {
 
     /// Appends entries. They can be read when this returns; `done` is called when they are on disk.
     ///
-    /// The first index must follow the last one, and the payloads keep [`LogConfig::payload_bytes_max`]; else `done` gets
-    /// `InvalidInput` and nothing is appended.
+    /// The first new index must follow the log's last index, and no payload may exceed [`LogConfig::payload_bytes_max`]. Otherwise `done`
+    /// gets `InvalidInput` and nothing is appended.
     pub fn append(&self, records: Vec<Record>, done: Done) {
         if let Err((error, done)) = self.shared.append(records, done) {
             done(Err(error));
@@ -194,9 +194,9 @@ impl Log {
         self.submit(|state| state.truncate_after(last_kept), done);
     }
 
-    /// Declares everything up to this entry as no longer needed by Raft. Bodies stay readable with [`Log::read_body`] until their
-    /// segment is recycled. Where the log does not hold this very entry, of this term, it is emptied, bodies included, and goes on
-    /// behind `upto_index`: that is what an installed snapshot asks for.
+    /// Marks all entries up to `upto_index` as no longer needed by Raft. Bodies stay readable with [`Log::read_body`] until their
+    /// segment is recycled. If the log has no entry with this index and term, as may happen after installing a snapshot, the log is
+    /// emptied, bodies included, and continues after `upto_index`.
     pub fn purge(&self, upto_index: u64, term: u64, done: Done) {
         let upto = LogPosition {
             index: upto_index,
@@ -241,7 +241,7 @@ impl Log {
         Ok(self.read_range(index..index.saturating_add(1), 0)?.pop())
     }
 
-    /// The term of an entry that the log holds, or of the newest purged one; without a read.
+    /// The term of an entry in the log, or of the newest purged entry. Does no disk I/O.
     pub fn term_of(&self, index: u64) -> Option<u64> {
         self.shared.lock().term_of(index)
     }
@@ -258,10 +258,11 @@ impl Log {
         reader::read_range(&self.shared, range, max_bytes)
     }
 
-    /// Returns up to `max_bytes` of the range's first entries from memory, or where about as much (at most 1 MiB) is on disk. No I/O.
+    /// Returns the first entries of `range`, up to `max_bytes`, if they are in memory. Otherwise returns their location on disk, which
+    /// covers at most 1 MiB. Does no I/O.
     ///
     /// # Errors
-    /// `NoSuchEntry` where no segment has an entry that the log holds.
+    /// `NoSuchEntry` if an entry should be in the log, but no segment has it.
     pub fn locate_range(
         &self,
         range: Range<u64>,
@@ -275,10 +276,10 @@ impl Log {
         self.shared.payload_bytes_max
     }
 
-    /// The payload of an entry, purged or not, as long as its segment was not recycled, or what a body segment keeps of it.
+    /// Reads an entry's payload from its log segment, or else from a body segment. Purged entries stay readable until recycled.
     ///
     /// # Errors
-    /// `NoSuchEntry` where neither holds it; `DataLoss` when its bytes fail their check.
+    /// `NoSuchEntry` if no segment holds the payload; `DataLoss` if its bytes fail their check.
     pub fn read_body(&self, index: u64) -> Result<Bytes, StorageError> {
         reader::read_body(&self.shared, index)
     }
@@ -288,14 +289,14 @@ impl Log {
         Some(self.shared.lock().cache.get(index)?.payload.clone())
     }
 
-    /// Where the first payload of a range lies, with those behind it in the same file that one read of `bytes_max` bytes takes along,
-    /// 1,024 at most. None where the range has none, or the first is in memory. Never waits for the disk.
+    /// Locates the first payload of `range` on disk, plus up to 1,024 following ones in the same file that fit into one read of `bytes_max`.
+    /// Returns `None` if the range has no payload, or the first one is in memory. Never waits for the disk.
     pub fn locate_bodies(&self, range: RangeInclusive<u64>, bytes_max: usize) -> Option<Stretch> {
         Stretch::of_bodies(&self.shared.lock(), range, bytes_max)
     }
 
-    /// The payloads that are stored of these entries, purged or not, from log and body segments, in the order of indexes: as many as
-    /// fit `max_bytes`, but at least one if there is any. Each is what [`Log::read_body`] says of it.
+    /// Reads the stored payloads in `range`, purged or not, from log and body segments, in index order. Returns as many as fit into
+    /// `max_bytes`, but at least one if any exists. Each payload is the same as [`Log::read_body`] returns.
     ///
     /// # Errors
     /// `DataLoss` when bytes on disk fail their check.
@@ -307,7 +308,7 @@ impl Log {
         bodies::read_bodies(&self.shared, range, max_bytes)
     }
 
-    /// Starts to write body segments. What is pushed survives every purge, and is read where the log itself does not hold the entry.
+    /// Creates a writer for body segments. Their payloads survive every purge, and are read when the log no longer holds the entry.
     ///
     /// # Errors
     /// `Stopped` when the log has stopped.
@@ -352,10 +353,10 @@ impl Log {
         newest.map(|incoming| incoming.snapshot)
     }
 
-    /// Removes the body segments that wait for an install.
+    /// Removes the body segments of a snapshot that was fetched but not installed.
     ///
     /// # Errors
-    /// `Io`: some still wait.
+    /// `Io`; some of the segments then remain.
     pub fn discard_bodies(&self) -> Result<(), StorageError> {
         bodies::discard(&self.shared)
     }
@@ -370,10 +371,10 @@ impl Log {
         Holders::of(&self.shared)
     }
 
-    /// Removes body segments whose entries the caller needs no more, or has elsewhere, durably so. Returns how many.
+    /// Removes body segments whose entries the caller no longer needs, or has stored durably elsewhere. Returns how many were removed.
     ///
     /// # Errors
-    /// `Io`: a start may find some of them again.
+    /// `Io`; some of the segments may then reappear at the next startup.
     pub fn remove_body_segments(&self, ids: &[u64]) -> Result<usize, StorageError> {
         self.shared.remove_bodies(ids)
     }
@@ -391,11 +392,11 @@ impl Log {
         self.shared.lock().segments()
     }
 
-    /// Verifies every byte of one segment of which the start read only the footer. Returns whether there was one: to be called
-    /// from time to time after a start, until there is none.
+    /// Fully verifies one of the segments whose footer alone was read at startup. Returns `false` if none is left.
+    /// Call this periodically after startup, until it returns `false`.
     ///
     /// # Errors
-    /// `DataLoss` if it is damaged, which stops the log; `Io` if it cannot be read, and then the next call retries it.
+    /// `DataLoss` if the segment is damaged, which stops the log; `Io` if it cannot be read, in which case the next call retries it.
     pub fn check_next_segment(&self) -> Result<bool, StorageError> {
         check::next_segment(&self.shared)
     }
@@ -405,11 +406,11 @@ impl Log {
         self.shared.spares.count()
     }
 
-    /// Keeps software out of the folder that does not know this format: to be called before anything is stored that it would
-    /// misread. Durable when it returns; a lower format than the folder's changes nothing. Blocks.
+    /// Raises the folder's format version, so that older software refuses to open it. Call this before storing data in the new format.
+    /// Blocks until the change is durable. A format lower than the current one changes nothing.
     ///
     /// # Errors
-    /// `Io`: nothing of that format may be stored.
+    /// `Io`; the caller must then not store data in the new format.
     pub fn raise_format(&self, format: u32) -> Result<(), StorageError> {
         self.shared.raise_format(format)
     }
@@ -419,7 +420,7 @@ impl Log {
         &self.shared.counts
     }
 
-    /// Bytes of the unused segment files: space for entries that a full disk does not take away.
+    /// The total size of the unused segment files. This space is available for new entries even when the disk is full.
     pub fn spare_bytes(&self) -> u64 {
         self.spare_segments() as u64 * self.segment_bytes
     }
@@ -434,12 +435,12 @@ impl Log {
         self.shared.lock().failed()
     }
 
-    /// Sets what is called, once, when the log stops by a failure; at once if it already has. The owner must stop the node.
+    /// Sets a hook that is called once when the log fails, or immediately if it already has. The log's owner must then stop the node.
     pub fn on_failure(&self, hook: Box<dyn FnOnce(&io::Error) + Send>) {
         self.shared.on_failure(hook);
     }
 
-    /// Sets what is called when something waits for the writer. For a simulator, which then calls [`LogWriter::run_once`] when it likes.
+    /// Sets a hook that is called when work is queued for the writer. A simulator uses it to schedule [`LogWriter::run_once`].
     pub fn on_work(&self, hook: Box<dyn Fn() + Send + Sync>) {
         self.shared.lock().work_hook = Some(Arc::from(hook));
     }
@@ -454,7 +455,7 @@ impl Log {
         self.shared.lock().queued_bytes
     }
 
-    /// Payload bytes in the cache, what is not durable included.
+    /// Payload bytes in the cache, including entries that are not durable yet.
     pub fn cached_bytes(&self) -> usize {
         self.shared.lock().cache.bytes()
     }

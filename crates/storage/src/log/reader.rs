@@ -23,7 +23,7 @@ const ENTRIES_AHEAD_MAX: usize = 1_024;
 pub enum Located {
     /// The entries are in memory; empty if the log does not hold the first one.
     InMemory(Vec<Record>),
-    /// They have to be read.
+    /// The entries must be read from this location on disk.
     OnDisk(Stretch),
 }
 
@@ -124,16 +124,16 @@ impl Found {
     }
 }
 
-/// Entries that lie one after the other in one segment: one read of the disk, for any thread to make. It keeps its file, so it
-/// reads what was there when it was located, whatever is purged or moved meanwhile.
+/// Neighbouring entries in one segment, which any thread can load with a single disk read. A `Stretch` keeps its file open, so the
+/// entries stay readable even if they are purged or moved in the meantime.
 pub struct Stretch {
     segment: Arc<SegmentFile>,
-    /// Index, offset and length of each.
+    /// Each entry as (log index, file offset, record length).
     entries: Vec<(u64, u32, u32)>,
 }
 
 impl Stretch {
-    /// The indexes of its entries, growing; at least one.
+    /// The log indexes of the entries, ascending. There is always at least one.
     pub fn indexes(&self) -> impl Iterator<Item = u64> {
         self.entries.iter().map(|(index, _, _)| *index)
     }
@@ -160,7 +160,7 @@ impl Stretch {
         }
     }
 
-    /// Whether an entry follows these in the same file, close enough that one read of `bytes_max` covers all.
+    /// Whether `place` follows this stretch in the same file, closely enough that one read of `bytes_max` covers both.
     pub(super) fn takes(&self, place: &EntryLocation, bytes_max: u64) -> bool {
         let (Some((_, start, _)), Some((_, last, length))) =
             (self.entries.first(), self.entries.last())
@@ -207,7 +207,7 @@ impl Stretch {
         let start = u64::from(place.offset);
         let mut payload = u64::from(place.length);
         let mut stretch = Self::of(first, place);
-        // A record's header must not make an entry that fits look too large.
+        // Add slack for record headers: `bytes_left` counts only payloads, but the stored lengths include the headers.
         let payload_max = (bytes_left as u64).saturating_add(RECORD_HEADER_BYTES as u64 * 4096);
         let end = end.min(state.cache.first_index().unwrap_or(u64::MAX));
         for index in first + 1..end {

@@ -1,9 +1,9 @@
-//! Rewrites the space ahead of the log with the same bytes, wherever the file does not have written blocks of its own.
+//! Rewrites the space that the log will use next with its current bytes, so that the file has its own, initialized blocks there.
 //!
-//! * Blocks that a snapshot or a copy has come to **share** become the file's own again, while the disk has space.
-//! * Blocks that are only **reserved** are filled with zeros, once the batches are small (see `batch_sizes`).
+//! * Blocks that are **shared** with a file system snapshot or a copy are unshared, as long as the disk has space.
+//! * Blocks that are only **reserved** (preallocated) are filled with zeros, once the batches are small (see `batch_sizes`).
 //!
-//! The writer does that itself, a piece between two batches, so nobody else writes to these files meanwhile.
+//! The log's writer does this itself, one piece between two batches, so there are no concurrent writes to these files.
 
 use std::collections::VecDeque;
 use std::io;
@@ -17,16 +17,16 @@ use crate::disk::{DURABLE_BYTES, DiskFile, is_full, read_up_to};
 
 /// How often the files are checked.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// File systems share whole blocks.
+/// The block size of the file system, which is the unit in which files share space.
 const BLOCK_BYTES: u64 = 4096;
-/// The last space of a disk is left to checkpoints, and to the entries themselves.
+/// The free disk space that rewriting must leave for checkpoints and log entries.
 const LEFT_FREE_BYTES: u64 = 32 << 20;
 
 /// Rewrites the shared or reserved blocks ahead of the log, piece by piece.
 #[derive(Default)]
 pub(super) struct Rewriter {
     looked_at: Option<Instant>,
-    /// What is still to be written, the most urgent first.
+    /// The shared ranges that still have to be rewritten, the most urgent first.
     shared: VecDeque<Piece>,
     reserved: VecDeque<Piece>,
 }
@@ -44,7 +44,7 @@ fn pieces(file: &Arc<dyn DiskFile>, ranges: Vec<Range<u64>>) -> impl Iterator<It
 }
 
 impl Rewriter {
-    /// How long the writer may rest.
+    /// How long the log's writer may sleep: zero while there are blocks to rewrite.
     pub(super) fn pause(&self, sizes: &BatchSizes) -> Duration {
         match self.shared.is_empty() && (self.reserved.is_empty() || !sizes.are_small()) {
             true => LOOK_EVERY,
@@ -56,7 +56,7 @@ impl Rewriter {
         self.looked_at.is_none_or(|at| at.elapsed() >= LOOK_EVERY)
     }
 
-    /// Looks at files, each from the offset on at which it will be written. Returns whether anything is shared.
+    /// Finds the shared and reserved blocks of `files`, given as (file, offset of its next write). Returns whether any are shared.
     pub(super) fn look(&mut self, files: &[(Arc<dyn DiskFile>, u64)], shared: &Shared) -> bool {
         self.forget();
         for (file, from) in files {
@@ -74,7 +74,7 @@ impl Rewriter {
         bytes > 0
     }
 
-    /// Forgets the pieces of a file that lie before an offset: the log has written there since, and that is not touched again.
+    /// Drops the pending ranges of `file` before `offset`: the log has since written there, so they must not be rewritten.
     pub(super) fn pass(&mut self, file: &Arc<dyn DiskFile>, offset: u64) {
         let block = offset - offset % BLOCK_BYTES;
         for pieces in [&mut self.shared, &mut self.reserved] {

@@ -22,7 +22,7 @@ fn spare_name(epoch: u64) -> String {
     format!("{SPARE_PREFIX}{epoch:016x}")
 }
 
-/// What the names in a folder say about segments, in order of epoch.
+/// The epochs of the segment files in a folder, classified by file name and sorted.
 #[derive(Default)]
 pub(crate) struct SegmentNames {
     pub(crate) live: Vec<u64>,
@@ -58,7 +58,7 @@ pub(crate) fn of_hex(digits: &str) -> Option<u64> {
     number.filter(|_| digits.len() == 16)
 }
 
-/// An open segment. Whoever reads holds a clone, which keeps the file from being used again meanwhile.
+/// An open segment file. Each reader holds an `Arc` of it, which prevents the file from being recycled during the read.
 pub(crate) struct SegmentFile {
     kind: Kind,
     pub(crate) epoch: u64,
@@ -90,7 +90,7 @@ impl SegmentFile {
         })
     }
 
-    /// A body segment: the same records under another name and seed.
+    /// Wraps the file of a body segment. It has the record format of a log segment, but a different file name and checksum seed.
     pub(crate) fn of_bodies(
         owner: Identity,
         id: u64,
@@ -123,7 +123,7 @@ pub(crate) struct SegmentMaker {
     spares: Arc<Spares>,
     /// How many bytes a new file must leave free on the disk.
     leaves_bytes: u64,
-    /// A file that is made anew gets its space without zeros, where the file system can do that.
+    /// Whether new files are preallocated instead of filled with zeros, if the file system supports that.
     reserves: bool,
 }
 
@@ -146,13 +146,13 @@ impl SegmentMaker {
         }
     }
 
-    /// From now on, a new file is only created if as much space again stays free. This is for retries on a full disk:
+    /// From now on, creates a segment file only if another segment's worth of space stays free. This is for retries on a full disk:
     /// each failed attempt takes space from other writers until its file is removed.
     pub(crate) fn leave_space(&mut self) {
         self.leaves_bytes = self.segment_bytes;
     }
 
-    /// Large batches need no zeros ahead of them (see `batch_sizes`).
+    /// If `are_large`, new segments are only preallocated: large batches gain little from zero-filled files (see `batch_sizes`).
     pub(crate) fn expect_large_batches(&mut self, are_large: bool) {
         self.reserves = are_large;
     }
@@ -179,7 +179,7 @@ impl SegmentMaker {
         ))
     }
 
-    /// Removes the spares that hold no space of their own any more.
+    /// Deletes the unused segment files that could not be overwritten without new disk space, such as those shared with a snapshot.
     pub(crate) fn sort_out_spares(&self) -> io::Result<()> {
         let epochs = self.spares.lock().clone();
         for epoch in epochs {
@@ -277,7 +277,7 @@ impl Spares {
         self.lock().len()
     }
 
-    /// Turns freed segments into spares, or removes them where there are enough, somebody still reads, or a copy shares their space.
+    /// Keeps freed segment files for reuse. Deletes a file instead if enough are kept, it is still being read, or a copy shares its blocks.
     pub(crate) fn retire(
         &self,
         disk: &dyn Disk,
@@ -297,7 +297,7 @@ impl Spares {
                 spare.push(epoch);
             }
         }
-        // Only a durable new name makes the bytes free: a header written over under the old name would look like damage.
+        // Sync the renames before the files are reused: after a crash, a new header under the old file name would look like damage.
         sync_folder(disk)?;
         self.lock().extend(spare);
         Ok(())
@@ -313,8 +313,8 @@ pub(crate) struct SegmentIndex {
     /// The sum of the lengths in `places`.
     pub(crate) entry_bytes: u64,
     pub(crate) sealed: bool,
-    /// Oldest segment that a truncation recorded in this one has cut. This one must outlive it: without the truncation
-    /// its records would be back after the next start.
+    /// The epoch of the oldest segment that lost entries to a truncation recorded in this segment. This segment must outlive that one,
+    /// or the truncated entries would reappear at the next startup.
     cuts_into_epoch: Option<u64>,
 }
 
@@ -345,7 +345,7 @@ impl SegmentIndex {
     }
 }
 
-/// All segments in the order in which they were written, as far as the disk has them.
+/// All segments on disk, in the order in which they were written.
 #[derive(Default)]
 pub(crate) struct SegmentTable {
     pub(crate) segments: Vec<SegmentIndex>,
@@ -364,7 +364,7 @@ impl EntryLocation {
     }
 }
 
-/// One change of the table, in the order of the log's bytes.
+/// A change to the segment table. Changes are applied in the order in which they appear in the log's files.
 pub(crate) enum TableChange {
     Segment(Arc<SegmentFile>),
     Entry {
@@ -430,8 +430,8 @@ impl SegmentTable {
         self.reaching(index)?.locate(index)
     }
 
-    /// The first segment that holds this index or a later one. Indexes grow from segment to segment, but a truncation may have
-    /// emptied some in between: these count as the one before them.
+    /// The first segment that holds this index or a later one. Indexes increase from segment to segment, but a truncation may have
+    /// emptied some segments. The search treats an empty segment like its predecessor.
     pub(crate) fn reaching(&self, index: u64) -> Option<&SegmentIndex> {
         let (mut low, mut high) = (0, self.segments.len());
         while low < high {
@@ -452,7 +452,7 @@ impl SegmentTable {
             .find_map(SegmentIndex::last_index)
     }
 
-    /// Takes out what the log no longer needs and `is_live` does not want.
+    /// Removes and returns the segments that the log no longer needs, and for which `is_live(first_index, last_index)` is false.
     pub(crate) fn take_dead(
         &mut self,
         durable_purged: Option<u64>,

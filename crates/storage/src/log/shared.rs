@@ -1,4 +1,4 @@
-//! What the handles and the writer share: the state behind its lock, and who is woken or told when.
+//! The locked state that the log's handles share with its writer, and the wake-ups and callbacks between them.
 
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -131,7 +131,7 @@ impl Shared {
         }
     }
 
-    /// Stops the log for good; every waiting caller hears of it.
+    /// Stops the log permanently, and fails every queued operation with `error`.
     pub(crate) fn fail(&self, error: &io::Error) {
         let mut state = self.lock();
         let mut hook = None;
@@ -151,7 +151,7 @@ impl Shared {
         }
     }
 
-    /// The writer is gone without having been closed: nobody will answer any more.
+    /// Called when the writer is dropped before the log was closed. Queued operations never get an answer.
     pub(crate) fn abandon(&self) {
         // Called from a destructor, which must not panic on top of a panic.
         let Ok(mut state) = self.state.lock() else {
@@ -163,7 +163,7 @@ impl Shared {
         let error = io::Error::other("the log's writer ended");
         state.failure = Some((error.kind(), error.to_string()));
         let hook = state.failure_hook.take();
-        // Dropped unanswered, as in a crash: whether they would have become durable is not known.
+        // Drop the queued operations without calling their callbacks, as in a crash: their outcome is unknown.
         let waiting = std::mem::take(&mut state.queue);
         drop(state);
         drop(waiting);

@@ -1,8 +1,8 @@
-//! What the log lacks, for reports to operators.
+//! Reports to operators when the log lacks disk space or file descriptors.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// What the log lacks at one moment.
+/// The log's current lack of disk space or file descriptors, if any.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LogShortage {
     /// Why the log cannot write now: it lacks disk space or file descriptors. It resumes by itself.

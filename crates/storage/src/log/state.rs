@@ -11,7 +11,7 @@ use super::cache::Cache;
 use super::segment::{EntryLocation, SegmentTable, TableChange};
 use super::{Done, LogConfig, LogPosition, LogState, Record, SegmentInfo};
 
-/// What waits for the writer.
+/// An operation that is queued for the log's writer.
 pub(crate) enum Op {
     Append {
         records: Vec<Record>,
@@ -20,13 +20,13 @@ pub(crate) enum Op {
     Truncate {
         from: u64,
     },
-    /// With `forget`, the log's entries may differ from those that a snapshot covers, and none may be read any more.
+    /// Purges the log up to `upto`. With `forget`, all entries become unreadable, since they may differ from an installed snapshot's.
     Purge {
         upto: LogPosition,
         forget: bool,
     },
     Vote(Bytes),
-    /// Nothing to write; answered in its turn.
+    /// Writes nothing, but is acknowledged in order with the other operations.
     Nothing,
 }
 
@@ -49,7 +49,7 @@ pub(crate) struct State {
     pub(crate) bodies: BodyTable,
     /// Body segments that wait for their snapshot's install.
     pub(crate) incoming: Vec<Incoming>,
-    /// Body segments of a snapshot that was cut off.
+    /// Body segments from an interrupted snapshot transfer.
     pub(crate) parts: Vec<Part>,
     /// Segments of which only the footer was read at startup, by epoch, newest first.
     pub(crate) unchecked: Vec<u64>,
@@ -60,7 +60,7 @@ pub(crate) struct State {
     /// The first index of the log; `None` if it is empty and was never purged.
     pub(crate) start: Option<u64>,
     pub(crate) last: Option<LogPosition>,
-    /// Bodies before this index are not served: a purge made them doubtful, and may still be on its way to the disk.
+    /// Bodies before this index are not served from the log: they may differ from an installed snapshot's, and their purge may not be durable yet.
     body_floor: u64,
     pub(crate) committed: Option<u64>,
     pub(crate) durable_index: Option<u64>,
@@ -202,8 +202,8 @@ impl State {
         if self.purged.is_some_and(|purged| purged.index >= upto.index) {
             return None;
         }
-        // A purge beyond the end, or of an entry of another term, follows the install of a snapshot: whether the entries here are
-        // the ones that the snapshot includes is not known, so their bodies must never be served for them.
+        // A purge past the end of the log, or with a mismatched term, means that a snapshot was installed. The local entries may differ
+        // from those that the snapshot covers, so their bodies must never be served.
         let forget = !self.holds(upto.index) || self.terms.term_of(upto.index) != Some(upto.term);
         if forget {
             self.body_floor = upto.index + 1;
@@ -244,7 +244,7 @@ impl State {
         self.closed.then(|| io::Error::other("the log is closed"))
     }
 
-    /// Takes what one sync can carry. A vote is taken alone: its file is synced by itself, in its turn.
+    /// Takes the queued operations for one sync, up to `bytes_max`. A vote is taken alone, in queue order, since its file needs its own sync.
     pub(super) fn drain(&mut self, bytes_max: usize) -> Vec<(Op, Done)> {
         let mut taken = Vec::new();
         let mut bytes = 0;
@@ -299,7 +299,7 @@ pub(crate) struct Settled {
     pub(crate) purged: Option<LogPosition>,
 }
 
-/// The term of every entry, as runs: terms change rarely.
+/// The term of every entry, run-length encoded as (first index, term), since terms change rarely.
 #[derive(Default)]
 pub(crate) struct TermRuns(VecDeque<(u64, u64)>);
 
@@ -316,7 +316,7 @@ impl TermRuns {
         }
     }
 
-    /// Forgets what lies wholly before the first entry after `upto`.
+    /// Drops the runs that end at or before index `upto`, except the last run.
     pub(crate) fn purge(&mut self, upto: u64) {
         while self
             .0

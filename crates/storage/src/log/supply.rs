@@ -15,24 +15,24 @@ use crate::disk::{DURABLE_BYTES, is_full, is_shortage};
 /// How often a full disk is retried, and how often a caller that waits for a segment checks whether to give up.
 const AGAIN_AFTER: Duration = Duration::from_millis(250);
 
-/// The write size for preparing a segment while that lags behind the filling of the active one. Writes of [`DURABLE_BYTES`] delay
-/// the log's own syncs the least (these then take 0.6 ms, p99 1.2 ms; beside large writes to the page cache, 7 and 60 ms), but larger
-/// writes finish sooner.
+/// The write size for preparing the next segment when the active one is filling up faster. Larger writes finish sooner, but delay the
+/// log's own syncs: those take 0.6 ms (p99 1.2 ms) next to writes of [`DURABLE_BYTES`], and 7 ms (p99 60 ms) next to large
+/// writes through the page cache.
 const BEHIND_BYTES: usize = 1 << 20;
 /// The write size while the log is waiting for the segment.
 const AWAITED_BYTES: usize = 4 << 20;
 
-/// The log has no segment to write to.
+/// The value of `NextSegment::filled` while the log has no segment to write to.
 const AWAITED: u64 = u64::MAX;
 
 /// Where the next segment comes from.
 pub(super) enum Supply {
-    /// Made when it is needed: for the simulator.
+    /// Segments are created on demand. The simulator uses this.
     Inline {
         ready: VecDeque<Arc<SegmentFile>>,
         maker: SegmentMaker,
     },
-    /// Made ahead by a thread.
+    /// A background thread creates segments in advance.
     Background(Arc<NextSegment>),
     /// A placeholder during the switch between the other two variants.
     Moving,
@@ -52,7 +52,7 @@ struct NextSegmentState {
     failure: Option<io::Error>,
     /// Why the next segment cannot be made now: a lack of space or of file descriptors. The thread keeps retrying.
     shortage: Option<String>,
-    /// A snapshot or a copy was made since the spares were looked at.
+    /// The unused segment files must be checked again, because a file system snapshot or a copy may now share their blocks.
     spares_in_doubt: bool,
     /// The last segment was filled by large batches.
     are_batches_large: bool,
@@ -99,7 +99,7 @@ impl NextSegment {
             }
             if std::mem::take(&mut state.spares_in_doubt) {
                 drop(state);
-                // Each spare is checked again before it is used.
+                // Ignore errors: each unused segment file is checked again before it is reused.
                 let _ = maker.sort_out_spares();
                 continue;
             }
@@ -109,7 +109,7 @@ impl NextSegment {
             let made = panic::catch_unwind(AssertUnwindSafe(|| maker.make(&piece_at)))
                 .unwrap_or_else(|_| Err(io::Error::other("the log's preparer panicked")));
             let mut state = self.lock();
-            // Nothing was promised on this segment: a shortage is no failure, and may pass.
+            // A lack of disk space or file descriptors may pass, so retry. No acknowledged write depends on this segment yet.
             if let Err(error) = &made
                 && is_shortage(error)
             {
@@ -178,7 +178,7 @@ impl Supply {
             .spawn(move || next_segment.keep_one_ready(maker))
     }
 
-    /// The next segment. Waits while there is no space or no open file for it, until the log is closed.
+    /// Takes the next segment. If disk space or file descriptors are lacking, waits until that passes or the log is closed.
     pub(super) fn take(
         &mut self,
         shared: &Shared,
@@ -226,7 +226,7 @@ impl Supply {
         }
     }
 
-    /// Requests a check of the spares, which may share their space with a snapshot or a copy.
+    /// Asks the background thread to check whether the unused segment files share their blocks with a file system snapshot or a copy.
     pub(super) fn doubt_spares(&self) {
         if let Self::Background(next_segment) = self {
             next_segment.lock().spares_in_doubt = true;

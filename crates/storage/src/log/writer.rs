@@ -1,4 +1,4 @@
-//! The only code that writes to the log: one drained batch, one write, one sync, then the answers.
+//! The only code that writes to the log. It batches queued operations into one write and one sync, and then acknowledges them.
 
 use std::io;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use crate::vote::VoteFile;
 /// The idle time after which a marker is written. From then on, damage to the last batch can be distinguished from a torn write.
 const IDLE_MARK_AFTER: Duration = Duration::from_millis(20);
 
-/// Space that every batch leaves for the marker after it.
+/// The space that every batch leaves free for the empty marker batch that may follow it.
 const MARKER_BYTES: u64 = format::ALIGN_BYTES;
 
 /// Largest payload that fits a segment which holds nothing else.
@@ -40,9 +40,9 @@ pub struct LogWriter {
     watermarks: Watermarks,
     /// Sequence of the next batch.
     sequence: u64,
-    /// What the last completed sync covered.
+    /// The position up to which the log has been synced.
     synced: Position,
-    /// Whether a batch was written after the newest mark on disk.
+    /// Whether a marker batch is needed, because nothing on disk proves yet that the newest batch was synced.
     mark_due: bool,
     active: Option<Active>,
     supply: Supply,
@@ -68,7 +68,7 @@ pub(crate) struct Active {
     pub(crate) segment: Arc<SegmentFile>,
     /// Where the next batch starts.
     pub(crate) end: u64,
-    /// The index of the entries written so far.
+    /// The footer that lists the entries written so far.
     pub(crate) footer: Footer,
 }
 
@@ -130,7 +130,7 @@ impl LogWriter {
         result
     }
 
-    /// A copy of the folder may have holes where space was only reserved.
+    /// Preallocates the active and the prepared segments again: copying the folder may have turned preallocated space into holes.
     fn reserve_again(&self) {
         let active = self.active.iter().map(|active| Arc::clone(&active.segment));
         for segment in active.chain(self.supply.ready()) {
@@ -166,7 +166,7 @@ impl LogWriter {
         }
     }
 
-    /// Writes a piece of the space ahead that is shared, or only reserved.
+    /// Rewrites one piece of the space that the log will use next, if that is shared with a copy or only preallocated (see `rewrite`).
     fn rewrite(&mut self) -> io::Result<()> {
         if self.rewriter.is_time_to_look() {
             let mut files = vec![(Arc::clone(self.vote.file()), 0)];
@@ -214,7 +214,7 @@ impl LogWriter {
         true
     }
 
-    /// Writes a marker if the newest batch is not under a mark yet.
+    /// Writes an empty marker batch, which proves to recovery that the newest batch was synced, unless that is already recorded.
     pub fn mark_idle(&mut self) {
         if self.failed || !self.mark_due {
             return;
@@ -361,7 +361,7 @@ impl LogWriter {
             .expect("a segment has just been activated"))
     }
 
-    /// Completes the segment, with its footer, and goes on in the next one.
+    /// Completes the active segment by writing its footer, and switches to the next segment.
     fn roll(&mut self, settled: &mut Settled) -> io::Result<()> {
         if !self.batch.is_empty() {
             self.flush(BatchKind::Data)?;

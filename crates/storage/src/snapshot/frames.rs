@@ -1,4 +1,4 @@
-//! Frame after frame of a snapshot file, each checked.
+//! Reads the frames of a snapshot file in order, and verifies each.
 
 use super::{FRAME_BYTES_MAX, FRAME_HEADER_BYTES};
 use crate::disk::{DiskFile, read_up_to};

@@ -1,8 +1,8 @@
-//! The snapshot file: what Raft trusts. One framed, checked file with a manifest; the two newest are kept.
+//! Snapshot files: the copies of the state that Raft relies on. Each has a manifest and checksummed frames; the two newest are kept.
 //!
-//! It is written under another name, synced, read back whole, and only then renamed. Every frame carries its number and a
-//! CRC-32C seeded with the owner; the last frame tells how many rows there are. A file that fails is reported and the next
-//! older one is used.
+//! A file is written under a temporary name, synced, read back in full, and only then renamed. Every frame carries its number and a
+//! CRC-32C seeded with the cluster and node id; the last frame holds the row count. A file that fails its check is reported, and the
+//! next older one is used.
 
 mod frames;
 mod writer;
@@ -25,7 +25,7 @@ const NEW_PREFIX: &str = "new-snapshot-";
 pub const KEPT: usize = 2;
 /// Rows are gathered to frames of about this size.
 const FRAME_BYTES: usize = 256 << 10;
-/// A longer frame is damage, not data: one row may be large, but not this large.
+/// The maximum size of a frame. No row is this large, so a greater length means that the file is damaged.
 const FRAME_BYTES_MAX: usize = 256 << 20;
 const FRAME_HEADER_BYTES: usize = 20;
 const MANIFEST_BYTES: usize = 24;
@@ -41,7 +41,7 @@ pub struct Manifest {
     pub group: u32,
     /// Newest entry that the rows include.
     pub last_index: u64,
-    /// Its term.
+    /// The term of the entry at `last_index`.
     pub last_term: u64,
     /// Version of the state machine that wrote the rows.
     pub machine_version: u32,
@@ -49,12 +49,12 @@ pub struct Manifest {
     pub meta: Bytes,
 }
 
-/// The name of a snapshot file, which tells its place in the order.
+/// The fields of a snapshot's file name, by which snapshots are ordered from old to new.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct SnapshotName {
     /// Newest entry that the rows include.
     pub last_index: u64,
-    /// Its term.
+    /// The term of the entry at `last_index`.
     pub last_term: u64,
     /// Raft group.
     pub group: u32,
@@ -133,10 +133,10 @@ pub fn open(
     Ok(snapshot)
 }
 
-/// Opens a file that came from elsewhere, under whatever name, and verifies all of it. `owner`: who wrote it.
+/// Opens and fully verifies a snapshot file from another source, which may have any name. `owner` is the node that wrote it.
 ///
 /// # Errors
-/// `DataLoss` where any byte fails its check.
+/// `DataLoss` if any byte fails its check.
 pub fn open_foreign(
     disk: &dyn Disk,
     owner: Identity,

@@ -28,7 +28,7 @@ struct State {
     in_use: Arc<Configs>,
     /// The settings that the certificates in use were read from.
     settings: Settings,
-    /// What the last reload found in the files, if that differs.
+    /// What the last reload read from the files, if that differs from `settings`.
     found: Option<Result<Settings, Error>>,
     failure: Option<Error>,
     /// A reload has already reported the failure of `found`.
@@ -38,11 +38,11 @@ struct State {
 /// What a node uses a certificate for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Use {
-    /// The node presents it to clients.
+    /// The certificate that the node presents to clients.
     Clients,
-    /// The node presents it to other nodes.
+    /// The certificate that the node presents to other nodes.
     Nodes,
-    /// It belongs to the CA that issued the node's certificate.
+    /// The certificate of the CA that issued the node's certificate.
     Ca,
 }
 
@@ -77,10 +77,10 @@ impl Certificates {
         })))
     }
 
-    /// Takes what the files contain now. Call it about once a second.
+    /// Updates the certificates from `found`, the current contents of their files. Call this about once a second.
     ///
-    /// A change counts when two calls in a row have found it, because files are copied one after the other, and a chain that is
-    /// cut between two certificates looks whole.
+    /// A change takes effect only when two calls in a row see the same contents, because files are copied one after another, and a chain
+    /// that is truncated between two certificates looks complete.
     pub fn reload(&self, found: Result<Settings, Error>) -> Reload {
         let old = {
             let mut state = self.state();
@@ -118,23 +118,23 @@ impl Certificates {
         }
     }
 
-    /// Why the files that are there now are not used.
+    /// Why the current certificate files were rejected at reload, if they were.
     #[must_use]
     pub fn reload_failure(&self) -> Option<Error> {
         self.state().failure.clone()
     }
 
-    /// Checks whether a node that has used `old` is still accepted after a restart with these.
+    /// Checks that clients and peers that accept `old` would still accept the node after a restart with the certificates in `self`.
     ///
     /// # Errors
-    /// They are out of date, of another CA, or for other names.
+    /// The new certificates are outside their validity period, from another CA, or for other names.
     pub fn may_restart_after(&self, old: &Self) -> Result<(), Error> {
         let (new, old) = (self.configs(), old.configs());
         new.checked
             .may_restart_after(&old.checked, SystemTime::now())
     }
 
-    /// Why clients in Rust refuse the certificate for clients, whichever CA they trust. Others may accept it, so it is used.
+    /// Why Rust clients would reject the client-facing certificate, whichever CA they trust. It is used anyway: other clients may accept it.
     #[must_use]
     pub fn flaw(&self) -> Option<String> {
         let configs = self.configs();
@@ -160,7 +160,7 @@ impl Certificates {
         all.into_iter().filter_map(there).collect()
     }
 
-    /// The subjects of the CAs that it was given.
+    /// The subject names of the configured CAs.
     #[must_use]
     pub fn trusted_cas(&self) -> Vec<String> {
         let configs = self.configs();
@@ -174,7 +174,7 @@ impl Certificates {
         self.configs().checked.nodes.is_some()
     }
 
-    /// How this node checks another one.
+    /// Returns the verifier with which this node checks other nodes' certificates.
     pub(crate) fn verifier(&self) -> Verifier {
         let checked = &self.configs().checked;
         match &checked.nodes {
@@ -197,7 +197,7 @@ impl Certificates {
 }
 
 impl PartialEq for Certificates {
-    /// Whether they are clones of each other.
+    /// Two handles are equal if they are clones of each other.
     fn eq(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }

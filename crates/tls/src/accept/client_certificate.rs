@@ -1,7 +1,7 @@
-//! How a node checks the certificate that a client shows.
+//! How a node checks the certificate that a client presents.
 //!
-//! A node asks each client for a certificate, and takes any or none. So a client that has one for another purpose still connects, and
-//! one whose certificate is not trusted can be told why in a sentence. The handshake proves at most that the client has the key.
+//! A node requests a certificate from each client, but the handshake succeeds with any certificate or none. So a client with an unrelated
+//! certificate can still connect, and an untrusted one gets a readable error. The handshake proves at most that the client has the key.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -25,7 +25,7 @@ use crate::x509::certificate::Certificate;
 /// The certificate that a client has shown.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShownCertificate {
-    /// Its common name, DNS names and URIs, if a CA for clients has issued it. Else a sentence that says why it is not trusted.
+    /// The certificate's common name, DNS names and URIs if a trusted client CA issued it; otherwise, why it is not trusted.
     pub names: Result<Vec<String>, String>,
     /// Whether the certificate belongs to a node of this cluster.
     pub is_node: bool,
@@ -85,7 +85,7 @@ impl Certificates {
 }
 
 impl ShownCertificate {
-    /// The result of the check without its error text, which may contain the time.
+    /// Returns (trusted as a client, belongs to a node). The error text is left out, since it may contain the current time.
     fn verdict(&self) -> (bool, bool) {
         (self.names.is_ok(), self.is_node)
     }
@@ -94,7 +94,7 @@ impl ShownCertificate {
 fn judge(checked: &Checked, chain: &[Certificate], now: SystemTime) -> Option<ShownCertificate> {
     let (leaf, trust) = (chain.first()?, checked.trust_of_clients()?);
     let sentence = |why| format!("the certificate `{}` {why}", leaf.subject);
-    // Flaws are checked first: the handshake has not proved that the client has the key of a flawed certificate: see `AnyClient`.
+    // Reject unsupported certificates first: for those, the handshake did not prove that the client has the key (see `AnyClient`).
     if let Some(why) = flaw(leaf) {
         return Some(ShownCertificate {
             names: Err(sentence(why)),

@@ -1,4 +1,4 @@
-//! What a node is given, and the checks that it passes before the node uses it.
+//! A node's TLS settings, and their validation.
 
 use std::time::SystemTime;
 
@@ -16,19 +16,19 @@ const RESTART: &str = "If this is meant, restart the node";
 /// The texts that a node's certificates are read from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// What clients are shown.
+    /// The certificate that the node presents to clients, with its key.
     pub for_clients: KeyPair,
-    /// What other nodes are shown, if that is another certificate.
+    /// The certificate that the node presents to other nodes, with its key, if different from `for_clients`.
     pub for_nodes: Option<KeyPair>,
     /// The CAs that issue the certificates of nodes.
     pub ca: Option<Pem>,
-    /// The CAs that issue the certificates of clients, if these are others.
+    /// The CAs that issue client certificates, if different from `ca`.
     pub client_ca: Option<Pem>,
-    /// The name that makes a certificate that of a node. `None` if nodes use no TLS with each other.
+    /// The name that a certificate must contain to be accepted as a node's. `None` if nodes do not use TLS with each other.
     pub node_name: Option<String>,
 }
 
-/// Settings that were read, and fit together.
+/// TLS settings that have been parsed and checked for consistency.
 #[derive(Debug)]
 pub(crate) struct Checked {
     pub(crate) for_clients: Identity,
@@ -45,7 +45,7 @@ pub(crate) struct BetweenNodes {
 }
 
 impl Settings {
-    /// A certificate that expired a short while ago passes: the other nodes still accept it, so the node must be able to restart.
+    /// Parses and validates the settings. A recently expired certificate passes: peers still accept it, so the node must be able to restart.
     pub(crate) fn check(&self, now: SystemTime) -> Result<Checked, Error> {
         let trust = self.ca.as_ref().map(Trust::read).transpose()?;
         let for_clients = Identity::read(&self.for_clients, trust.as_ref())?;
@@ -129,7 +129,8 @@ impl Checked {
         all.filter(has_issued).max_by_key(|ca| ca.not_after)
     }
 
-    /// Whether a running node may change from `old` to these. A wrong file would show only at the next connection, maybe months later.
+    /// Checks that a running node can safely switch from `old` to `self`. Without this check, a wrong file would be noticed only at the
+    /// next connection, maybe months later.
     pub(crate) fn may_follow(&self, old: &Self, now: SystemTime) -> Result<(), Error> {
         if self.node_name() != old.node_name() {
             return Err(Error::new(
@@ -143,7 +144,7 @@ impl Checked {
         self.nodes.as_ref().map(|nodes| &nodes.name)
     }
 
-    /// Whether the clients and nodes that accept `old` would accept these, too.
+    /// Checks that the clients and nodes that accept the `old` certificates would also accept those in `self`.
     pub(crate) fn may_restart_after(&self, old: &Self, now: SystemTime) -> Result<(), Error> {
         if let Some((new, before)) = self.nodes.as_ref().zip(old.nodes.as_ref())
             && !(new.identity.leaf().has_name(&before.name)
@@ -167,7 +168,7 @@ impl Checked {
         let is_for_clients = |own: &&String| Some(*own) != old.node_name();
         let mut kept: Vec<&String> = before.names.iter().filter(is_for_clients).collect();
         if kept.len() > 1 {
-            // Every node's certificate has the cluster's name, so that name cannot reveal a mixed-up file.
+            // Ignore the cluster name: every node's certificate has it, so it cannot reveal that the file belongs to another node.
             kept.retain(|name| *name != limits::CLUSTER_NAME);
         }
         if !kept.is_empty() && !kept.iter().any(|name| new.leaf().has_name(name)) {
@@ -180,7 +181,7 @@ impl Checked {
         Ok(())
     }
 
-    /// A CA is replaced in steps, and each step has a bundle that trusts the certificates before and after it.
+    /// Checks that the old or the new CA bundle trusts both the old and the new certificate, as in every step of a correct CA rotation.
     fn check_same_ca(&self, new: &Identity, old: &Self, before: &Identity) -> Result<(), Error> {
         let trusts = |checked: &Self, identity| {
             (checked.trust.as_ref()).is_some_and(|trust| has_issued(trust, identity))
@@ -225,7 +226,7 @@ fn check_without_ca(new: &Identity, before: &Identity) -> Result<(), Error> {
     Err(refusal(new, &why))
 }
 
-/// Ignores dates, since the certificate in use may have expired.
+/// Whether a CA in `trust` issued the certificate. Dates are ignored, since the certificate in use may have expired.
 fn has_issued(trust: &Trust, identity: &Identity) -> bool {
     let valid = identity.path.iter().map(|one| one.not_before).max();
     valid.is_some_and(|when| check_issuer(trust, &identity.chain, when).is_ok())

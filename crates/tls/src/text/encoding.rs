@@ -18,20 +18,20 @@ const MARKS: [(&[u8], Encoding); 5] = [
 /// How characters become bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Encoding {
-    /// UTF-8, or another one in which ASCII is ASCII: it passes as it is.
+    /// UTF-8 or another ASCII-compatible encoding. The bytes are passed through unchanged.
     Bytes,
     /// UTF-16, as PowerShell's `>` writes it.
     Utf16(Order),
-    /// UTF-32, which nobody uses on purpose. It is detected only to be refused by name.
+    /// UTF-32, which is not supported. It is detected only so that the error message can name it.
     Utf32,
 }
 
 /// Which byte of a number comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
-    /// The least significant byte.
+    /// Little-endian: the least significant byte comes first.
     Little,
-    /// The most significant byte.
+    /// Big-endian: the most significant byte comes first.
     Big,
 }
 
@@ -51,15 +51,15 @@ impl Encoding {
             .any(|(mark, _)| mark.len() > head.len() && mark.starts_with(head))
     }
 
-    /// Whether the first line is here, with all bytes of its end.
+    /// Whether `head` is enough to detect the encoding: it has a complete first line, including the line ending, or the maximum length.
     #[must_use]
     pub fn holds_a_line(head: &[u8]) -> bool {
         let is_whole = !head.contains(&0) || head.len().is_multiple_of(2);
         (head.contains(&b'\n') && is_whole) || head.len() >= HEAD_BYTES_MAX
     }
 
-    /// The encoding of a text without a mark: one of wide characters only where that is beyond doubt.
-    /// `is_growing`: its end may be in the middle of a character.
+    /// Guesses the encoding of a text without a byte order mark. Returns UTF-16 or UTF-32 only if there is no doubt.
+    /// `is_growing` means that more bytes may follow, so `head` may end in the middle of a character.
     #[must_use]
     pub fn unmarked(head: &[u8], is_growing: bool) -> Self {
         let head = &head[..head.len().min(HEAD_BYTES_MAX)];
@@ -134,7 +134,7 @@ fn decode_utf16(
 ) -> Result<(), &'static str> {
     let unit = |pair: &[u8]| order.number(pair) as u16;
     let pairs = raw.chunks_exact(2);
-    // The first half of a character waits for the other one.
+    // Hold back a trailing high surrogate until the rest of its pair arrives.
     let is_half = |pair: &[u8]| (0xD800..0xDC00).contains(&unit(pair));
     let waits = !ended && pairs.clone().next_back().is_some_and(is_half);
     let whole = pairs.len() - usize::from(waits);

@@ -42,7 +42,7 @@ pub fn decode(bytes: &[u8]) -> io::Result<String> {
         let cause = "this has zero bytes, as when PowerShell's `>>` appends UTF-16 to UTF-8: write it again in an editor";
         return Err(invalid(before.as_bytes(), cause));
     }
-    // `cat` leaves the mark of each file at the start of a line.
+    // Strip byte order marks from the start of every line: files joined with `cat` each keep their own.
     let text = text.trim_start_matches('\u{feff}');
     Ok(match text.contains('\n') {
         true => text.replace("\n\u{feff}", "\n"),
@@ -50,7 +50,7 @@ pub fn decode(bytes: &[u8]) -> io::Result<String> {
     })
 }
 
-/// The ASCII of a text in any encoding, or in a mix of them. It is for formats such as PEM, in which all else is a comment.
+/// Extracts the ASCII characters from a text in any encoding or mix of encodings. For formats such as PEM, where the rest is comments.
 pub(crate) fn ascii(bytes: &[u8]) -> String {
     let is_ascii = |byte: &u8| byte.is_ascii_graphic() || byte.is_ascii_whitespace();
     bytes

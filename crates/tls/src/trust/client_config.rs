@@ -16,7 +16,7 @@ pub(crate) fn builder(verifier: Verifier) -> ConfigBuilder<ClientConfig, WantsCl
         .with_custom_certificate_verifier(Arc::new(verifier))
 }
 
-/// A resumed session would skip the check of the certificate.
+/// Disables session resumption, because a resumed session would skip the certificate check.
 pub(crate) fn without_sessions(mut config: ClientConfig) -> ClientConfig {
     config.resumption = Resumption::disabled();
     config

@@ -1,7 +1,7 @@
-//! Why a chain was refused, and the remedy. Each text is the rest of a sentence about the first certificate: "was issued by …".
+//! Explains why a certificate chain was rejected, and how to fix it. Each text continues a sentence about the leaf: "was issued by …".
 //!
-//! rustls decides. But it reports one error of all the paths that it tried, without saying of which certificate. So the chain is
-//! examined here once more.
+//! rustls makes the decision, but it reports only one error for all the paths that it tried, and does not name the certificate at fault.
+//! So this module examines the chain again.
 
 use std::time::SystemTime;
 
@@ -26,7 +26,7 @@ const UNDERSTOOD: [&str; 6] = [
     "2.5.29.37",
 ];
 
-/// What `openssl x509 -text` calls the ids that a sentence may name.
+/// Object identifiers that may appear in error messages, with the names that `openssl x509 -text` gives them.
 const NAMES: [(&str, &str); 8] = [
     ("2.5.29.32", "Certificate Policies"),
     ("2.5.29.33", "Policy Mappings"),
@@ -38,7 +38,7 @@ const NAMES: [(&str, &str); 8] = [
     ("1.2.840.10045.4.3.4", "ecdsa-with-SHA512"),
 ];
 
-/// `usage`: what the certificate was shown for, "server" or "client".
+/// Explains why rustls rejected `chain`. `usage` is the role for which the certificate was presented: "server" or "client".
 pub(crate) fn explain(
     error: &rustls::Error,
     trust: &Trust,
@@ -99,7 +99,7 @@ pub(crate) fn explain(
     }
 }
 
-/// Why no signature of this certificate's key can be verified, whoever has issued it.
+/// Why rustls cannot verify signatures made with this certificate's key, regardless of its issuer; `None` if it can.
 pub(crate) fn flaw(certificate: &Certificate) -> Option<String> {
     if ParsedCertificate::try_from(&certificate.der).is_ok() {
         return unsupported_key(certificate);
@@ -133,7 +133,7 @@ fn not_valid_yet(not_before: SystemTime, now: SystemTime) -> String {
     format!("is valid only from {begin}, and this machine's clock says {now}")
 }
 
-/// The first certificate and its intermediate CAs, by their names; and the trusted one at which they end.
+/// Follows issuer names up from the leaf. Returns the leaf with its intermediate CAs, and the trusted CA that they lead to, if any.
 fn path<'a>(
     trust: &'a Trust,
     chain: &'a [Certificate],
@@ -158,7 +158,7 @@ fn path<'a>(
     }
 }
 
-/// For a trusted CA, only its key and its permission to issue certificates are checked.
+/// Why `ca` is not usable as an issuer, if it is not. For a trusted CA, only its key and its permission to issue are checked.
 fn flaw_of_ca(ca: &Certificate, is_trusted: bool, now: SystemTime) -> Option<String> {
     if !(ca.is_ca || is_trusted && ca.is_self_signed()) {
         return Some(

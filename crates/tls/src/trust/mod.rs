@@ -28,7 +28,8 @@ struct Anchors {
 
 impl Anchors {
     fn new(certificates: Vec<Certificate>, origin: Option<&str>) -> Self {
-        // rustls would let any of them issue certificates, also the server's own in a full chain. Old roots do not say that they are CAs.
+        // Use only CAs as roots: rustls lets any root issue certificates, even a server's own certificate from a full-chain file.
+        // Self-signed certificates count too, because old roots lack the CA flag.
         let issuers = certificates
             .iter()
             .filter(|one| one.is_ca || one.is_self_signed());
@@ -67,7 +68,7 @@ impl Trust {
         SYSTEM.get_or_init(read).clone()
     }
 
-    /// Trusts the CAs of the operating system, and these.
+    /// Trusts the CAs of the operating system, plus those in `more`.
     pub(crate) fn system_and(more: impl Iterator<Item = Certificate>) -> Self {
         let all = Self::system()
             .certificates()
@@ -78,14 +79,14 @@ impl Trust {
         Self(Arc::new(Anchors::new(all, None)))
     }
 
-    /// Whether this CA is trusted, whoever has signed this certificate of it.
+    /// Whether a trusted CA has the same subject and public key as `ca`, regardless of who signed `ca`.
     pub(crate) fn has(&self, ca: &Certificate) -> bool {
         let is_it =
             |one: &Certificate| one.subject == ca.subject && one.public_key == ca.public_key;
         self.certificates().iter().any(is_it)
     }
 
-    /// The CAs that the file has now; `None` if these are from no file, or if it has the same or cannot be read.
+    /// Rereads the CA file. Returns `None` if the CAs did not come from a file, or if the file is unchanged or unreadable.
     pub(crate) fn read_again(&self) -> Option<Self> {
         let again = Self::read(&Pem::file(self.0.path.as_ref()?).ok()?).ok()?;
         (again.certificates() != self.certificates()).then_some(again)
@@ -99,7 +100,7 @@ impl Trust {
         &self.0.certificates
     }
 
-    /// The end of a sentence that has named the issuer of this certificate.
+    /// Completes the error message "was issued by X, ..." with the reason why the issuer of `issued` is not trusted.
     pub(crate) fn instead_of(&self, issued: &Certificate) -> String {
         let subjects = self.certificates().iter().map(|one| &one.subject);
         let chain = match issued.is_self_signed() {

@@ -26,11 +26,11 @@ use crate::x509::certificate::{Certificate, quoted};
 /// Whom a certificate must name.
 #[derive(Clone, Debug)]
 pub(crate) enum ExpectedName {
-    /// The host that is connected to, or any node of a cluster.
+    /// The name of the host being connected to, or the cluster name that all nodes share.
     HostOrCluster,
     /// This name, whatever the host.
     Name(ServerName<'static>),
-    /// A node: exactly this name.
+    /// Exactly this name, which marks a certificate as belonging to a node.
     Node(String),
 }
 
@@ -42,7 +42,7 @@ pub(crate) struct Verifier {
 }
 
 impl Verifier {
-    /// The error is the rest of a sentence about the certificate: "was issued by …".
+    /// Verifies a certificate chain. The error text continues a sentence about the certificate: "was issued by …".
     pub(crate) fn check(
         &self,
         chain: &[Certificate],
@@ -100,7 +100,7 @@ impl Verifier {
     }
 }
 
-/// Whether a trusted CA has issued the first certificate for a server, and all on the way there are valid at this time.
+/// Checks that the first certificate is a server certificate that chains to a trusted CA, and that the whole path is valid at `now`.
 pub(crate) fn check_issuer(
     trust: &Trust,
     chain: &[Certificate],
@@ -111,7 +111,7 @@ pub(crate) fn check_issuer(
         // The certificate itself is trusted, such as a self-signed one from `openssl req -x509`. rustls would refuse it for being a CA.
         return match (leaf.not_before..=leaf.not_after).contains(&now) {
             true => Ok(()),
-            // `explain` says which of the two dates is violated.
+            // Return `Expired` even if the certificate is not valid yet; `explain` distinguishes the two cases.
             false => Err(CertificateError::Expired.into()),
         };
     }
@@ -128,7 +128,7 @@ pub(crate) fn intermediates(trust: &Trust, chain: &[Certificate]) -> Vec<Certifi
     others.map(|one| one.der.clone()).collect()
 }
 
-/// [`check_issuer`] at the nearest time at which the chain is valid, if that is not too far from now.
+/// Like [`check_issuer`], but tolerates a chain that expired within `NODE_GRACE`, or becomes valid within `NODE_CLOCK_SKEW`.
 fn check_issuer_leniently(
     trust: &Trust,
     chain: &[Certificate],
@@ -142,7 +142,7 @@ fn check_issuer_leniently(
         let expired = Some(one.not_after).filter(|end| *end < now);
         expired.or(Some(one.not_before).filter(|begin| *begin > now))
     });
-    // Each try costs signatures, and the other side chooses the length of the chain.
+    // Limit the attempts: each one verifies signatures, and the untrusted peer controls the length of the chain.
     let mut times = times.filter(|time| allowed.contains(time)).take(3);
     match times.any(|time| check_issuer(trust, chain, time).is_ok()) {
         true => Ok(()),
@@ -219,10 +219,10 @@ impl ClientCertVerifier for Verifier {
     verify_signatures!();
 }
 
-/// Asks a client for a certificate, and takes none or any whose key it has. `Certificates::shown_by` says whether it is trusted.
+/// Requests an optional client certificate, and only verifies that the client has its key. `Certificates::shown_by` decides on trust.
 ///
-/// A certificate with a [`flaw`] passes without that proof, which cannot be verified. `shown_by` never trusts it, and the client gets
-/// the cause in the answer to its call. A failed handshake would tell it nothing.
+/// A certificate with a [`flaw`] is let through even though its signature cannot be verified. `shown_by` never trusts it, and the client
+/// gets the reason in the response to its call. A failed handshake would give the client no explanation.
 #[derive(Debug)]
 pub(crate) struct AnyClient;
 
@@ -266,7 +266,7 @@ impl ClientCertVerifier for AnyClient {
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         let mut schemes = algorithms().supported_schemes();
-        // Without these, a client with such a key would show no certificate, and nobody would learn why.
+        // Also advertise these unsupported schemes. Otherwise a client with such a key would silently send no certificate, and get no explanation.
         schemes.extend([
             SignatureScheme::ECDSA_NISTP521_SHA512,
             SignatureScheme::ED448,

@@ -1,4 +1,4 @@
-//! What a certificate says of itself (RFC 5280, 4.1).
+//! Parses the fields of an X.509 certificate (RFC 5280, 4.1).
 
 use std::net::IpAddr;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -23,7 +23,7 @@ const NAME_CONSTRAINTS: &[u8] = &[0x55, 0x1d, 0x1e];
 /// A certificate. Nothing here says that it can be trusted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Certificate {
-    /// The common name of its subject, or else all parts of that.
+    /// The subject's common name or, if it has none, all parts of the subject's name.
     pub subject: String,
     /// The common name of its issuer, or else all parts of the issuer's name.
     pub issuer: String,
@@ -35,14 +35,14 @@ pub struct Certificate {
     pub not_before: SystemTime,
     /// When it expires.
     pub not_after: SystemTime,
-    /// It may issue certificates.
+    /// Whether this is a CA certificate, which may issue other certificates.
     pub is_ca: bool,
-    /// Its common name, DNS names and URIs, with nothing left out or replaced.
+    /// The names by which a client can log in: the common name, DNS names and URIs, neither truncated nor escaped.
     pub(crate) login_names: Vec<String>,
     pub(crate) is_version_3: bool,
     /// The ids of its critical extensions, in dotted form.
     pub(crate) critical_extensions: Vec<String>,
-    /// The tags of the forms of names that its name constraints permit or exclude.
+    /// The DER tags of the name types (DNS name, IP address, ...) that the certificate's name constraints permit or exclude.
     pub(crate) constrained_forms: Vec<u8>,
     pub(crate) public_key: Vec<u8>,
     pub(crate) der: CertificateDer<'static>,
@@ -126,7 +126,7 @@ pub fn time_text(time: SystemTime) -> String {
     format!("{} UTC", minute.replace('T', " "))
 }
 
-/// Names for a sentence: `` `a`, `b` and 3 more ``.
+/// Formats a list of names for an error message: `` `a`, `b` and 3 more ``.
 pub(crate) fn quoted(names: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     let mut names = names.into_iter();
     let told = names.by_ref().take(limits::NAMES_QUOTED_MAX);
@@ -159,7 +159,7 @@ fn name_text(name: Value<'_>) -> String {
 
 fn alternative_name(name: Value<'_>) -> Option<String> {
     let address = match (name.tag, name.content.len()) {
-        // Escape characters instead of dropping them, or the result could become the name of a node.
+        // Escape unusual characters: dropping them could turn another name into the one that identifies a node.
         (DNS_NAME, _) => return Some(name.content.escape_ascii().to_string()),
         (IP_ADDRESS, 4) => IpAddr::from(<[u8; 4]>::try_from(name.content).ok()?),
         (IP_ADDRESS, _) => IpAddr::from(<[u8; 16]>::try_from(name.content).ok()?),

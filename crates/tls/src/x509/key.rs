@@ -1,4 +1,4 @@
-//! Which keys can be used, and what people call the others.
+//! Decides which key types are supported, and names the unsupported ones for error messages.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::provider::provider;
 pub(crate) const SUPPORTED: &str =
     "ECDSA P-256 or P-384, Ed25519, or RSA with 2,048, 3,072 or 4,096 bits";
 
-/// ring verifies the signatures of more RSA keys than it signs with.
+/// The RSA key sizes whose signatures `ring` can verify. It supports fewer sizes for signing.
 const RSA_BITS_VERIFIED: RangeInclusive<usize> = 2_048..=8_192;
 const RSA_BITS_SIGNING: [usize; 3] = [2_048, 3_072, 4_096];
 /// The length of 65,537, the smallest exponent with which ring signs.
@@ -31,7 +31,7 @@ pub(crate) enum KeyUse {
     Verify,
 }
 
-/// The kind of a certificate's key, if it cannot be used for this work.
+/// Returns the name of the certificate's key type if that type is not supported for `work` (signing or verifying).
 pub(crate) fn unsupported(certificate: &Certificate, work: KeyUse) -> Option<String> {
     let (algorithm, bits) = public_parts(certificate)?;
     let key = bits.content.get(1..)?;
@@ -77,7 +77,7 @@ fn unsupported_rsa(key: &[u8], work: KeyUse) -> Option<String> {
     (!fits).then(|| format!("RSA with {bits} bits"))
 }
 
-/// Java leaves the public key out of an ECDSA key, as RFC 5915 allows. ring needs it, and checks that the two belong together.
+/// Adds the certificate's public key to an ECDSA private key. Java omits it (RFC 5915 allows that), but `ring` needs and verifies it.
 fn with_public_key(key: &PrivateKeyDer<'_>, of: &Certificate) -> Option<PrivateKeyDer<'static>> {
     let mut sec1 = der::values(key.secret_der()).next()?;
     if let PrivateKeyDer::Pkcs8(_) = key {

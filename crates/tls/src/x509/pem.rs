@@ -18,7 +18,7 @@ const END: &str = "-----END ";
 const DASHES: &str = "-----";
 const JAVA_KEYSTORE: &[u8] = b"\xfe\xed\xfe\xed";
 
-/// What is mistaken for a certificate or a key, by a part of its text; and the remedy.
+/// Formats that users mistake for a certificate or key, as (text that identifies the format, advice for the error message).
 const LOOKALIKES: [(&str, &str); 5] = [
     (
         "BEGIN PKCS7",
@@ -76,7 +76,7 @@ impl Pem {
 
     /// Wraps PEM text. Error messages call it `origin`.
     pub fn text(origin: impl Into<String>, text: &str) -> Self {
-        // `cat` of files that do not end with a line break, and a variable that has its line breaks as two characters.
+        // Restore line breaks: `cat` joins blocks if a file lacks its final newline, and environment variables may contain a literal `\n`.
         let text = text.replace("----------", "-----\n-----");
         let text = text.replace('\u{feff}', "").replace("\\n", "\n");
         let lines = text.split(['\r', '\n']);
@@ -93,7 +93,7 @@ impl Pem {
     /// # Errors
     /// As [`Self::file`]. The error begins with the name of the setting.
     pub fn setting(name: &str, value: &str) -> Result<Self, Error> {
-        // Also a damaged text, which an error must not quote as a path.
+        // Treat even damaged PEM as inline text. If it were taken for a path, the error would quote it, and it may contain a key.
         if value.contains(DASHES) || value.trim().contains('\n') {
             return Ok(Self::text(format!("`{name}`"), value));
         }
@@ -155,7 +155,7 @@ impl Pem {
         }
     }
 
-    /// A file that is still being written mostly ends inside of a block.
+    /// Checks that the PEM text is not truncated. A file that is still being written usually ends inside a block.
     fn check_whole(&self) -> Result<(), Error> {
         if self.text.is_empty() {
             return Err(self.error("is empty: if it is being copied, wait for that to end"));

@@ -1,17 +1,17 @@
-//! What the leader holds back from a peer for a moment, to send it with what follows.
+//! Batches the leader's appends to a peer, by holding some back briefly and merging them with the next.
 //!
-//! A request costs both sides nearly the same whatever is in it. So two kinds of requests wait, for [`HELD_MAX`] at most:
+//! A request costs both sides nearly the same, whatever it contains. So two kinds of requests are held, for [`HELD_MAX`] at most:
 //!
-//! * **A commit alone.** It travels with the next entries.
-//! * **Small entries for a *lagging* peer**: one whose last answer came after a majority had committed without it. It then writes
+//! * **A request that only advances the commit index.** It is sent with the next entries.
+//! * **Small entries for a *lagging* peer**: one whose last answer came after a majority had committed without it. That peer then writes
 //!   and syncs several entries at once.
 //!
-//! What is held goes out once the leader has applied an entry that somebody on that peer waits for (see `commit_notices`). An entry that the others have not
-//! committed after [`COMMIT_WAIT_MAX`] goes to the lagging peer, too. After [`LAGGING_FOR`] the peers race again, so the fastest ones make
-//! the majority.
+//! A held request is sent early once the leader has applied an entry that a client of that peer waits for (see `commit_notices`), or if
+//! the other peers have not committed its entry within [`COMMIT_WAIT_MAX`]. After [`LAGGING_FOR`] a peer stops counting as lagging,
+//! so that the currently fastest peers form the majority.
 //!
-//! Holding requests back is safe: to Raft it is a network that is slow. The requests of a stream follow each other without a gap, so two of them
-//! make one. An answer to that one says all that the answers to both would have said.
+//! Holding requests is safe: to Raft it looks like a slow network. Consecutive requests of a stream have no gap between them, so two
+//! can be merged, and the answer to the merged request implies the answers to both.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -26,11 +26,11 @@ use crate::runtime::Runtime;
 use crate::state::commit_notices::AwaitedCommit;
 use crate::types::{Entry, LogId, Types};
 
-/// Longest time that anything is held. The runtime's timers add up to 1 ms, here and below.
+/// The longest time that a request is held back. The runtime's timers may add up to 1 ms to each duration in this module.
 const HELD_MAX: Duration = Duration::from_millis(5);
-/// Entries of this many bytes cost more than their request, and are not held.
+/// Entries of this many bytes are sent without delay: they cost more than the per-request overhead that batching would save.
 const HELD_BYTES_MAX: usize = 64 << 10;
-/// How long the others may take to commit an entry without a lagging peer. Where commits take longer, no peer is lagging.
+/// How long an uncommitted entry is withheld from a lagging peer. If commits take longer than this, no peer counts as lagging.
 const COMMIT_WAIT_MAX: Duration = Duration::from_millis(1);
 /// How long a peer stays lagging.
 const LAGGING_FOR: Duration = Duration::from_millis(100);
@@ -42,16 +42,16 @@ type Alarm<R> = (
     Pin<Box<<R as AsyncRuntime>::Sleep>>,
 );
 
-/// The requests of one stream to a peer, in their order, with those that were held joined to the next.
+/// Wraps the stream of appends to one peer. Holds some requests back and merges them with the next, preserving their order.
 pub(crate) struct Batcher<R: Runtime, S> {
     /// None once the stream has ended.
     requests: Option<S>,
     waited: Arc<AwaitedCommit>,
     /// Whether no request was sent yet. The first is never held, because openraft probes the peer with it.
     begins: bool,
-    /// The newest commit that openraft has given.
+    /// The highest commit index seen in openraft's requests.
     committed: u64,
-    /// The newest commit that went out, with its entries.
+    /// The highest commit index that was sent to the peer, along with the entries up to it.
     told: u64,
     held: Option<Held<R>>,
     /// The last entry that went out, until the peer has answered it.
@@ -64,7 +64,7 @@ struct Held<R: Runtime> {
     request: Append<R>,
     bytes: usize,
     until: R::Instant,
-    /// The first of its entries that waits for its commit.
+    /// The first held entry that is not committed yet.
     uncommitted: Option<Timed<R>>,
 }
 
@@ -89,11 +89,11 @@ impl<R: Runtime, S: Stream<Item = Append<R>> + Unpin> Batcher<R, S> {
         }
     }
 
-    /// The peer has all entries up to this one on its disk.
+    /// Records that the peer has all entries up to index `matched` on its disk.
     pub(crate) fn answered(&mut self, matched: u64) {
         self.unanswered.take_if(|entry| entry.index <= matched);
         if matched > self.committed {
-            // The commit has waited for this peer.
+            // The peer answered before the entry was committed, so it is not lagging.
             self.lagging_until = None;
         }
     }
@@ -145,7 +145,7 @@ impl<R: Runtime, S: Stream<Item = Append<R>> + Unpin> Batcher<R, S> {
         }
     }
 
-    /// The peer becomes lagging here: when a quick commit overtakes its answer.
+    /// Records a new commit index. Marks the peer as lagging if an entry was committed within `COMMIT_WAIT_MAX`, before the peer answered.
     fn note_commit(&mut self, commit: u64, now: R::Instant) {
         self.committed = self.committed.max(commit);
         self.lagging_until.take_if(|until| *until <= now);

@@ -15,10 +15,10 @@ const PEER: NodeId = NodeId(2);
 const OTHER: NodeId = NodeId(3);
 
 type Request = Append<NodeRuntime>;
-/// The entries of a request, and its commit.
+/// A sent request, as (indexes of its entries, commit index).
 type Told = (Vec<u64>, u64);
 
-/// What goes out to a peer, after a first request that tells of no commit.
+/// A test fixture for the appends to one peer. The first request, which carries no commit index, has already been sent.
 struct Line {
     requests: UnboundedSender<Request>,
     batcher: Batcher<NodeRuntime, UnboundedReceiver<Request>>,
@@ -41,7 +41,7 @@ impl Line {
         line
     }
 
-    /// Entry 1 was committed before the peer answered it. The peer knows of that commit.
+    /// A fixture whose peer is lagging: entry 1 was committed before the peer answered. That commit index has been sent to the peer.
     async fn to_a_lagging_peer() -> Self {
         let mut line = Self::new();
         line.entry(0);

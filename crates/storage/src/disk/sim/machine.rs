@@ -1,4 +1,4 @@
-//! The two views of a simulated disk, what is on its way from one to the other, and what a crash makes of it.
+//! The state of a simulated disk: its visible contents, its durable contents, the unsynced operations, and the effect of a crash.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -56,7 +56,7 @@ pub(super) enum Pending {
 }
 
 impl Pending {
-    /// Whether it wrote any of these bytes of a file.
+    /// Whether this operation is a write that overlaps `range` of `file`.
     fn is_within(&self, file: u64, range: &Range<u64>) -> bool {
         match self {
             Self::Write {
@@ -72,12 +72,12 @@ impl Pending {
     }
 }
 
-/// What became of an operation that was let through.
+/// The outcome of a disk operation that no fault or stop point prevented.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Charge {
-    /// It happens and is reported.
+    /// The operation takes effect and returns success.
     Happens,
-    /// It happens, and then the machine stops: nobody hears of it.
+    /// The operation takes effect, but the machine then stops, so the caller gets an error.
     HappensUnheard,
 }
 
@@ -183,7 +183,7 @@ impl Inner {
         }
     }
 
-    /// A sync of these bytes of a file failed: what was written there is seen and never gets to the medium.
+    /// Simulates a failed sync of a range of `file`: unsynced writes there stay readable, but never become durable.
     pub(super) fn drop_writes(&mut self, file: u64, synced: &Range<u64>) {
         self.unsynced.retain(|op| !op.is_within(file, synced));
     }

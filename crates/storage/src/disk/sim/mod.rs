@@ -45,7 +45,7 @@ pub struct Fault {
     pub name_prefix: String,
     /// How many matching operations pass before the first failure.
     pub skip: u64,
-    /// How many fail after that.
+    /// How many matching operations fail after the first `skip` have passed.
     pub count: u64,
     /// Raw OS error, such as `libc::EIO` or `libc::ENOSPC`.
     pub os_error: i32,
@@ -56,7 +56,7 @@ pub struct Fault {
 pub enum StopPoint {
     /// The operation of this number does not happen, nor does any later one.
     Before(u64),
-    /// The operation of this number happens but nobody hears of it, and no later one happens.
+    /// The operation with this number takes effect but returns an error. No later operation takes effect.
     After(u64),
 }
 
@@ -67,7 +67,7 @@ pub struct SimDisk {
 }
 
 impl SimDisk {
-    /// An empty disk. The seed drives what a crash without a seed of its own keeps.
+    /// Creates an empty disk. `seed` determines which unsynced operations survive [`SimDisk::crash_next`].
     pub fn new(seed: u64) -> Self {
         Self {
             inner: Arc::new(Mutex::new(Inner {
@@ -120,7 +120,7 @@ impl SimDisk {
         self.lock_inner().stopped
     }
 
-    /// Operations so far, reads not among them.
+    /// The number of operations so far, not counting reads.
     pub fn ops(&self) -> u64 {
         self.lock_inner().ops
     }
@@ -140,7 +140,7 @@ impl SimDisk {
         self.lock_inner().lies_of = Some(name_prefix.to_owned());
     }
 
-    /// Removes all rules.
+    /// Removes all faults that were added with [`SimDisk::add_fault`].
     pub fn clear_faults(&self) {
         self.lock_inner().faults.clear();
     }
@@ -188,7 +188,7 @@ impl SimDisk {
         Some(inner.files.get(file)?.memory.clone())
     }
 
-    /// Counts one operation of something that is not a file of this disk but shares its crash points.
+    /// Counts an operation of another simulated store, such as the checkpoint, so that this disk's faults and stop points apply to it.
     pub(crate) fn charge(&self, kind: OpKind, name: &str) -> io::Result<Charge> {
         self.lock_inner().begin(kind, name)
     }
@@ -310,7 +310,7 @@ struct SimLock {
 impl Drop for SimLock {
     fn drop(&mut self) {
         let mut inner = self.disk.lock_inner();
-        // A lock of a process that a crash ended must not free the lock of the one started after it.
+        // Dropping a lock from before a simulated crash must not release the lock that the restarted process holds.
         if inner.generation == self.generation {
             inner.locked = false;
         }

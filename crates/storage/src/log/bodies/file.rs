@@ -1,4 +1,4 @@
-//! The bytes of a body segment: how its end is written, and what a start accepts.
+//! The file format of a body segment: writing its footer and trailer, and validating them at startup.
 
 use std::io;
 use std::sync::Arc;
@@ -15,11 +15,11 @@ use crate::log::segment::{SegmentFile, of_hex};
 
 /// Length of a file's trailer.
 pub(super) const TRAILER_BYTES: usize = 16;
-/// Length of one place in the footer.
+/// The size of one item in the footer: an entry's log index and the file offset of its record.
 const PLACE_BYTES: usize = 12;
 const TRAILER_MAGIC: u32 = u32::from_le_bytes(*b"TRBE");
 
-/// What the names in a folder say about body segments.
+/// The body segment files in a folder, classified by their names.
 #[derive(Default)]
 pub(crate) struct BodyNames {
     /// Finished segments, by ascending id.
@@ -52,7 +52,7 @@ impl BodyNames {
     }
 }
 
-/// The footer's payload; `offsets` has one more, the end of the last record.
+/// Encodes the footer's payload. `offsets` has one more element than `indexes`: the end of the last record.
 pub(super) fn encode_footer(indexes: &[u64], offsets: &[u32]) -> Bytes {
     let mut bytes = Vec::with_capacity(indexes.len() * PLACE_BYTES);
     for (index, offset) in indexes.iter().zip(offsets) {
@@ -72,10 +72,10 @@ pub(super) fn encode_trailer(crc_seed: u32, footer_at: u32, file_bytes: u32) -> 
     bytes
 }
 
-/// Opens a finished body segment: header, footer and trailer are checked, records when they are read.
+/// Opens a finished body segment, and verifies its header, footer and trailer. Records are verified later, when they are read.
 ///
 /// # Errors
-/// `DataLoss` where one of them is damaged: the file had been whole when it got its name.
+/// `DataLoss` if the header, footer or trailer is damaged. That cannot be a torn write: the file is renamed only once it is complete.
 pub(crate) fn open(
     disk: &dyn Disk,
     owner: Identity,
@@ -105,7 +105,7 @@ pub(crate) fn open(
     })
 }
 
-/// Where the footer starts.
+/// Reads the trailer, and returns the offset at which the footer starts.
 fn read_trailer(
     file: &dyn DiskFile,
     name: &str,

@@ -14,7 +14,7 @@ pub enum Holder {
 
 /// Tells for every index which file [`crate::Log::read_body`] would read; later changes are not seen.
 pub struct Holders {
-    /// First and last index, and the epoch, growing.
+    /// The entries in each log segment, as (first index, last index, segment epoch), in ascending order.
     runs: Vec<(u64, u64, u64)>,
     bodies: Layers,
 }

@@ -1,5 +1,5 @@
-//! Body segments sorted by their indexes. Their ranges overlap where compaction has merged files from far apart, so they lie in layers:
-//! within one no two overlap. An entry is found by a binary search in each layer, and there are few.
+//! Finds body segments by log index. Compaction can merge distant files, so index ranges may overlap. The segments are therefore
+//! arranged in a few layers, with no overlap within a layer. A lookup does one binary search per layer.
 
 use std::sync::Arc;
 

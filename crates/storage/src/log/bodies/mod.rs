@@ -70,12 +70,12 @@ pub(crate) fn seed(owner: Identity, id: u64) -> u32 {
     crc32c::crc32c_append(format::seed(owner, id), MAGIC.0)
 }
 
-/// A finished body segment and the place of everything in it.
+/// A finished body segment, with the file offset of each of its entries.
 pub(crate) struct BodySegment {
     pub(crate) file: Arc<SegmentFile>,
     /// The indexes of the entries, ascending.
     pub(crate) indexes: Vec<u64>,
-    /// Where the record of each starts, and where the last one ends.
+    /// The file offset of each entry's record, followed by the end offset of the last record.
     pub(crate) offsets: Vec<u32>,
 }
 
@@ -105,7 +105,7 @@ impl BodySegment {
         self.place_at(self.indexes.binary_search(&index).ok()?)
     }
 
-    /// The place of the `nth` entry.
+    /// The location on disk of the segment's `nth` entry.
     pub(crate) fn place_at(&self, nth: usize) -> Option<EntryLocation> {
         let (start, end) = (self.offsets.get(nth)?, self.offsets.get(nth + 1)?);
         Some(EntryLocation {

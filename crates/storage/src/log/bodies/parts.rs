@@ -1,8 +1,8 @@
-//! Body segments of a snapshot that was cut off: whole, and worth keeping, since an entry's payload is the same in the next snapshot.
+//! *Parts*: complete body segments from an interrupted snapshot transfer. They are kept, since a payload is the same in every snapshot.
 //!
-//! They hold everything that was live up to their last entry when they were written. That includes whatever of it is live in a later
-//! snapshot, so the next fetch resumes after that entry. They are never read before that. A state that has reached the snapshot's
-//! last entry needs none of them.
+//! The parts hold every body that was live, up to their last entry, when they were written. A later snapshot needs no other bodies
+//! in that range, so the next fetch resumes after that entry. Parts are never read before then. Once the state has reached their
+//! snapshot's last entry, they are no longer needed.
 
 use std::sync::Arc;
 
@@ -20,14 +20,14 @@ const PREFIX: &str = "body-part-";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Part {
     pub(crate) file: PartFile,
-    /// The last entry in it.
+    /// The index of the last entry in this segment.
     pub(crate) last_index: u64,
 }
 
 /// The fields of a part's file name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct PartFile {
-    /// The last entry of the snapshot that it came with.
+    /// The last log index of the snapshot that this segment belongs to.
     pub(crate) snapshot: u64,
     pub(crate) id: u64,
     /// The last entry of the previous part, or 0 for the first. A crash may lose any part, and those after the gap are useless.
@@ -51,7 +51,7 @@ impl PartFile {
     }
 }
 
-/// Finds the parts at startup. One that is incomplete, or does not follow the previous one, is removed with all after it.
+/// Finds the segments of an interrupted snapshot transfer at startup. Removes all from the first incomplete or out-of-sequence one on.
 pub(crate) fn find_parts(
     disk: &Arc<dyn Disk>,
     owner: Identity,
@@ -86,7 +86,7 @@ pub(super) fn open_part(
     file::open(disk, owner, file.id, &file.name())
 }
 
-/// Removes the parts if the state has caught up with their snapshot by itself.
+/// Removes the segments of an interrupted snapshot transfer, if `applied` has reached that snapshot's last entry anyway.
 pub(crate) fn discard_parts(shared: &Shared, applied: u64) -> Result<(), StorageError> {
     let mut state = shared.lock();
     let wanted = state.parts.last().map(|part| part.file.snapshot);

@@ -89,7 +89,7 @@ impl Source<'_> {
     }
 }
 
-/// The indexes of all that is stored in a range, growing, each once.
+/// The indexes in `range` whose bodies are stored anywhere, ascending and without duplicates.
 pub(crate) fn stored(state: &State, range: RangeInclusive<u64>) -> impl Iterator<Item = u64> {
     let (from, last) = range.into_inner();
     let mut sources = vec![Source::Memory, Source::Log];

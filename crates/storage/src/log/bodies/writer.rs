@@ -1,4 +1,4 @@
-//! Writing body segments: nothing can be read before all of it is on disk.
+//! Writes body segments. They become readable only after all of them are on disk.
 
 use std::io;
 use std::sync::Arc;
@@ -35,7 +35,7 @@ pub struct BodyWriter {
     snapshot: Option<u64>,
 }
 
-/// A file that is complete and synced, but has no lasting name yet.
+/// A file that is complete and synced, but does not have its final name yet.
 struct SyncedFile {
     id: u64,
     name: String,
@@ -87,7 +87,7 @@ impl BodyWriter {
             let segment = open_part(&*disk, self.owner, part.file).ok();
             let Some(segment) = segment.filter(|_| follows) else {
                 follows = false;
-                // A start removes what cannot be removed now.
+                // Ignore errors: the next startup removes leftover files.
                 let _ = disk.remove(&part.file.name());
                 continue;
             };
@@ -105,7 +105,7 @@ impl BodyWriter {
         self
     }
 
-    /// The last entry that was pushed, perhaps before a snapshot was cut off.
+    /// The index of the last entry that was pushed, including those of an interrupted snapshot transfer that this writer resumes.
     pub fn last_index(&self) -> Option<u64> {
         self.last_index
     }
@@ -175,11 +175,11 @@ impl BodyWriter {
         Ok(ids)
     }
 
-    /// Syncs what was pushed, and names it after the snapshot that it came with: it survives a crash when this returns, and is not
-    /// read before [`crate::Log::adopt_bodies`]. `last_index` is the snapshot's last entry.
+    /// Syncs the pushed bodies, and names their files after the snapshot that ends at `last_index`. The files are durable when this
+    /// returns, but are not read before [`crate::Log::adopt_bodies`].
     ///
     /// # Errors
-    /// `Io`; [`crate::Log::discard_bodies`] removes what may be left then.
+    /// `Io`; [`crate::Log::discard_bodies`] then removes any leftover files.
     pub fn finish_for_snapshot(mut self, last_index: u64) -> Result<(), StorageError> {
         let incoming = |id| Incoming {
             snapshot: last_index,
@@ -287,7 +287,7 @@ impl Drop for BodyWriter {
         }
         self.shared.lock().parts.extend(parts);
         for name in removed.into_iter().chain(current) {
-            // A start removes what cannot be removed now.
+            // Ignore errors: the next startup removes leftover files.
             let _ = self.shared.disk.remove(&name);
         }
     }

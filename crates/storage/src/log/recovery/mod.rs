@@ -1,9 +1,10 @@
 //! Recovers the log at startup.
 //!
-//! A complete segment is trusted: only its trailer and footer are read. The rest is read on demand, and by
-//! [`crate::Log::check_next_segment`] after the start. The others are read in order of epoch, batch by batch. Where a batch fails, everything behind it is searched for whole batches of
-//! the same segment: if any of them, or any in a later segment, carries a mark beyond the failure, then what failed had been durable,
-//! and the start stops with `DataLoss`. Otherwise it is a torn tail of writes that were never acknowledged: it is copied aside,
+//! A complete segment is trusted: only its trailer and footer are read. Its entries are read on demand, and by
+//! [`crate::Log::check_next_segment`] after startup. Incomplete segments are read in order of epoch, batch by batch.
+//! If a batch is invalid, the rest of its segment is searched for intact batches. Each batch records how far the log was synced (its
+//! *mark*). If any batch there or in a later segment has a mark beyond the invalid batch, durable data was damaged, and startup fails
+//! with `DataLoss`. Otherwise the invalid data is a torn tail of writes that were never acknowledged: it is copied to a separate file,
 //! overwritten, and reported. Nothing is ever skipped.
 
 mod scan;
@@ -23,14 +24,14 @@ use crate::disk::{Disk, create_anew, list_files, read_up_to, remove_file, sync_f
 use crate::error::StorageError;
 use crate::vote::{self, VoteFile};
 
-/// What a start found and did.
+/// A report of what recovery found and repaired when the log was opened.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Recovery {
     /// Whether the folder held no log before.
     pub is_new: bool,
     /// Segments of the log.
     pub segments: usize,
-    /// Of these, the complete ones of which only the footer was read.
+    /// How many of the `segments` were complete, so that only their footer was read.
     pub segments_trusted: usize,
     /// Body segments that were found whole.
     pub body_segments: usize,
@@ -44,7 +45,7 @@ pub struct Recovery {
     pub vote_copies_repaired: u32,
 }
 
-/// A torn tail.
+/// An incomplete write that recovery removed from the end of a segment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CutTail {
     /// Segment file.
@@ -255,8 +256,8 @@ impl Scan<'_> {
         Ok((active, ready, synced))
     }
 
-    /// Rewrites and syncs the batches after the newest mark. A sync alone is not enough: after a failed sync, the kernel treats
-    /// the pages as clean and never writes them. Older segments were synced before the newest was begun.
+    /// Rewrites and syncs the batches after the last position known to be synced. A sync alone is not enough: after a failed sync, the
+    /// kernel treats the pages as clean and never writes them. Older segments were synced before the newest was begun.
     fn write_again(&self, newest: &Scanned) -> std::io::Result<()> {
         let segment = &newest.segment;
         let from = match self.mark {
@@ -265,7 +266,7 @@ impl Scan<'_> {
         };
         let bytes = read_up_to(&*segment.file, from, (newest.end - from) as usize)?;
         if !are_batches(segment, &bytes, from) {
-            // The system has let go of pages that it never wrote: the next start finds what the disk has.
+            // Since the scan, the kernel has evicted pages that it never wrote. A restart will read what is really on disk.
             return Err(std::io::Error::other(
                 "what was read a moment ago is not there any more: start again",
             ));

@@ -16,13 +16,13 @@ use crate::log::state::State;
 /// One segment as it was read.
 pub(super) struct Scanned {
     pub(super) segment: Arc<SegmentFile>,
-    /// Whole batches from the start on.
+    /// The number of consecutive intact batches from the start of the segment.
     pub(super) batches: u64,
     pub(super) end: u64,
     pub(super) sealed: bool,
-    /// The index of the entries in the intact batches.
+    /// The footer that lists the entries in the intact batches.
     pub(super) footer: Footer,
-    /// End of the last whole batch beyond `end`, if there is one: something between was lost.
+    /// The end offset of the last intact batch found after `end`. If set, data between `end` and that batch was lost.
     pub(super) beyond: Option<u64>,
     /// Bytes beyond `end` that a torn write left.
     pub(super) torn: Option<(u64, Vec<u8>)>,
@@ -35,9 +35,9 @@ pub(super) struct Scan<'a> {
     pub(super) scanned: Vec<Scanned>,
     /// Header of the newest whole batch.
     pub(super) newest: Option<BatchHeader>,
-    /// Newest mark of any whole batch.
+    /// The highest synced position that any intact batch header records.
     pub(super) mark: Option<Position>,
-    /// Places where indexes jump, as (last before, first after, file, offset): only purged entries may be missing there.
+    /// Gaps in the log indexes, as (first missing index, next present index, file, offset). Only purged entries may be missing.
     pub(super) gaps: Vec<(u64, u64, String, u64)>,
     /// The index that the next entry is expected to have.
     pub(super) next_index: Option<u64>,
@@ -130,7 +130,7 @@ impl<'a> Scan<'a> {
         self.check_sequence(&name, epoch, DATA_START, footer.first_sequence)?;
         let table = &mut self.state.table;
         table.apply(TableChange::Segment(segment.clone()));
-        // The footer no longer lists this segment's own truncated entries.
+        // Apply the truncation to earlier segments first. The footer already omits this segment's own truncated entries.
         if let Some(from) = footer.truncated_from {
             self.truncate(from);
         }
@@ -155,7 +155,7 @@ impl<'a> Scan<'a> {
         Ok(())
     }
 
-    /// Batches are numbered: a segment that is gone, or an old one that came back, breaks the chain.
+    /// Checks that a batch's sequence number follows the previous batch's, to detect a missing segment or an old one that reappeared.
     fn check_sequence(
         &self,
         name: &str,
@@ -210,7 +210,7 @@ impl<'a> Scan<'a> {
         self.state.table.apply(TableChange::Truncate { from });
         self.state.terms.truncate(from);
         self.next_index = self.next_index.map(|next| next.min(from));
-        // What was truncated need not be there: its segment may have been recycled before this one.
+        // Truncated entries do not count as missing: their segment may have been recycled before the one that records the truncation.
         self.gaps.retain_mut(|(missing_from, next, ..)| {
             *next = from.min(*next);
             *missing_from < *next
@@ -260,7 +260,7 @@ impl<'a> Scan<'a> {
             }
             at += format::ALIGN_BYTES;
         }
-        // The header that failed only in its records counts too: its mark was written with it.
+        // The broken batch may still have an intact header. If so, the synced position (`mark`) in that header is valid too.
         let batch = content.get(from as usize..).unwrap_or_default();
         if let Some(header) = format::decode_header(segment.crc_seed, segment.epoch, batch, from) {
             self.mark = self.mark.max(Some(header.mark));
@@ -300,8 +300,8 @@ pub(crate) fn is_footer_of(found: &Footer, record: &FoundRecord, bytes: &[u8]) -
     bytes[record.payload_range()] == found.encode()[..]
 }
 
-/// What a torn write left at the end of the batches: a batch that is not whole, or whole ones behind it (a footer that reached
-/// the disk before the batch that it follows). Other bytes there are zeros or a recycled segment's old content.
+/// Returns the remains of a torn write at `end`, as (offset, bytes): an incomplete batch, or intact ones after it (a footer can reach
+/// the disk before the preceding batch). Any other bytes there are zeros, or the old content of a recycled segment.
 fn torn_tail(epoch: u64, content: &[u8], end: u64, beyond: Option<u64>) -> Option<(u64, Vec<u8>)> {
     let head = content.get(end as usize..)?;
     let mut torn_bytes = beyond.map_or(0, |beyond| beyond - end);

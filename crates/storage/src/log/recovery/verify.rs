@@ -1,4 +1,4 @@
-//! What must be there: nothing that had been durable may be missing, and every entry behind the purge point is held.
+//! Checks the recovered log: no durable data may be missing, and every entry after the purge point must be present.
 
 use super::scan::{Scan, Scanned};
 use crate::error::StorageError;
@@ -16,7 +16,7 @@ impl Scan<'_> {
         }
     }
 
-    /// Nothing that was durable may be missing.
+    /// Checks that no segment ends before data that is known to have been synced.
     pub(super) fn check_ends(&self) -> Result<(), StorageError> {
         let newest_used = self
             .scanned
@@ -64,7 +64,7 @@ impl Scan<'_> {
         }
     }
 
-    /// Every entry behind the purge point must be there.
+    /// Checks that every entry after the purge point is present.
     pub(super) fn check_continuity(&self, watermarks: &Watermarks) -> Result<(), StorageError> {
         let Some(start) = watermarks.start_index else {
             return Ok(());
