@@ -1,6 +1,6 @@
 //! The layers below [`crate::Consumer`], [`crate::Publisher`] and receipts, for the simulator and for tests.
 //!
-//! They keep neither the order of a key nor the promises at a stop, so the test `architecture` lets no product code use them.
+//! They guarantee neither per-key ordering nor a graceful shutdown, so the test `architecture` forbids them in production code.
 
 use ticketrail_core::Position;
 use ticketrail_core::command::SettleRange;

@@ -17,9 +17,9 @@ use crate::runtime::lock;
 
 /// The same refusal is logged at most once in this many milliseconds.
 const TELL_EVERY_MS: u64 = 60_000;
-/// The maximum number of different refusals logged in that time.
+/// The maximum number of refusals logged per `TELL_EVERY_MS`.
 const LINES_MAX: u32 = 100;
-/// Secrets whose last use is remembered, besides those that are in use.
+/// The maximum number of secrets whose last use is tracked. Secrets with an open login are never evicted, even beyond this limit.
 const SECRETS_MAX: usize = 20_000;
 
 /// This node's record of used secrets, anonymous uses and refusals.
@@ -28,7 +28,7 @@ pub(crate) struct Activity {
     secrets: Mutex<BTreeMap<SecretId, Use>>,
     anonymous: Tallies,
     refusals: Tallies,
-    /// The minute since the start, and the lines that were logged in it.
+    /// Rate-limits the logging of refusals: (current minute since the node started, lines logged in that minute).
     lines: Mutex<(u64, u32)>,
 }
 
@@ -93,7 +93,7 @@ impl Activity {
         }
     }
 
-    /// A connection has logged in with this secret.
+    /// Records that a connection has logged in with this secret.
     pub(super) fn secret_opened(&self, secret: SecretId, user: &str, source: &Source) {
         let mut secrets = lock(&self.secrets);
         let open = secrets.get(&secret).map_or(0, |used| used.open);
@@ -120,7 +120,7 @@ impl Activity {
         }
     }
 
-    /// `anonymous` has used a right.
+    /// Records that a client without a login has used a right.
     pub(super) fn used(&self, recent: &Recent, source: &Source, wanted: RequiredRight<'_>) {
         let now_ms = self.now_ms();
         if !recent.count(wanted, now_ms) {

@@ -16,17 +16,17 @@ use crate::input::namespace::namespace_or_default;
 
 /// A user who has logged in on a connection. Cheap to clone.
 ///
-/// Checks use the user's current rights. Once the user is disabled or deleted, or the secret has ended, they all fail.
+/// Checks use the user's current rights. All checks fail once the user is disabled or deleted, or the secret is no longer valid.
 #[derive(Clone)]
 pub struct Caller(Arc<Login>);
 
 /// How a caller authenticated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Proof {
-    /// It presented nothing that belongs to a user, as of this revision of the directory.
+    /// The client presented no user's credentials. Holds the revision of the user directory at the time of that check.
     Anonymous(u64),
     Secret(SecretId, SecretKind),
-    /// The first user's token, at a node that has not learned of that user yet. It gives no right.
+    /// The initial administrator's token, presented before this node has learned of that user. It grants no rights.
     FirstToken(SecretId),
     /// The certificate of a node. It gives no right.
     Node(NodeId),
@@ -42,7 +42,7 @@ struct Login {
     user: UserId,
     name: String,
     key: Option<u128>,
-    /// What `anonymous` used last on this connection.
+    /// Cached counters for the rights that `anonymous` most recently used on this connection.
     recent: Recent,
 }
 
@@ -69,25 +69,25 @@ impl Caller {
         }))
     }
 
-    /// Its user. The node itself and the admin socket count as `anonymous` here.
+    /// The caller's user id. The node itself and the admin socket count as `anonymous` here.
     #[must_use]
     pub fn user(&self) -> UserId {
         self.0.user
     }
 
-    /// Its user's name.
+    /// The caller's user name.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.0.name
     }
 
-    /// Its user's random key; `None` for `anonymous` and the node.
+    /// The random key of the caller's user; `None` for `anonymous` and for the node itself.
     #[must_use]
     pub fn key(&self) -> Option<u128> {
         self.0.key
     }
 
-    /// Its user as it is now; without permissions once the login is over.
+    /// The caller's current user record. It has no permissions if the login is no longer valid.
     #[must_use]
     pub fn row(&self) -> Arc<UserRow> {
         let current = self.0.account.current.load();
@@ -97,7 +97,7 @@ impl Caller {
         }
     }
 
-    /// The secret with which it logged in.
+    /// The secret that the caller logged in with.
     #[must_use]
     pub fn secret(&self) -> Option<SecretId> {
         match self.0.proof {
@@ -106,13 +106,13 @@ impl Caller {
         }
     }
 
-    /// Whether it came without a login.
+    /// Whether the caller has not logged in.
     #[must_use]
     pub fn is_anonymous(&self) -> bool {
         matches!(self.0.proof, Proof::Anonymous(_))
     }
 
-    /// The node that it is, if it logged in with the certificate of a node.
+    /// The caller's node id, if it logged in with a node certificate.
     #[must_use]
     pub fn node(&self) -> Option<NodeId> {
         match self.0.proof {
@@ -138,23 +138,23 @@ impl Caller {
         self.holds(|row| allows(row, right, resource))
     }
 
-    /// Like `may`, for any name in a namespace.
+    /// Whether the caller has the right on at least one name in the namespace.
     pub(crate) fn may_somewhere(&self, right: Right, namespace: &str) -> bool {
         self.holds(|row| row.may_somewhere(right, namespace_or_default(namespace)))
     }
 
-    /// Like `may`, for all names and groups in a namespace.
+    /// Whether the caller has the right on all names and groups in the namespace.
     pub(crate) fn may_everywhere(&self, right: Right, namespace: &str) -> bool {
         self.holds(|row| row.may_everywhere(right, namespace_or_default(namespace)))
     }
 
-    /// Whether it has the right `admin`.
+    /// Whether the caller has the `admin` right.
     #[must_use]
     pub fn is_admin(&self) -> bool {
         self.holds(|_| false)
     }
 
-    /// Whether it may ask for the status of the cluster: it has logged in, or `anonymous` has any right.
+    /// Whether the caller may ask for the cluster's status: either its login is valid, or it is anonymous and has at least one right.
     #[must_use]
     pub fn is_let_in(&self) -> bool {
         let (current, directory) = (self.0.account.current.load(), &self.0.access.directory);
@@ -174,10 +174,10 @@ impl Caller {
         allows(&current.row, right, resource)
     }
 
-    /// Checks a right, and notes the refusal or the use by `anonymous`.
+    /// Checks that the caller has a right. Refusals, and uses by `anonymous`, are recorded.
     ///
     /// # Errors
-    /// `NOT_ALLOWED`; `NOT_LOGGED_IN` for `anonymous`, and once the login is over.
+    /// `NOT_ALLOWED`; `NOT_LOGGED_IN` for `anonymous`, and for a login that is no longer valid.
     pub fn check(&self, right: Right, resource: Resource<'_>) -> Result<(), Problem> {
         self.verdict(self.may(right, resource), right, resource)
     }
@@ -191,7 +191,7 @@ impl Caller {
         self.verdict(may, right, resource)
     }
 
-    /// Like `require`, for any name in a namespace.
+    /// Like `require`, but the right on at least one name in the namespace is enough.
     ///
     /// # Errors
     /// As [`Self::require`].
@@ -231,7 +231,7 @@ impl Caller {
         }
     }
 
-    /// Refuses `anonymous` in a closed cluster, and a login that is over.
+    /// Refuses a caller whose login is no longer valid, and an anonymous caller if `anonymous` has no rights.
     ///
     /// # Errors
     /// `NOT_LOGGED_IN`.
@@ -250,7 +250,7 @@ impl Caller {
         if self.is_let_in() {
             return Ok(());
         }
-        // A caller without a login is refused even without a leader. But a node that has just started may be wrong about that.
+        // Ignore a failure to catch up, unless this node has never caught up since it started: then its users may be too stale to refuse by.
         let caught_up = self.caught_up().await;
         if !self.0.access.directory.is_current() {
             caught_up?;
@@ -274,27 +274,27 @@ impl Caller {
         self.is_anonymous() && self.0.access.directory.has_users()
     }
 
-    /// Notes that it uses a right without a login.
+    /// Records that this anonymous caller uses a right.
     pub(crate) fn note_use(&self, right: Right, resource: Resource<'_>) {
         let Login { access, source, .. } = &*self.0;
         let wanted = wanted(right, resource);
         access.activity.used(&self.0.recent, source, wanted);
     }
 
-    /// Resolves with the refusal when the caller does not have this right. Cancel safe.
+    /// Waits until the caller no longer has this right, and returns the error to report. Cancel safe.
     pub async fn lost(&self, right: Right, resource: Resource<'_>) -> Problem {
         self.until_not(|| self.may(right, resource)).await;
         self.refusal(right, resource)
     }
 
-    /// Resolves with the refusal when [`Self::is_let_in`] is false. Cancel safe.
+    /// Waits until [`Self::is_let_in`] is false, and returns the error to report. Cancel safe.
     pub async fn shut_out(&self) -> Problem {
         self.until_not(|| self.is_let_in()).await;
         self.shut_out_now()
     }
 
-    /// What the audit log says when this caller does something. `action` is the name of the call. With an empty name and namespace, or
-    /// with [`Resource::default`], it is about no namespace.
+    /// Builds the audit entry for an action by this caller. `action` is the name of the call. If the resource's name and namespace are
+    /// both empty, as in [`Resource::default`], the entry has no namespace.
     #[must_use]
     pub fn act(&self, action: &'static str, resource: Resource<'_>, detail: String) -> Act {
         let resource = if resource.name.is_empty() {
@@ -331,7 +331,7 @@ impl Caller {
         &self.0.source
     }
 
-    /// Whether nobody else can read its connection.
+    /// Whether the caller's connection is safe from eavesdropping.
     pub(crate) fn is_private(&self) -> bool {
         self.0.source.is_private()
     }
@@ -348,7 +348,7 @@ impl Caller {
         self.works(&current) && (current.is_admin || allows(&current.row))
     }
 
-    /// Boxed, so that it adds nothing to the size of the calls that are allowed.
+    /// Waits briefly for this node to catch up with the log. Boxed, so that this refusal path does not enlarge every call's future.
     #[inline(never)]
     fn caught_up(&self) -> BoxFuture<'_, Result<&Self, Problem>> {
         Box::pin(async move { self.0.access.catch_up_briefly().await.map(|()| self) })
@@ -406,7 +406,7 @@ impl Caller {
         problem
     }
 
-    /// Explains, for a refusal, why the certificate of an anonymous caller is not a login. The connection learns of the refusal here.
+    /// Explains why an anonymous caller's certificate did not log it in. May also signal `certificate_refused` to the connection.
     fn remark(&self) -> Option<String> {
         Some(match self.0.source.certificate.as_ref()? {
             Ok(names) => {
@@ -414,7 +414,7 @@ impl Caller {
                 format!("the certificate `{name}` belongs to no user")
             }
             Err(why) => {
-                // A proxy may carry the calls of logged-in users on the same connection.
+                // Do not signal a connection that has logins: it may be a proxy that also carries the calls of logged-in users.
                 if !self.is_let_in() && !self.0.source.has_logins() {
                     self.0.source.certificate_refused.notify_one();
                 }

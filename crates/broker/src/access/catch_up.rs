@@ -1,4 +1,4 @@
-//! A node that lags learns what the others know before it refuses somebody.
+//! Catches up with the log before a caller is refused, since a lagging node may not know of a new user or right yet.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -20,17 +20,17 @@ const ROUND_MIN: Duration = Duration::from_millis(5);
 #[derive(Default)]
 pub(super) struct CatchUp {
     begun: AtomicU64,
-    /// The last round that succeeded, and when it began.
+    /// The last successful round, as (round number, start time).
     done: Mutex<Option<(u64, Instant)>>,
 }
 
 impl Access {
-    /// Resolves when the directory has everything that was confirmed before this call.
+    /// Waits until the user directory reflects every change that was confirmed before this call.
     pub(crate) async fn catch_up(&self, deadline: Instant) -> Result<(), Problem> {
         let rounds = &self.catch_up;
         let too_early = rounds.begun.load(Ordering::SeqCst);
         let shared = async {
-            // An async lock: those who wait for it are the ones who share the next round.
+            // Hold this async lock for the whole round. Callers that queue on it meanwhile then share the next round.
             let mut done = rounds.done.lock().await;
             match *done {
                 Some((round, _)) if round > too_early => return Ok(()),

@@ -20,7 +20,7 @@ pub(crate) struct Directory {
     index: Mutex<Index>,
     revision: AtomicU64,
     changes: Notify,
-    /// This node has caught up with the log since it started. Until then its users may be those of long ago.
+    /// Whether this node has caught up with the log since it started. Until then the directory may be badly out of date.
     is_current: AtomicBool,
     /// There is a user besides `anonymous`.
     has_users: AtomicBool,
@@ -39,7 +39,7 @@ pub(super) struct Account {
 pub(super) struct AccountState {
     pub(super) row: Arc<UserRow>,
     pub(super) is_admin: bool,
-    /// The secrets that work: none if the user is disabled or deleted.
+    /// The secrets that are currently valid; empty if the user is disabled or deleted.
     pub(super) working: Vec<SecretId>,
 }
 
@@ -47,13 +47,13 @@ struct Index {
     by_name: BTreeMap<String, Arc<Account>>,
     by_secret: BTreeMap<SecretId, Arc<Account>>,
     by_certificate: BTreeMap<Vec<u8>, SecretId>,
-    /// When working secrets end.
+    /// The expiry times of the valid secrets, earliest first.
     ends: BTreeSet<(WallTime, SecretId)>,
-    /// `anonymous` as the state has it.
+    /// The record of the user `anonymous`, as it is in the replicated state.
     anonymous: Arc<UserRow>,
-    /// How open the cluster was known to be when this node started.
+    /// The last known access level of `anonymous` when this node started.
     last_known: OpenTo,
-    /// Secrets that end at this time or before have been ended.
+    /// Secret expiries up to and including this time have been processed.
     ended_until: WallTime,
 }
 
@@ -86,7 +86,7 @@ impl AccountState {
     }
 }
 
-/// The same user without any right.
+/// Returns a copy of the user record without permissions.
 pub(super) fn without_rights(row: &UserRow) -> Arc<UserRow> {
     Arc::new(UserRow {
         permissions: Vec::new(),
@@ -116,14 +116,14 @@ impl Directory {
         }
     }
 
-    /// An entry with these commands was applied.
+    /// Reloads the users that the commands of an applied entry have changed.
     pub(crate) fn applied(&self, state: &State, commands: &[Command]) {
         for name in commands.iter().filter_map(user_changed_by) {
             self.change(|index| index.put(name, state.user(name), state.wall_now()));
         }
     }
 
-    /// Takes all users from a state: at the start, and after a snapshot.
+    /// Reloads all users from the state. Called at startup and after a snapshot is installed.
     pub(crate) fn replace(&self, state: &State) {
         self.change(|index| {
             let known = index.by_name.keys();
@@ -137,17 +137,17 @@ impl Directory {
         });
     }
 
-    /// Until this node has caught up, it assumes that the cluster is no more open than `last_known`.
+    /// Limits the access of `anonymous` to `last_known` until this node has caught up with the log.
     pub(crate) fn presume(&self, last_known: OpenTo) {
         self.change(|index| index.last_known = last_known);
     }
 
-    /// This node has applied everything that was committed when it started.
+    /// Marks the directory as current. Call it once this node has applied everything that was committed before it started.
     pub(crate) fn caught_up(&self) {
         if self.is_current() {
             return;
         }
-        // Update the rights first: a reader that sees this node as current must see them too.
+        // Update the rights before setting `is_current`, so that a reader who sees the flag also sees the new rights.
         self.presume(OpenTo::Everything);
         self.is_current.store(true, Ordering::Release);
         self.change(|_| {});
@@ -165,7 +165,7 @@ impl Directory {
         self.anonymous.row()
     }
 
-    /// Rises after each change.
+    /// A counter that increases with each change to the directory.
     pub(super) fn revision(&self) -> u64 {
         self.revision.load(Ordering::Acquire)
     }
@@ -181,12 +181,12 @@ impl Directory {
         }
     }
 
-    /// When the next working secret ends.
+    /// The earliest expiry time of any valid secret.
     pub(super) fn next_end(&self) -> Option<WallTime> {
         lock(&self.index).ends.first().map(|(end, _)| *end)
     }
 
-    /// Ends the secrets whose time has come.
+    /// Invalidates the secrets that have expired by `now`.
     pub(super) fn end_secrets(&self, now: WallTime) {
         self.change(|index| {
             index.ended_until = now;
@@ -238,7 +238,7 @@ impl Index {
             return;
         }
         let mut kept = self.take(name);
-        // A new user of the same name is somebody else.
+        // If the user was deleted, or recreated under the same name, strip the old account so that its logins lose all rights.
         if let Some(gone) = kept.take_if(|old| row.is_none_or(|row| row.id != old.row().id)) {
             gone.set(without_rights(&gone.row()), Vec::new());
         }
@@ -260,12 +260,12 @@ impl Index {
         self.by_name.insert(name.to_owned(), account);
     }
 
-    /// Takes a user out of the index. Its callers notice nothing of that.
+    /// Removes a user from the index. The account itself is unchanged, so existing logins keep working.
     fn take(&mut self, name: &str) -> Option<Arc<Account>> {
         let account = self.by_name.remove(name)?;
         for secret in &account.row().secrets {
             self.by_secret.remove(&secret.id);
-            // In a snapshot the name may have gone to a user who was put in before.
+            // Remove the certificate name only if it is still this user's: a snapshot being loaded may have given it to another user.
             if self.by_certificate.get(&secret.verifier) == Some(&secret.id) {
                 self.by_certificate.remove(&secret.verifier);
             }

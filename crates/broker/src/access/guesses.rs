@@ -1,7 +1,7 @@
-//! Pauses after wrong passwords. They hold for one host and one name, never for a user as a whole: anybody could lock that user out.
+//! Delays logins after wrong passwords. A delay applies per (host, user name): a delay per user would let anybody lock that user out.
 //!
-//! The attempts of one host at one name take turns. So a program that opens many connections at once costs one hash, and whoever guesses
-//! gains nothing by guessing at once.
+//! Attempts for the same host and name run one at a time. So a program that opens many connections at once costs only one hash, and an
+//! attacker gains nothing by guessing in parallel.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
@@ -16,7 +16,7 @@ use crate::runtime::lock;
 
 const PAUSE_FIRST: Duration = Duration::from_secs(1);
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(15 * 60);
-/// Pairs of a host and a name that are remembered, besides those that have an attempt under way.
+/// The maximum number of (host, user name) pairs that are tracked. Pairs with an attempt in progress are never evicted.
 const PAIRS_MAX: usize = 10_000;
 
 type Pair = (Option<IpAddr>, String);
@@ -26,7 +26,7 @@ type Turns = Arc<tokio::sync::Mutex<Failures>>;
 #[derive(Default)]
 pub(super) struct Guesses(Mutex<BTreeMap<Pair, Turns>>);
 
-/// The wrong passwords of one host for one name.
+/// The failed password attempts from one host for one user name.
 #[derive(Default)]
 pub(super) struct Failures {
     count: u32,
@@ -47,7 +47,7 @@ impl Guesses {
     }
 }
 
-/// Forgets the pairs with the fewest failures, so that a flood of other names does not end a pause.
+/// Evicts the (host, name) pairs with the fewest failures, so that flooding the table with other names cannot lift a login delay.
 fn forget_some(pairs: &mut BTreeMap<Pair, Turns>) {
     let idle_count = |turns: &Turns| {
         let failures = turns.try_lock().ok();
@@ -65,7 +65,7 @@ fn forget_some(pairs: &mut BTreeMap<Pair, Turns>) {
     });
 }
 
-/// One machine has a whole network of IPv6 addresses.
+/// The address that identifies a host. For IPv6 that is the /64 prefix, since one machine can use that whole network.
 pub(super) fn host_of(ip: IpAddr) -> IpAddr {
     match ip {
         IpAddr::V4(_) => ip,
@@ -74,8 +74,8 @@ pub(super) fn host_of(ip: IpAddr) -> IpAddr {
 }
 
 impl Failures {
-    /// How long the next attempt must still wait. On the node's own machine the pause does not grow: a console or a proxy there
-    /// speaks for many people, and one of them must not lock a user out for all.
+    /// How long the next attempt must still wait. The pause does not grow for clients on the node's own machine: a console or a proxy
+    /// there serves many people, and one person's wrong passwords must not lock out all of them.
     pub(super) fn pause_left(&self, is_on_this_machine: bool) -> Option<Duration> {
         let doublings = self.recent().checked_sub(WRONG_PASSWORDS_FREE)?;
         let pause = PAUSE_FIRST.saturating_mul(2_u32.saturating_pow(doublings));
@@ -92,7 +92,7 @@ impl Failures {
         self.pause_from_now();
     }
 
-    /// The time that the hash took is no part of the pause.
+    /// Restarts the pause, so that the time spent hashing the password does not count towards it.
     pub(super) fn pause_from_now(&mut self) {
         self.last = Some(Instant::now());
     }

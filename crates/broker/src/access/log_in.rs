@@ -18,30 +18,30 @@ use super::{Access, is_same_secret};
 use crate::input::limits::USER_NAME_BYTES_MAX;
 use crate::runtime::lock;
 
-/// The user that a new cluster begins with, and the name of whoever comes through the admin socket.
+/// The name of a new cluster's initial administrator, and of any caller on the admin socket.
 pub(crate) const FIRST_ADMIN: &str = "admin";
 
-/// What a client presents. It has no `Debug`, since it holds secrets.
+/// The credentials that a client presents. Does not implement `Debug`, since it holds secrets.
 #[derive(Clone, Copy)]
 pub enum Credentials<'a> {
-    /// No secret: the certificate of its connection counts, or else it is `anonymous`.
+    /// No secret. The client is identified by its TLS certificate, or else is `anonymous`.
     None,
     /// A token.
     Token(&'a str),
-    /// A password. A token fits in its place, too.
+    /// A user name and a password. A token is also accepted as the password.
     Password {
         /// The user's name.
         user: &'a str,
         /// The password.
         password: &'a str,
     },
-    /// Something that the protocol cannot read.
+    /// Credentials that the protocol could not parse.
     Unreadable,
 }
 
 /// A login that failed.
 struct Failure {
-    /// Empty unless it was about a user that exists.
+    /// The name of the user whose login failed; empty if no existing user was identified.
     user: String,
     /// The cause as shown to administrators, who may know more than the client.
     cause: &'static str,
@@ -68,7 +68,7 @@ impl Failure {
 }
 
 impl From<Problem> for Failure {
-    /// The node could not judge the login.
+    /// Wraps an error that prevented this node from checking the login.
     fn from(problem: Problem) -> Self {
         Self::new("", problem)
     }
@@ -114,7 +114,7 @@ impl Access {
     }
 
     async fn find(&self, presented: Credentials<'_>, source: &Source, deadline: Instant) -> Found {
-        // Read the revision first: a user that is created meanwhile makes the connection log in again.
+        // Read the revision before any lookup, so that the connection logs in again if its user is created concurrently.
         let anonymous = Proof::Anonymous(self.directory.revision());
         let is_foreign = match presented {
             Credentials::Token(token) => !is_meant_as_token(token),
@@ -124,7 +124,7 @@ impl Access {
         };
         match presented {
             Credentials::None => self.by_certificate(source, anonymous, deadline).await,
-            // A proxy may pass on a token or a password of its own, and releases without users took no notice of it.
+            // A cluster without users ignores foreign credentials, as older releases did: a proxy may pass on its own token or password.
             _ if is_foreign && self.has_no_users(deadline).await => {
                 Ok((Arc::clone(&self.directory.anonymous), anonymous))
             }
@@ -146,8 +146,8 @@ impl Access {
         }
     }
 
-    /// Catches up first, since the first user may be new. Without a leader, an open node trusts its own directory, so that it still
-    /// reports its status.
+    /// Whether the cluster has no users. Catches up first, since the first user may be new. If that fails and `anonymous` is an
+    /// administrator, the local directory is trusted, so that a node without a leader can still report its status.
     async fn has_no_users(&self, deadline: Instant) -> bool {
         if self.directory.has_users() {
             return false;
@@ -177,7 +177,7 @@ impl Access {
         match (self.catch_up_within(deadline).await, look()) {
             (Ok(()), Some(found)) => found,
             (Err(problem), Some(_)) => Err(problem.into()),
-            // If the user is created later, the connection logs in again then.
+            // No user has this certificate, so the caller is anonymous. The connection logs in again if such a user is created.
             (_, None) => nobody,
         }
     }
@@ -248,13 +248,13 @@ impl Access {
         if let Some(found) = self.remembered(user, password) {
             return Ok(found);
         }
-        // Count the failure in advance: a client that hangs up or gets no hashing slot has learned that this is not the cached password.
+        // Count the failure before hashing. Even a client that hangs up or gets no hashing slot has learned that its guess missed the cache.
         failures.add();
         let row = || self.directory.named(user).map(|account| account.row());
         let judged = row();
         let mut found = self.with_password(user, password, host, deadline).await?;
         let mut caught_up = Ok(());
-        // Only a refusal waits for the leader: the right password must work while the majority is gone.
+        // Catch up with the leader only before refusing: a correct password must work even without a quorum.
         if found.is_err() {
             caught_up = self.catch_up_within(deadline).await;
             if row() != judged {
@@ -270,7 +270,7 @@ impl Access {
         found
     }
 
-    /// Judges a password by what this node knows now. An error means that it could not be hashed.
+    /// Checks a password against this node's current directory. The outer error means that the password could not be hashed.
     async fn with_password(
         &self,
         user: &str,
@@ -340,7 +340,7 @@ impl Access {
     }
 }
 
-/// The account of somebody who is no user of the state.
+/// A placeholder account for a caller that has no user record in the replicated state.
 fn stand_in(name: &str, proof: Proof) -> Arc<Account> {
     Account::new(Arc::new(UserRow {
         name: name.to_owned(),

@@ -37,7 +37,7 @@ use crate::log::Log;
 /// While a secret is due to expire, the wall clock is read at least this often, because it may jump.
 const END_LOOK_MAX: Duration = Duration::from_secs(1);
 
-/// This node's part in logins and rights.
+/// This node's state for authentication and authorization.
 pub(crate) struct Access {
     pub(crate) directory: Arc<Directory>,
     pub(crate) activity: Activity,
@@ -69,7 +69,7 @@ impl Access {
     }
 }
 
-/// Ends each secret at its time. No entry of the log says when that is, and an idle cluster writes none.
+/// Invalidates each secret when it expires. This needs a timer: no log entry marks an expiry, and an idle cluster writes no entries.
 pub(crate) async fn end_secrets(access: Arc<Access>) {
     let directory = &access.directory;
     loop {

@@ -1,4 +1,4 @@
-//! How open a cluster is.
+//! How much access a cluster gives to clients without a login.
 
 use ticketrail_core::{Permission, Right, UserRow};
 
@@ -7,16 +7,16 @@ use ticketrail_core::{Permission, Right, UserRow};
 pub enum OpenTo {
     /// `anonymous` has no right: the cluster is closed.
     Nothing,
-    /// It has some right.
+    /// `anonymous` has at least one right.
     Something,
-    /// It may at least watch every name in every namespace.
+    /// `anonymous` may at least watch every name in every namespace.
     Watching,
-    /// It is an administrator.
+    /// `anonymous` is an administrator.
     Everything,
 }
 
 impl OpenTo {
-    /// How far the permissions of this user go.
+    /// The access level that this user's permissions amount to.
     #[must_use]
     pub fn of(row: &UserRow) -> Self {
         let is_on_all = |permission: &Permission| {

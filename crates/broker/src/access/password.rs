@@ -1,7 +1,7 @@
-//! Passwords: Argon2id on threads of their own, which give way to everything else that the node does.
+//! Password hashing with Argon2id, on dedicated low-priority threads.
 //!
-//! A verifier is the number of its form, the salt and the hash. The passwords of one user share their salt, so a login costs one hash
-//! however many there are, and takes as long as that of a user who does not exist.
+//! A verifier consists of a format number, the salt and the hash. All passwords of a user share one salt. So a login costs one hash
+//! however many passwords the user has, and takes as long as a login with an unknown user name.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::input::limits::{PASSWORD_HASHES_MAX, PASSWORDS_OF_HOST_MAX, PASSWORDS_WAITING_MAX};
 use crate::runtime::lock;
 
-/// The number of the verifier format with these parameters. Other parameters need another number.
+/// The format number of verifiers made with the Argon2 parameters below. Changing a parameter requires a new number.
 const FORM: u8 = 1;
 const MEMORY_KIB: u32 = 19 * 1_024;
 const ROUNDS: u32 = 2;
@@ -47,8 +47,8 @@ impl Default for Hashers {
 }
 
 impl Hashers {
-    /// Computes the verifier of a password with this salt. `host` is the client's; one host cannot take all slots. Administrators who
-    /// set a password pass `None`: they have slots of their own, which no flood of logins takes.
+    /// Computes the verifier of a password with this salt. `host` is the client's address, so that one host cannot take all hashing slots.
+    /// Pass `None` when an administrator sets a password: that uses separate slots, which a flood of logins cannot exhaust.
     pub(crate) async fn verifier(
         &self,
         password: &str,
@@ -60,7 +60,7 @@ impl Hashers {
         let hashed = async {
             let turn = Arc::clone(&self.turns).acquire_owned().await.ok()?;
             let (password, (tell, told)) = (password.to_owned(), oneshot::channel());
-            // A thread cannot get its priority back, so this does not use a runtime thread.
+            // Hash on a new thread, not a runtime thread: the thread lowers its priority and cannot raise it again.
             let thread = std::thread::Builder::new().name("password".to_owned());
             let work = move || {
                 give_way();

@@ -4,10 +4,10 @@ use ticketrail_core::split_group;
 
 use crate::input::namespace::namespace_or_default;
 
-/// A queue, an exchange or a consumer group. The default is nothing in particular, as for the right `admin`.
+/// A queue, an exchange or a consumer group. The default value names no resource, and is used for rights such as `admin`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Resource<'a> {
-    /// Empty means the default one.
+    /// The namespace; empty means the default namespace.
     pub namespace: &'a str,
     /// The queue, stream or exchange.
     pub name: &'a str,
@@ -39,13 +39,13 @@ impl<'a> Resource<'a> {
         }
     }
 
-    /// A queue, or a consumer group by its joined name.
+    /// A queue, or a consumer group if `name` combines a stream name and a group name.
     pub(crate) fn queue(namespace: &'a str, name: &'a str) -> Self {
         let (name, group) = split_group(name);
         Self::group(namespace, name, group.unwrap_or_default())
     }
 
-    /// Returns the resource with its namespace spelled out.
+    /// Returns the resource with an empty namespace replaced by the default namespace.
     pub(super) fn in_full(self) -> Self {
         Self {
             namespace: namespace_or_default(self.namespace),

@@ -14,26 +14,27 @@ use tokio::sync::Notify;
 use super::directory::Account;
 use crate::runtime::lock;
 
-/// What stands for the address of a client on the node's admin socket.
+/// The text shown as the address of a client on the node's admin socket.
 const ADMIN_SOCKET: &str = "admin socket";
 /// The retry delay for a connection that exceeds its user's limit.
 const SLOT_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
-/// A connection of a client. Make one for each: it counts for the `max_connections` of its users until it and their callers are dropped.
+/// A client connection; create one per connection. It counts towards `max_connections` of each user who logs in on it,
+/// until it and all its `Caller`s are dropped.
 pub struct Source {
-    /// `None` on the admin socket, and for the node itself.
+    /// The client's address; `None` on the admin socket, and for the node itself.
     address: Option<SocketAddr>,
     is_private: bool,
     is_admin_socket: bool,
     is_on_this_machine: bool,
-    /// The names of its certificate, or why that is not trusted.
+    /// The names in the client's certificate, or the reason why the certificate is not trusted.
     pub(super) certificate: Option<Result<Vec<String>, String>>,
     pub(super) certificate_refused: Notify,
     program: OnceLock<String>,
     slots: Mutex<BTreeMap<UserId, ConnectionSlot>>,
 }
 
-/// One of a user's connections.
+/// A guard that counts one connection towards a user's connection limit.
 struct ConnectionSlot(Arc<Account>);
 
 impl Source {
@@ -56,7 +57,7 @@ impl Source {
         }
     }
 
-    /// The node itself.
+    /// The source of calls that the node itself makes.
     pub(super) fn own() -> Self {
         Self {
             address: None,
@@ -70,14 +71,14 @@ impl Source {
         }
     }
 
-    /// Its client has shown a certificate with these names, or one that is not trusted for this reason.
+    /// Records the client's certificate: `Ok` with the names in it, or `Err` with the reason why it is not trusted.
     #[must_use]
     pub fn with_certificate(mut self, names: Result<Vec<String>, String>) -> Self {
         self.certificate = Some(names);
         self
     }
 
-    /// Resolves once a closed cluster has refused a call, because the certificate is not trusted and there was no other login.
+    /// Resolves once a call was refused because the client's certificate is untrusted, it has no other login, and `anonymous` has no rights.
     pub async fn refused_for_its_certificate(&self) {
         self.certificate_refused.notified().await;
     }
@@ -94,7 +95,7 @@ impl Source {
         self.program.get_or_init(|| program.to_owned());
     }
 
-    /// Whether it is the admin socket.
+    /// Whether this connection came through the admin socket.
     #[must_use]
     pub fn is_admin_socket(&self) -> bool {
         self.is_admin_socket

@@ -1,4 +1,4 @@
-//! How often one user wanted one thing from one host. The table is bounded, and counting what is in it takes no lock.
+//! Counts access attempts by user, host and right or login failure. The table is bounded, and its counters increase without a lock.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -13,19 +13,19 @@ use super::source::Source;
 use crate::input::limits::ACTIVITY_ITEMS_MAX;
 use crate::runtime::lock;
 
-/// How many recently counted lines a connection caches, to count them without the table.
+/// How many recently used counters a connection caches, so that it can increment them without locking the table.
 const RECENT_MAX: usize = 4;
 /// The maximum length of a recorded name. Clients choose the names, and are refused before the names are validated.
 const TEXT_CHARS_MAX: usize = 255;
 
-/// What is counted.
+/// The subject of a counter: a right that a call required, or the cause of a failed login.
 #[derive(Clone, Copy, Hash)]
 pub(super) enum Counted<'a> {
     Right(RequiredRight<'a>),
     FailedLogin(&'static str),
 }
 
-/// One line of the table. Times are milliseconds since the node started.
+/// The counter for one kind of access attempt by one user from one host. Times are milliseconds since the node started.
 pub(super) struct Occurrences {
     pub(super) user: String,
     pub(super) host: String,
@@ -35,16 +35,16 @@ pub(super) struct Occurrences {
     pub(super) count: AtomicU64,
     pub(super) first_ms: u64,
     pub(super) last_ms: AtomicU64,
-    /// The earliest time at which this line may be logged again.
+    /// The earliest time at which this refusal may be logged again.
     pub(super) tell_from_ms: AtomicU64,
     is_dropped: AtomicBool,
 }
 
-/// The lines, by a hash of what they count.
+/// The table of access counters, keyed by a hash of what each one counts.
 #[derive(Default)]
 pub(super) struct Tallies(Mutex<BTreeMap<u64, Arc<Occurrences>>>);
 
-/// The lines that one connection has counted last.
+/// A cache of the counters that one connection used most recently.
 #[derive(Default)]
 pub(super) struct Recent {
     lines: [ArcSwapOption<Occurrences>; RECENT_MAX],
@@ -76,7 +76,7 @@ impl Tallies {
     }
 }
 
-/// Drops the oldest quarter at once, so that a client that keeps using new names seldom causes this.
+/// Evicts the oldest quarter of the counters. Evicting in bulk keeps evictions rare, even if a client keeps using new names.
 fn drop_oldest(lines: &mut BTreeMap<u64, Arc<Occurrences>>) {
     let age =
         |(key, tally): (&u64, &Arc<Occurrences>)| (tally.last_ms.load(Ordering::Relaxed), *key);
@@ -90,7 +90,7 @@ fn drop_oldest(lines: &mut BTreeMap<u64, Arc<Occurrences>>) {
 }
 
 impl Recent {
-    /// Counts a use if its line is among the recent ones.
+    /// Increments the cached counter for `wanted`. Returns `false` if none is cached.
     pub(super) fn count(&self, wanted: RequiredRight<'_>, now_ms: u64) -> bool {
         self.lines.iter().any(|line| {
             let line = line.load();

@@ -28,7 +28,7 @@ impl TokenHash {
         (token, Self { id, sha256 })
     }
 
-    /// `None` if the text does not have the form of a token.
+    /// Parses and hashes a token; `None` if the text is not a well-formed token.
     pub(crate) fn of(token: &str) -> Option<Self> {
         let (id, secret) = token.strip_prefix(PREFIX)?.split_once('_')?;
         let id = secret_id(id).filter(|_| is_hex(secret, SECRET_DIGITS))?;
@@ -47,12 +47,12 @@ impl TokenHash {
     }
 }
 
-/// Whether the text is a token or a damaged one, and not something else.
+/// Whether the text starts like a token, even if it is truncated or damaged.
 pub(super) fn is_meant_as_token(text: &str) -> bool {
     text.starts_with(PREFIX) || PREFIX.starts_with(text)
 }
 
-/// Reads the id of a secret, as users see it.
+/// Parses a secret's id from the hexadecimal form shown to users.
 #[must_use]
 pub fn secret_id(text: &str) -> Option<SecretId> {
     let number = u64::from_str_radix(text, 16).ok();

@@ -1,9 +1,9 @@
-//! Entries that are not in memory. Other threads read and decode them, a piece of a file at a time, into a cache of their own: a backlog
-//! takes no memory from what is new.
+//! Reads log entries that are no longer in memory. Background threads read and decode one *piece* (a contiguous part of a file) at a time
+//! into a separate cache, so that reading a backlog does not evict new entries.
 //!
-//! Sequential reads are detected by their trail of cached pieces. A request for an entry shortly after a cached piece is taken for a
-//! backlog read, and gets a larger piece each time; at the largest size, the next piece is read while this one is in use. So read-ahead
-//! works for any number of readers, even stateless calls. With too many readers the trails are evicted, and pieces are small again.
+//! A request for an entry shortly after a cached piece counts as sequential, and reads a larger piece each time. At the largest size, the
+//! next piece is read while the current one is in use. This needs no state per reader, so read-ahead works for any number of readers,
+//! even stateless calls. With too many readers, pieces are evicted before the next request, and reads become small again.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,17 +17,17 @@ use ticketrail_raft::{Replica, Stretch};
 use super::Entry;
 use crate::runtime::{Enclose, lock};
 
-/// Bytes of the first piece that is more than one entry, and of the largest.
+/// The smallest and the largest size of a disk read with read-ahead.
 const PIECE_BYTES_MIN: usize = 32 << 10;
 const PIECE_BYTES_MAX: usize = 512 << 10;
-/// The factor by which each piece of a trail is larger than the one before.
+/// The factor by which each sequential read is larger than the previous one.
 const PIECE_GROWTH: usize = 4;
-/// A reader that skips more than about this many bytes is better served entry by entry.
+/// A reader that skips more than about this many bytes gets no read-ahead.
 const GAP_BYTES_MAX: u64 = 128 << 10;
-/// About what a decoded entry takes beside its payload.
+/// The approximate memory overhead of a decoded entry, excluding its payload.
 const ENTRY_BYTES: usize = 512;
 
-/// The entries of a piece from the first one on, as far as they can be read; or what is wrong with the first one.
+/// The result of a disk read: the entries before the first unreadable one, or an error if the very first entry is unreadable.
 type Read = Result<Arc<[Entry]>, String>;
 
 /// Reads entries from the disk, with read-ahead, and caches them.
@@ -46,13 +46,13 @@ struct Pieces {
     bytes_max: usize,
 }
 
-/// One read of the disk.
+/// The log entries that a single disk read fetches.
 struct Piece {
     /// The indexes of its entries, ascending; at least one.
     indexes: Vec<u64>,
-    /// What it takes of the cache.
+    /// The bytes that this piece counts towards the cache limit.
     bytes: usize,
-    /// How large it was allowed to be.
+    /// The size limit that was requested for this read.
     asked_bytes: usize,
     is_entered: AtomicBool,
     read: Shared<oneshot::Receiver<Read>>,
@@ -89,7 +89,7 @@ impl Cold {
             {
                 return Ok(entry);
             }
-            // The damage may be a neighbour's: the next piece begins with this entry.
+            // The failure may be due to another entry in the piece. Evict the piece and retry from this entry, unless it was the first.
             lock(&self.pieces).forget(&piece);
             if piece.indexes.first() == Some(&index) {
                 return Err(read.err().unwrap_or_default());
@@ -116,7 +116,7 @@ impl Cold {
             && !piece.is_entered.swap(true, Ordering::Relaxed)
             && let Some(last) = piece.indexes.last()
             && let Some(next) = self.replica.locate_bodies(last + 1, PIECE_BYTES_MAX)
-            // A very large entry is read only when it is wanted.
+            // Do not read ahead into a very large entry; it is read only on request.
             && next.bytes() <= 2 * PIECE_BYTES_MAX
         {
             self.begin(next, PIECE_BYTES_MAX);
@@ -124,7 +124,7 @@ impl Cold {
         Some(entry.clone())
     }
 
-    /// Starts reading a stretch, unless a piece already contains its first entry.
+    /// Starts reading a range of the log, unless a cached piece already contains its first entry.
     fn begin(&self, stretch: Stretch, asked_bytes: usize) -> Arc<Piece> {
         let indexes: Vec<u64> = stretch.indexes().collect();
         let mut pieces = lock(&self.pieces);
@@ -142,7 +142,7 @@ impl Cold {
         pieces.keep(&piece);
         drop(pieces);
         let replica = self.replica.clone();
-        // The piece owns the task: it ends when neither the cache nor a reader has the piece.
+        // The read task ends as soon as neither the cache nor a reader holds the piece.
         let task = async move {
             let read = tokio::select! {
                 biased;
@@ -156,7 +156,7 @@ impl Cold {
     }
 }
 
-/// Blocks. An error in an entry after the first is only reported when that entry is requested.
+/// Reads and decodes entries, blocking the thread. An error in an entry after the first is only reported when that entry is requested.
 fn read_and_decode(stretch: Stretch) -> Read {
     let records = stretch.read().or_else(|_| stretch.first_only().read());
     let mut entries = Vec::new();
@@ -176,7 +176,7 @@ impl Pieces {
         let Some((before, piece)) = self.by_entry.range(..index).next_back() else {
             return 0;
         };
-        // The entries in the gap are assumed to be as large as those of that piece.
+        // Estimate the gap's size from the average entry size of the preceding piece.
         let ends = piece.indexes.first().zip(piece.indexes.last());
         let span = ends.map_or(1, |(first, last)| last - first + 1);
         let gap_bytes = (index - before - 1).saturating_mul(piece.bytes as u64) / span;
@@ -221,7 +221,7 @@ impl Pieces {
 mod tests {
     use super::*;
 
-    /// The reads that readers of these entries of 1 KiB cause, and the KiB of them.
+    /// Simulates requests for these entries of 1 KiB each. Returns (number of disk reads, total KiB read).
     fn reads(wanted: impl Iterator<Item = u64>) -> (usize, usize) {
         let mut pieces = Pieces {
             bytes_max: 8 << 20,

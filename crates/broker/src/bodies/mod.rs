@@ -1,7 +1,7 @@
-//! From a reference to a message's bytes: out of the entry that published it, which is still in
-//! memory for normal traffic (`recent`) and read back from the log for a backlog (`cold`). Nothing here waits for a disk on the runtime's thread.
+//! Fetches a message's bytes from the log entry that published it. For normal traffic that entry is still in memory (`recent`);
+//! for a backlog it is read back from the disk (`cold`). Nothing here blocks a runtime thread on the disk.
 //!
-//! Start at [`Bodies`]. `throttle` says how fast a backlog may be read. `text_search` finds the messages that have a text.
+//! Start at [`Bodies`]. `throttle` limits how fast a backlog is read. `text_search` finds the messages that contain a text.
 
 mod cold;
 mod recent;
@@ -44,7 +44,7 @@ pub(crate) struct Bodies {
 #[derive(Clone)]
 pub(crate) struct Entry {
     pub(crate) messages: Arc<EntryBodies>,
-    /// It came from the disk.
+    /// Whether the entry was read from the disk.
     pub(crate) is_cold: bool,
     bytes: usize,
 }
@@ -58,35 +58,35 @@ pub(crate) enum NotRead {
     Unreadable(Unreadable),
 }
 
-/// A message as it was published. A slice would keep all of its entry in memory.
+/// A copy of a published message. The bytes are copied because a slice would keep the whole log entry in memory.
 pub(crate) struct Copied {
     pub(crate) exchange: String,
     pub(crate) routing_key: String,
     pub(crate) message: Bytes,
 }
 
-/// Bytes of a message that must be there and cannot be read on this node.
+/// The error for a message whose bytes should exist but cannot be read on this node.
 #[derive(Debug)]
 pub(crate) struct Unreadable {
-    /// The log entry that they are in.
+    /// The index of the log entry that contains the message.
     pub(crate) index: u64,
     pub(crate) why: String,
 }
 
-/// Reads messages one by one, where neighbours are mostly of one entry.
+/// Reads messages one by one. Caches the last log entry, since consecutive messages usually share an entry.
 pub(crate) struct Browser<'a> {
     bodies: &'a Bodies,
     last: Option<(u64, Arc<EntryBodies>)>,
-    /// The total size of the entries that it read.
+    /// The total size of the log entries read so far.
     bytes: usize,
-    /// One of them came from the disk.
+    /// Whether any entry was read from the disk.
     is_cold: bool,
     /// The deadline for reads from the disk.
     until: Instant,
 }
 
 impl Bodies {
-    /// Keeps as many bytes of what it read last from the disk as `recent` does of new entries.
+    /// Creates the reader. Its cache of entries read from the disk gets the same size limit as `recent`.
     pub(crate) fn new(replica: Replica, enclose: &Enclose, recent: Arc<RecentEntries>) -> Self {
         Self {
             cold: Cold::new(replica.clone(), Arc::clone(enclose), recent.bytes_max()),
@@ -148,8 +148,8 @@ impl Bodies {
         Ok(stored.map(Copied::of))
     }
 
-    /// One message of an entry; `None` when it is not in the queue any more. What is dead may be gone
-    /// from its entry.
+    /// Returns one message of an entry; `None` if it has left the queue. The bytes of such a message may have been
+    /// removed from the entry.
     pub(crate) fn pick<'a>(
         &self,
         entry: &'a EntryBodies,
@@ -250,19 +250,19 @@ impl Browser<'_> {
         found.map_err(NotRead::Unreadable)
     }
 
-    /// The headers of a message that was just read, as exchanges compare them.
+    /// The headers of the message that was just read, in the form that exchanges match on.
     pub(crate) fn headers(&self, body: BodyRef) -> Headers {
         let entry = self.last.as_ref().map(|(_, entry)| entry);
         let headers = entry.map(|entry| entry.headers(body.position.place, body.item));
         headers.unwrap_or_default()
     }
 
-    /// Whether any entry that it has read came from the disk.
+    /// Whether any entry was read from the disk.
     pub(crate) fn is_cold(&self) -> bool {
         self.is_cold
     }
 
-    /// Bytes of all entries that it has read.
+    /// The total size of the log entries read so far.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }

@@ -8,7 +8,7 @@ use ticketrail_raft::AppliedEntry;
 use super::Entry;
 use crate::runtime::lock;
 
-/// Most entries that are kept.
+/// The maximum number of cached entries.
 const ENTRIES_MAX: usize = 4 * 1_024;
 
 /// A cache of decoded new entries. The entry that was added first is evicted first.

@@ -1,8 +1,8 @@
-//! Which messages of the log have the text of a search.
+//! Finds the messages in the log that contain a search text.
 //!
-//! A scanner reads a short stretch of the log at a time, on a thread that may block, and decodes only entries that have a needle. It notes
-//! the result for all messages in the stretch, whatever their queues. An entry never changes, so the notes stay true. The node keeps them
-//! for the next call of the search. So the log is read once, also where thousands of queues share its entries.
+//! A scanner reads a short range of the log at a time on a blocking thread, and decodes only entries whose raw bytes may match. It records
+//! the result for every message in the range, whatever its queue. Entries never change, so the node keeps these results for the search's
+//! next call. The log is therefore read only once, even if thousands of queues share its entries.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
@@ -21,9 +21,9 @@ use crate::input::limits::SEARCHES_MAX;
 use crate::input::search_text::SearchText;
 use crate::runtime::lock;
 
-/// Bytes of one read. They take a core for about a tenth of a millisecond.
+/// The size of one read. Scanning that much takes about 0.1 ms of CPU time.
 const STRETCH_BYTES: usize = 128 << 10;
-/// The maximum of bitmap words and matches that a scanner notes, together: about 2 MiB. Beyond it the scanner starts over.
+/// The maximum number of bitmap words plus matches that a scanner stores (about 2 MiB). Beyond that, it discards them and starts over.
 const NOTES_MAX: usize = 65_536;
 /// The retry delay for a search that found no free scanner.
 const BUSY_RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -31,7 +31,7 @@ const BUSY_RETRY_AFTER: Duration = Duration::from_secs(1);
 /// The scanners of a node. Their number bounds the searches that run at once.
 pub(crate) struct Scanners {
     places: Semaphore,
-    /// The notes of the last searches, by their texts; the newest last.
+    /// The results of recent searches as (search text, results), oldest first.
     kept: Mutex<VecDeque<(String, Notes)>>,
 }
 
@@ -46,7 +46,7 @@ pub(crate) struct Scanner<'a> {
 
 #[derive(Default)]
 struct Notes {
-    /// A bit for each entry that is scanned, by its index divided by 64.
+    /// A sparse bitmap of the scanned log entries. Entry `i` is bit `i % 64` of the word under the key `i / 64`.
     scanned: BTreeMap<u64, u64>,
     matches: BTreeSet<BodyRef>,
 }
@@ -68,10 +68,10 @@ impl Default for Scanners {
 }
 
 impl Scanners {
-    /// A scanner for one call.
+    /// Acquires a scanner for one call of a search.
     ///
     /// # Errors
-    /// `OVERLOADED`: other searches have all scanners until `until`.
+    /// `OVERLOADED` if no scanner becomes free before `until`.
     pub(crate) async fn take<'a>(
         &'a self,
         replica: &'a Replica,
@@ -101,20 +101,20 @@ impl Scanners {
 }
 
 impl Scanner<'_> {
-    /// Whether the matches of an entry are known.
+    /// Whether the log entry with this index has already been scanned.
     pub(crate) fn knows(&self, index: u64) -> bool {
         let word = self.notes.scanned.get(&(index / 64));
         word.is_some_and(|word| (word >> (index % 64)) & 1 == 1)
     }
 
-    /// Which of `count` neighbours in a known entry is the first that matches, counted from 0.
+    /// Finds the first match among `count` consecutive messages of a scanned entry. Returns its position relative to `first`.
     pub(crate) fn first_match(&self, first: BodyRef, count: u32) -> Option<u32> {
         let next = self.notes.matches.range(first..).next()?;
         let is_neighbour = next.position == first.position && next.item - first.item < count;
         is_neighbour.then(|| next.item - first.item)
     }
 
-    /// Scans an entry, and those that the same read brings along.
+    /// Scans a log entry, and any following entries that the same disk read fetches.
     pub(crate) async fn scan(&mut self, index: u64, until: Instant) -> Result<(), NotRead> {
         let scanned = match self.replica.cached_body(index) {
             Some(payload) => Scanned::of([(index, payload)], &self.text),
@@ -135,7 +135,7 @@ impl Scanner<'_> {
         Ok(())
     }
 
-    /// Keeps the notes for the next call of the same search.
+    /// Saves the scan results for the next call of the same search.
     pub(crate) fn keep(self) {
         let mut kept = lock(&self.scanners.kept);
         kept.push_back((self.text.as_str().to_owned(), self.notes));
@@ -161,7 +161,7 @@ impl Scanner<'_> {
 }
 
 impl Scanned {
-    /// Fails if the first entry does not decode. A later one that does not is left out, and fails when it is wanted.
+    /// Scans entries for the text. Fails only if the first entry does not decode; a later corrupt entry is skipped until it is requested.
     fn of(
         entries: impl IntoIterator<Item = (u64, Bytes)>,
         text: &SearchText,
@@ -193,7 +193,7 @@ fn is_match(text: &SearchText, stored: StoredBody<'_>, window: &mut Vec<u8>) -> 
         return false;
     }
     let (_, routing_key) = stored.published_to();
-    // One that does not decode is passed on, and counted as unreadable when it is shown.
+    // Treat a message that does not decode as a match, so that the search counts it as unreadable when it tries to show it.
     let message = decode_message(stored.message.clone()).ok();
     message.is_none_or(|message| text.find(&routing_key, &message).is_some())
 }

@@ -1,8 +1,8 @@
-//! How fast backlogs are delivered from the disk while anything is published. At full speed they take every core, and every new message
-//! waits behind them. So they run at full speed only in bursts, for less than half of the time.
+//! Throttles the delivery of backlogs from the disk while messages are being published. At full speed, backlogs would use every CPU core
+//! and delay new messages. So they run at full speed only in bursts, for less than half of the time.
 //!
-//! Between the bursts all backlogs share a low rate, and each gets twice the rate of all publishes on top, so that it shrinks whatever
-//! comes. An operator's fixed rate replaces the low rate and the bursts.
+//! Between bursts all backlogs share a low rate. Each also gets twice the total publish rate, so that it shrinks however fast messages
+//! arrive. If the operator sets a fixed rate, that replaces both the low rate and the bursts.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -14,11 +14,11 @@ use tokio::time::Instant;
 
 use crate::runtime::lock;
 
-/// The time from one burst to the next. The lease clock counts it, so the bursts of all nodes coincide: a confirm needs several nodes.
+/// The interval between bursts, on the replicated lease clock. All nodes should burst together, since a confirm waits for several nodes.
 const BURST_EVERY_MS: u64 = 1_000;
-/// The length of a burst. Consumers work on it for some 40 ms more, so shorter and more frequent bursts would fill half of the time.
+/// The length of a burst. Consumers stay busy for about 40 ms after each, so shorter, more frequent bursts would fill half of the time.
 const BURST_MS: u64 = 360;
-/// Bytes a second of all backlogs between the bursts. Consumers that take less never pause.
+/// The bytes per second that all backlogs share between bursts. Consumers slower than this are never paused.
 const LOW_RATE: u64 = 2 << 20;
 /// The fixed cost of a message, expressed in body bytes.
 const MESSAGE_BYTES: u64 = 512;
@@ -28,7 +28,7 @@ const QUIET_AFTER: Duration = Duration::from_millis(100);
 const MEASURE_EVERY: Duration = Duration::from_millis(100);
 /// The minimum rate of a backlog, as a multiple of the publish rate.
 const CATCH_UP: f64 = 2.0;
-/// Shorter pauses add up until they are worth a timer.
+/// The shortest pause that is worth a timer. Shorter pauses accumulate until they reach this length.
 const PAUSE_MIN: Duration = Duration::from_millis(2);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
@@ -40,15 +40,15 @@ pub(crate) struct BacklogThrottle(Mutex<Rates>);
 struct Rates {
     /// The last publish, by this node's clock and by the lease clock.
     published_at: Option<(Instant, LeaseTime)>,
-    /// Since `measured_at`.
+    /// The bytes published since `measured_at`.
     published_bytes: u64,
     measured_at: Option<Instant>,
     published_per_second: f64,
-    /// When each backlog that is being read may go on.
+    /// For each queue whose backlog is being read, the time at which reading may resume.
     due: BTreeMap<QueueId, Instant>,
 }
 
-/// What was delivered from the disk.
+/// The cost, in bytes, of messages that were delivered from the disk.
 #[derive(Clone, Copy)]
 pub(crate) struct Cost(u64);
 
@@ -60,7 +60,7 @@ impl Cost {
 }
 
 impl BacklogThrottle {
-    /// An entry was applied. Each node hears of all publishes, and all confirms wait for its cores.
+    /// Records the publishes in an applied entry. Publishes through any node count, since their confirms all need this node's CPU.
     pub(crate) fn applied(&self, commands: &[Command], lease_now: LeaseTime, now: Instant) {
         let publishes = commands.iter().filter_map(Command::publish);
         let runs = publishes.flat_map(|publish| &publish.runs);
@@ -68,7 +68,8 @@ impl BacklogThrottle {
         self.published(bytes.sum(), lease_now, now);
     }
 
-    /// Until when a reader pauses after this much of a queue. `fixed_rate` is the setting, in bytes a second for all backlogs together.
+    /// Charges a read to a queue, and returns the time until which its reader must pause, if any.
+    /// `fixed_rate` is the configured rate, in bytes per second for all backlogs together.
     pub(crate) fn pause(
         &self,
         queue: QueueId,
@@ -108,7 +109,7 @@ impl BacklogThrottle {
     }
 }
 
-/// Zero during a burst.
+/// The time until the next burst; zero during a burst.
 fn until_burst(now: LeaseTime) -> Duration {
     match now.0 % BURST_EVERY_MS {
         ..BURST_MS => Duration::ZERO,
@@ -120,7 +121,7 @@ fn until_burst(now: LeaseTime) -> Duration {
 mod tests {
     use super::*;
 
-    /// The read rate of each backlog in MB/s, if the setting is 10 and a reader could take 500.
+    /// The resulting read rate of each backlog in MB/s, with a fixed rate of 10 MB/s and readers capable of 500 MB/s.
     fn speeds<const QUEUES: usize>(published_bytes_per_ms: u64) -> [u64; QUEUES] {
         let (throttle, start) = (BacklogThrottle::default(), Instant::now());
         let mut readers = [(start, 0); QUEUES];
@@ -138,7 +139,7 @@ mod tests {
         readers.map(|(_, batches)| (batches + 50) / 100)
     }
 
-    /// The times at which a reader gets a batch by default, beside publishes. It could take one each millisecond.
+    /// The times (ms) at which a reader that asks every millisecond gets a batch, with constant publishing and no fixed rate.
     fn reads(batch_bytes: u64, lease_times: std::ops::Range<u64>) -> Vec<u64> {
         let (throttle, mut now) = (BacklogThrottle::default(), Instant::now());
         let (mut due, mut reads) = (None, Vec::new());

@@ -1,6 +1,6 @@
-//! What the audit log says of each administrative command: the name of its call, what it is about, and a few words.
+//! Builds the audit entry of each administrative command: the name of the call, the affected resource, and a short detail.
 //!
-//! An entry contains names and numbers, but never content: no text of a filter, and no value of a header or a label.
+//! An entry contains names and numbers, but never content: no filter text, and no header or label values.
 
 use ticketrail_core::command::{
     Holder, RemoveMessages, SetQuota, StartJob, UpdateLabels, UpdateQueue,
@@ -16,7 +16,7 @@ use super::required_rights::{pauses, target_name};
 use crate::access::resource::Resource;
 use crate::log::visibility::name_of;
 
-/// An audit entry without its user. For a consumer group, `name` is the joined name.
+/// An audit entry without its user. For a consumer group, `name` combines the stream name and the group name.
 struct Description {
     action: &'static str,
     namespace: String,
@@ -36,7 +36,7 @@ impl AuthorizedBroker {
         ))
     }
 
-    /// The audit entry for one of the many commands of a call, which `action` names.
+    /// The audit entry for one command of a call that submits several. `action` is the name of that call.
     pub(crate) fn act_of_part(&self, action: &'static str, command: &Command) -> Option<Act> {
         let description = description(command)?;
         let detail = match description.detail.is_empty() {
@@ -46,7 +46,7 @@ impl AuthorizedBroker {
         Some(self.act(action, &description.namespace, &description.name, detail))
     }
 
-    /// An entry about a queue, an exchange, or a group by its joined name.
+    /// Builds an audit entry about a queue, an exchange or a consumer group. For a group, `name` combines the stream and group names.
     pub(crate) fn act(
         &self,
         action: &'static str,
@@ -154,7 +154,7 @@ fn update(update: &UpdateQueue) -> Description {
 fn settings(changes: &QueueChanges) -> Vec<String> {
     let target = changes.dead_letter.as_ref().and_then(Option::as_ref);
     let changed = Setting::ALL.iter().filter(|one| changes.contains(**one));
-    // A new dead-letter target is described at the end instead.
+    // Leave a new dead-letter target out of the names: it is appended below, with its destination.
     let named = changed.filter(|one| **one != Setting::DeadLetter || target.is_none());
     let names = named.map(|one| one.descriptor().public_name.to_owned());
     names.chain(target.map(dead_letters_to)).collect()

@@ -15,8 +15,8 @@ use crate::log::submit::log_act;
 use crate::log::suggestions::ANY_NAMESPACE;
 use crate::overload::Admission;
 
-/// The calls that a client causes. Each checks the caller's rights. It is all that a protocol gets, and it leads neither to the [`Broker`]
-/// nor to the state. Cheap to clone.
+/// The broker's API for one user: every method checks the caller's rights. Protocols get only this handle, which exposes neither the
+/// [`Broker`] nor the state. Cheap to clone.
 #[derive(Clone)]
 pub struct AuthorizedBroker {
     broker: Broker,
@@ -24,7 +24,7 @@ pub struct AuthorizedBroker {
 }
 
 impl Broker {
-    /// This broker for the calls of one user.
+    /// Returns a handle that makes calls with this caller's rights.
     #[must_use]
     pub fn authorized_for(&self, caller: &Caller) -> AuthorizedBroker {
         AuthorizedBroker {
@@ -59,7 +59,7 @@ impl AuthorizedBroker {
         self.broker.replica()
     }
 
-    /// Puts an act that has no command into the audit log. While the cluster is being upgraded, only this node's log gets it.
+    /// Writes an audit entry for an action that has no command. During a cluster upgrade, the action goes only to this node's log output.
     pub(crate) async fn note(&self, act: Act, deadline: Instant) -> Result<(), Problem> {
         if !self.log().keeps_acts() {
             log_act(&act);
@@ -69,7 +69,7 @@ impl AuthorizedBroker {
         noted.await.map(drop)
     }
 
-    /// Submits a command, and the audit log gets `act` in the same entry. `take` finds the result in its outcome.
+    /// Submits a command together with its audit record `act`, in one log entry. `take` extracts the result from the command's outcome.
     pub(crate) async fn write_audited<T>(
         &self,
         act: Act,

@@ -1,4 +1,4 @@
-//! Copies of all that a node stores, and the audit log's entries for what has no command of its own.
+//! Exports a node's data for backups, and writes audit entries for actions that have no command of their own.
 
 use std::time::Duration;
 
@@ -14,15 +14,15 @@ use crate::runtime::half_way;
 
 /// The retry delay for a client whose export was refused.
 const EXPORT_AGAIN_AFTER: Duration = Duration::from_secs(1);
-/// How long an act waits for its entry in the audit log.
+/// How long an action waits for its audit entry to be written.
 const NOTE_WAIT_MAX: Duration = Duration::from_secs(2);
 
 impl AuthorizedBroker {
-    /// A consistent copy of this node's state and bodies, to be read in pieces, with everything in it that
+    /// Returns a consistent copy of this node's state and message bodies, to be read in pieces. It includes everything that
     /// was confirmed before this call.
     ///
     /// # Errors
-    /// The caller lacks the right `backup`; no leader in time; too many copies are made already, or this one was not made in time.
+    /// The caller lacks the right `backup`; no leader in time; too many exports are in progress; the copy was not ready in time.
     pub async fn export(&self, deadline: Instant) -> Result<Source, Problem> {
         self.caller()
             .require(Right::Backup, Resource::CLUSTER)
@@ -46,8 +46,8 @@ impl AuthorizedBroker {
 }
 
 impl Broker {
-    /// Writes an audit entry if that goes quickly, and returns whether it did. A backup or a membership change may be needed to
-    /// rescue a cluster that cannot write, so these proceed without the entry. The act is then in the node's log.
+    /// Tries briefly to write an audit entry, and returns whether that succeeded. On failure it only logs a warning, because a backup or
+    /// a membership change may be needed to rescue a cluster that cannot write.
     pub async fn try_to_note(&self, act: Act, deadline: Instant) -> bool {
         let until = half_way(deadline).min(Instant::now() + NOTE_WAIT_MAX);
         let node = self.authorized_for(&self.own_caller());

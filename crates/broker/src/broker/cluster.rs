@@ -1,4 +1,4 @@
-//! The calls of operators and of other nodes about the cluster. `cluster` and `log` do the work.
+//! Cluster-level calls from operators and from other nodes. They delegate to the modules `cluster` and `log`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -29,13 +29,13 @@ impl Broker {
         self.parts.cluster.health()
     }
 
-    /// As the leader: entries that a member should have acknowledged by now, and has not. 0 on other nodes.
+    /// The number of entries that a member should have acknowledged by now but has not. Always 0 unless this node leads.
     #[must_use]
     pub fn overdue_entries(&self, status: &Status, member: NodeId) -> u64 {
         self.parts.cluster.overdue_entries(status, member)
     }
 
-    /// As the leader: what it finds wrong with another member.
+    /// Why another member is unhealthy, as the leader sees it. Always `None` unless this node leads.
     #[must_use]
     pub fn finding(&self, status: &Status, member: NodeId) -> Option<Unhealthy> {
         self.parts.cluster.finding(status, member)
@@ -48,11 +48,11 @@ impl Broker {
         self.parts.cluster.silences()
     }
 
-    /// Makes a change of the members, as the leader.
+    /// Changes the cluster's membership. Must be called on the leader.
     ///
     /// # Errors
-    /// `NOT_LEADER` where this node does not lead, or has just handed over because it is the one to
-    /// leave: ask the leader. Else why it was refused.
+    /// `NOT_LEADER` if this node does not lead, or has just handed over leadership because it is the node that leaves: retry on the
+    /// leader. Any other error says why the change was refused.
     pub async fn change_members(
         &self,
         request: MembersRequest,
@@ -70,7 +70,7 @@ impl Broker {
         self.parts.cluster.resign(deadline).await
     }
 
-    /// What this node's state says of an id and a disk.
+    /// Whether a node id is unknown, bound to this disk, bound to another disk, or retired, according to this node's state.
     #[must_use]
     pub fn node_id_status(&self, node: NodeId, disk: DiskId) -> NodeIdStatus {
         self.parts.cluster.node_id_status(node, disk)
@@ -89,8 +89,8 @@ impl Broker {
         self.parts.cluster.admit(node, disk, deadline).await
     }
 
-    /// The TLS policy that this cluster was given last, as far as this node has applied the log. Asks nobody. None if it was given
-    /// none; a restored cluster does not take that of its backup.
+    /// The cluster's latest TLS policy, read from this node's applied state without contacting other nodes. `None` if no policy was set;
+    /// a restored cluster does not inherit the policy in its backup.
     #[must_use]
     pub fn tls_rule(&self) -> Option<TlsRule> {
         self.parts.cluster.tls_rule()

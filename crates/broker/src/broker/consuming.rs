@@ -22,14 +22,14 @@ use crate::overload::Share;
 pub struct Received {
     /// The messages. They have no delivery ids, and are settled by receipt.
     pub deliveries: Vec<v1::Delivery>,
-    /// The commit position of their leases; `None` without messages.
+    /// The commit position of the messages' leases; `None` if there are no messages.
     pub position: Option<Position>,
-    /// Their share of the memory, to be held until the client has them.
+    /// The messages' share of the memory budget. Hold it until the client has received them.
     pub share: Option<Share>,
 }
 
 impl AuthorizedBroker {
-    /// Attaches a consumer whose user has the right to it.
+    /// Checks the caller's rights, and attaches a consumer to its queue.
     pub(crate) async fn attach(
         &self,
         mut request: ConsumeRequest,
@@ -50,7 +50,7 @@ impl AuthorizedBroker {
             let resource = Resource::name(&namespace, &queue);
             match request.session {
                 None => caller.require(Right::Configure, resource).await?,
-                // A resuming client creates a queue only if its session has ended. It must not then get a name that it could not choose.
+                // Resuming an ended session would recreate its exclusive queue. Allow that only if the caller has the rights to that name.
                 Some(_) => {
                     request.exclusive = caller.may(Right::Configure, resource)
                         && caller.may(Right::Consume, resource);
@@ -62,13 +62,12 @@ impl AuthorizedBroker {
         attached.map_err(|problem| self.with_groups(problem, &namespace, &queue))
     }
 
-    /// Leases up to `max_messages` that fit into one answer ([`crate::input::limits::ANSWER_BYTES_MAX`]), waiting up to `wait` for the first,
-    /// but not once this node stops. Push consumers of the queue are
-    /// served first.
+    /// Leases up to `max_messages` that fit into one answer ([`crate::input::limits::ANSWER_BYTES_MAX`]).
+    /// Waits up to `wait` for the first message, unless this node is shutting down. The queue's push consumers are served first.
     ///
     /// # Errors
-    /// The caller may not consume there, or no longer; no such queue; a bound; no leader in time; outcome unknown (repeat with the same
-    /// attempt); overloaded by other answers, or by a disk that does not read in time.
+    /// The caller lacks or has lost the right to consume; no such queue; a limit is exceeded; no leader in time; outcome unknown (retry
+    /// with the same attempt id); overloaded by other answers, or by a slow disk.
     pub async fn receive(
         &self,
         request: ReceiveRequest,
@@ -84,7 +83,7 @@ impl AuthorizedBroker {
         })
     }
 
-    /// The leases of [`Self::receive`]. Without a position, nothing was there and nothing was written.
+    /// Leases messages for [`Self::receive`]. The position is `None` if no message was ready, so that nothing was written to the log.
     pub(crate) async fn lease(
         &self,
         mut request: ReceiveRequest,
@@ -116,7 +115,7 @@ impl AuthorizedBroker {
 }
 
 impl Broker {
-    /// The node stops soon: long polls are answered at once, empty where nothing is ready.
+    /// Begins a graceful shutdown: long polls return at once, with no messages if none are ready.
     pub fn begin_drain(&self) {
         self.parts.deliverer.drain.begin();
     }
@@ -126,8 +125,8 @@ impl Broker {
         self.parts.deliverer.drain.begun().await;
     }
 
-    /// Waits until the log knows of all connections that ended here, and of what their clients have not seen; `false`: not by
-    /// `deadline`.
+    /// Waits until the pending consumer detaches and releases of undelivered messages have reached the log.
+    /// Returns `false` if `deadline` passes first.
     pub async fn end_drain(&self, deadline: Instant) -> bool {
         self.parts.deliverer.drain.end(deadline).await
     }

@@ -11,13 +11,13 @@ use crate::hub::recent_losses::Losses;
 /// The metrics of a broker. Histograms count from the start of the process.
 #[derive(Clone, Debug)]
 pub struct BrokerFigures {
-    /// From a publish frame's arrival to its confirm, ns.
+    /// The time from a publish frame's arrival to its confirm, in nanoseconds.
     pub publishes: HistogramCounts,
-    /// From a settle's arrival to its answer, ns.
+    /// The time from a settlement's arrival to its answer, in nanoseconds.
     pub settles: HistogramCounts,
-    /// From the arrival of any other command to its answer, ns.
+    /// The time from arrival to answer for commands other than publishes and settlements, in nanoseconds.
     pub other_commands: HistogramCounts,
-    /// Commands of each entry that this node proposed.
+    /// The number of commands per entry that this node proposed.
     pub entry_commands: HistogramCounts,
     /// Bytes of each entry that this node proposed.
     pub entry_bytes: HistogramCounts,
@@ -25,7 +25,7 @@ pub struct BrokerFigures {
     pub clock_alarm: bool,
     /// Commands of this node that wait for their outcome now.
     pub waiting_commands: usize,
-    /// Their bytes.
+    /// The total size of the commands that are waiting for their outcome.
     pub waiting_bytes: usize,
     /// Sessions that are served here now.
     pub sessions: usize,
@@ -59,14 +59,15 @@ impl Broker {
         self.log().wall_median_ms()
     }
 
-    /// The cluster's time of day: the median of the nodes' clocks, but never less than replicated time. Replicated time alone stands still
-    /// while nothing is written.
+    /// The cluster's current time: the median of the nodes' wall clocks, but never less than the replicated wall time.
+    /// The replicated time is not enough by itself, because it advances only when entries are written.
     #[must_use]
     pub fn wall_now_ms(&self) -> u64 {
         self.log().wall_now().0
     }
 
-    /// What was lost in the last 15 minutes, by the entries that this process has applied.
+    /// Counts of the messages that were dead-lettered, dropped, expired or unroutable in the last 15 minutes.
+    /// Covers only the entries that this process has applied.
     #[must_use]
     pub fn recent_losses(&self) -> Losses {
         let now = WallTime(self.wall_now_ms());

@@ -20,7 +20,7 @@ use crate::runtime::half_way;
 const FIRST_CONTACT_MAX: Duration = Duration::from_secs(3);
 
 impl Broker {
-    /// The node itself, with every right.
+    /// A caller that represents the node itself and has every right.
     #[must_use]
     pub fn own_caller(&self) -> Caller {
         self.access().own_caller()
@@ -57,7 +57,8 @@ impl Broker {
         self.access().log_in(credentials, source, deadline).await
     }
 
-    /// Users may have been removed while this node was down, so it lets nobody in while it is about to learn that.
+    /// Catches up after a restart, since users may have been removed while this node was down.
+    /// Fails if the node is still behind but expected to catch up soon; succeeds if it cannot catch up at all.
     async fn try_to_learn_users(&self, deadline: Instant) -> Result<(), Problem> {
         let access = self.access();
         let contact_by = access.started + FIRST_CONTACT_MAX;
@@ -105,12 +106,12 @@ impl Broker {
         }
     }
 
-    /// Until [`Self::knows_users`], `anonymous` gets no more than this. The state on the disk may be older than what the node knew.
+    /// Limits the access of `anonymous` to `last_known` until [`Self::knows_users`], since the state on the disk may be out of date.
     pub fn presume_open_to(&self, last_known: OpenTo) {
         self.access().directory.presume(last_known);
     }
 
-    /// The user `anonymous`, as this node lets it in now.
+    /// The record of the user `anonymous`, with the rights that this node currently grants it.
     #[must_use]
     pub fn anonymous(&self) -> Arc<UserRow> {
         self.access().directory.anonymous_row()

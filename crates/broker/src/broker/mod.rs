@@ -1,8 +1,8 @@
-//! [`Broker`], the node's own handle, and [`AuthorizedBroker`], the one that protocols get.
-//! The broker contains the parts of the folders before this one, and no part knows it.
+//! [`Broker`], the node's own handle, and [`AuthorizedBroker`], the handle that protocols get.
+//! The broker owns the components from the lower-level modules, and none of them refers back to it.
 //!
-//! The calls here delegate to a part (`consuming`, `workers`, `cluster`, `figures`), or read and write the state (`state`). Later folders
-//! add their calls to [`AuthorizedBroker`], and build them from those in `state`.
+//! The calls here delegate to a component (`consuming`, `workers`, `cluster`, `figures`), or read and write the state (`state`).
+//! Higher-level modules add their own methods to [`AuthorizedBroker`], built on the helpers in `state`.
 
 mod audit_entries;
 pub(crate) mod authorized;
@@ -34,7 +34,7 @@ use crate::log::Log;
 use crate::overload::Admission;
 use crate::runtime::Entropy;
 
-/// One node's broker. Cheap to clone; all clones are the same.
+/// One node's broker. Cheap to clone; all clones share the same state.
 #[derive(Clone)]
 pub struct Broker {
     parts: Arc<Parts>,
@@ -94,7 +94,8 @@ impl Broker {
         self.log().leadership.clone()
     }
 
-    /// Skips the checks of a value, so that tests reach those of the state machine. Protocols have no [`Broker`], and cannot do this.
+    /// Marks a value as valid without checking it, so that tests can reach the state machine's own checks.
+    /// Protocols cannot call this, since they have no [`Broker`].
     pub fn assume_valid<T>(&self, value: T) -> Valid<T> {
         Valid(value)
     }

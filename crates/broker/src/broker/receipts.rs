@@ -1,6 +1,6 @@
-//! Who may settle what: a receipt must be the caller's own, and the caller must still be allowed to consume its queue.
+//! Authorizes settlements: a receipt must be the caller's own, and the caller must still be allowed to consume its queue.
 //!
-//! Anybody can make a plain receipt, with any name in it. So a right is always checked for the queue whose *id* a receipt has.
+//! Anybody can forge an unsigned receipt with any queue name. So rights are always checked against the queue *id* in the receipt.
 
 use ticketrail_core::command::SettleRange;
 use ticketrail_core::limits::EXCLUSIVE_PREFIX;
@@ -22,12 +22,12 @@ enum Verdict {
     Allowed,
     /// The queue is gone, or this node has not heard of it yet.
     Unknown,
-    /// With the namespace and the joined name of the queue.
+    /// The user may not settle there. Holds (namespace, name of the queue or group).
     Refused(String, String),
 }
 
 impl AuthorizedBroker {
-    /// Returns the maker of receipts for a queue's deliveries to the caller. The receipts of a group name its stream.
+    /// Returns the receipt builder for a queue's deliveries to the caller. A consumer group's receipts carry the name of its stream.
     pub(crate) fn receipts(&self, namespace: &str, queue: &str) -> Receipts {
         let cluster_id = self.broker().parts.cluster.cluster_id;
         let (queue, _) = split_group(queue);
@@ -65,8 +65,8 @@ impl AuthorizedBroker {
         Ok(receipt)
     }
 
-    /// Decodes a receipt on a stream that consumes the queue `own`. The receipt may be of another group, or of a deleted queue with the
-    /// same name. The stream's right does not cover these, so they are checked here.
+    /// Decodes a receipt sent by a consumer of the queue `own`. The receipt may belong to another group, or to a deleted queue with the
+    /// same name. The consumer was authorized only for `own`, so the right to any other queue is checked here.
     pub(crate) fn read_receipt_on_stream(
         &self,
         receipts: &Receipts,
@@ -81,16 +81,16 @@ impl AuthorizedBroker {
         let judge = |state: &State| verdict(state, &user, receipt.queue);
         match self.replica().with_state(judge) {
             Verdict::Allowed => {}
-            // A stream cannot wait for this node to catch up, so an unknown queue counts as deleted.
+            // A `Consume` stream cannot wait for this node to catch up, so treat an unknown queue as deleted.
             Verdict::Unknown => receipt.queue = NO_QUEUE,
             Verdict::Refused(namespace, queue) => self.check_consumer(&namespace, &queue)?,
         }
         Ok(receipt)
     }
 
-    /// Refuses a caller who may settle nothing in this queue or stream. It runs before any lookup.
-    /// With an empty `queue`, any queue counts; if `namespace` is empty too, any namespace. That form is used after an invalid receipt,
-    /// because a missing right is reported first.
+    /// Refuses a caller who has no right to settle in this queue or stream. Call it before any lookup.
+    /// If `queue` is empty, a right on any queue is enough; if `namespace` is empty too, in any namespace. Empty names are passed when a
+    /// receipt is invalid, because a missing right must be reported before that error.
     pub(crate) async fn require_to_settle(
         &self,
         namespace: &str,
@@ -120,11 +120,11 @@ impl AuthorizedBroker {
             "" => caller.require_somewhere(Right::Consume, namespace).await,
             _ => (caller.require(Right::Consume, Resource::name(namespace, queue))).await,
         };
-        // The check made this node catch up, which may have brought another right that suffices.
+        // Check again after a refusal: this node has just caught up, and may have learned of another right that suffices.
         required.or_else(|problem| may().then_some(()).ok_or(problem))
     }
 
-    /// Refuses ranges of which one is in a queue that the caller may not consume.
+    /// Fails if any of the ranges belongs to a queue that the caller may not consume.
     pub(crate) async fn require_leases(
         &self,
         ranges: &[SettleRange],
@@ -156,7 +156,8 @@ impl AuthorizedBroker {
         })
     }
 
-    /// A user knows the queue of their own receipt. Without a login, forged receipts with consecutive ids would reveal all queue names.
+    /// Checks the right to consume a receipt's queue. The error hides the queue's name from anonymous callers who may not watch it:
+    /// they could otherwise list all queues by forging receipts. A logged-in user already knows the queue of their own receipt.
     fn check_consumer(&self, namespace: &str, queue: &str) -> Result<(), Problem> {
         let (caller, resource) = (self.caller(), Resource::queue(namespace, queue));
         if !caller.is_anonymous() || caller.may(Right::Watch, resource) {
@@ -166,7 +167,7 @@ impl AuthorizedBroker {
         Err(Problem::new(Reason::NotLoggedIn, message).with("login", "missing"))
     }
 
-    /// Whether anybody may consume a queue, without a login.
+    /// Whether clients without a login may consume the queue.
     fn is_open(&self, queue: QueueId) -> bool {
         let names = self
             .replica()

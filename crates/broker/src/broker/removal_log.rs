@@ -1,6 +1,6 @@
-//! The line in the log for a call that removes something: what, how many messages, and which client asked for it.
+//! Logs calls that remove something: what was removed, how many messages, and which client asked for it.
 //!
-//! The node that took the call writes it, since only that one knows the client. A call that was refused has no line.
+//! The node that received the call writes the log line, since only that node knows the client. Refused calls are not logged.
 
 use ticketrail_core::{JobId, Offset};
 use ticketrail_proto::error::{Problem, Reason};
@@ -12,7 +12,7 @@ use crate::broker::authorized::AuthorizedBroker;
 /// The log line of a call that removes something.
 pub(crate) struct RemovalLog<'a> {
     source: &'a Source,
-    /// Such as "purged a queue": it fits behind "a client" and behind "a client may have".
+    /// The action, such as "purged a queue". It must read correctly after both "a client" and "a client may have".
     did: &'static str,
     resource: Resource<'a>,
     /// The request went to the cluster, and no definite answer has arrived.
@@ -37,7 +37,7 @@ impl AuthorizedBroker {
 }
 
 impl RemovalLog<'_> {
-    /// Waits for the work. Where its outcome stays unknown, also because the client goes away meanwhile, the log says so.
+    /// Awaits the removal. If its outcome is unknown, for example because the client disconnects, it is logged as possibly done.
     pub(crate) async fn outcome<T>(
         &mut self,
         work: impl Future<Output = Result<T, Problem>>,
@@ -100,7 +100,7 @@ impl Drop for RemovalLog<'_> {
     }
 }
 
-/// Whether all or a part may be done in spite of this refusal. `made` counts the changes of a topology that are done.
+/// Whether the call may have taken effect, fully or in part, despite this error. The metadata `made` counts applied topology changes.
 fn may_be_done(problem: &Problem) -> bool {
     let is_unknown = matches!(
         problem.reason(),
@@ -126,7 +126,7 @@ mod tests {
             resource: Resource::default(),
             is_unknown: false,
         };
-        // Polled once and dropped, as when its client goes away.
+        // Poll the future once and drop it, as happens when the client disconnects.
         drop(removal.outcome(work).now_or_never());
         removal.is_unknown
     }

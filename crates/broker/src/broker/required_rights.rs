@@ -18,7 +18,7 @@ pub(crate) struct RequiredRights {
     all: Vec<Requirement>,
 }
 
-/// A name is that of a queue or an exchange, or the joined name of a group.
+/// One required right. Each `String` is the name of a queue, an exchange, or a consumer group (combined with its stream's name).
 #[derive(Debug)]
 enum Requirement {
     On(Right, String),
@@ -47,7 +47,7 @@ impl RequiredRights {
         }
     }
 
-    /// The rights to bind: a binding takes the messages of the exchange, and fills the destination with them.
+    /// The rights to create a binding, which both reads the exchange's messages and writes them to the destination.
     pub(crate) fn to_bind(namespace: &str, binding: &Binding) -> Self {
         let to = name_of(&binding.to);
         Self::on(Right::Configure, namespace, to)
@@ -201,7 +201,7 @@ impl AuthorizedBroker {
                     };
                     let (right, name) = if !has(one) && has(other) { other } else { one };
                     let required = self.require(*right, namespace, name).await;
-                    // This node has caught up meanwhile, and may know of the other right by now.
+                    // `require` catches up before it refuses, so check the alternative right again before failing.
                     if !has(other) {
                         required?;
                     }
@@ -215,7 +215,8 @@ impl AuthorizedBroker {
         Ok(())
     }
 
-    /// No permission can name an exclusive queue whose name the broker chose. So its owner needs only `consume` on the exchange to bind it.
+    /// The rights to create a binding. The owner of an exclusive queue needs only `consume` on the exchange, since no permission can
+    /// cover a queue name that the broker generated.
     fn rights_to_bind(&self, create: &CreateBinding) -> RequiredRights {
         let (namespace, binding) = (&create.namespace, &create.binding);
         match self.owns(namespace, &binding.to) {
@@ -228,7 +229,7 @@ impl AuthorizedBroker {
         matches!(to, Destination::Queue(name) if self.owns_queue(namespace, name))
     }
 
-    /// Whether it is the exclusive queue of one of the caller's consumers, as far as this node knows.
+    /// Whether `name` is the exclusive queue of one of the caller's consumers, as far as this node knows.
     pub(super) fn owns_queue(&self, namespace: &str, name: &str) -> bool {
         let user = self.caller().user();
         self.replica().with_state(|state: &State| {
@@ -246,7 +247,7 @@ pub(crate) fn right_for_job(task: &JobTask) -> Right {
     }
 }
 
-/// Whether the changes pause or resume, if that is all that they do.
+/// `Some(true)` if the changes only pause the queue, `Some(false)` if they only resume it, and `None` otherwise.
 pub(super) fn pauses(changes: &QueueChanges) -> Option<bool> {
     let only = QueueChanges {
         paused: changes.paused,

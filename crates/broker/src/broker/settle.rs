@@ -22,11 +22,11 @@ use crate::input::settlement::kind_of_item;
 use crate::log::route::Urgency;
 
 impl AuthorizedBroker {
-    /// Settles deliveries by their receipts, each on its own.
+    /// Settles deliveries by their receipts. Each succeeds or fails independently.
     ///
     /// # Errors
     /// A field or receipt is invalid; the caller may not consume one of the queues; no such queue; no leader in time; outcome unknown
-    /// (repeat it: what was settled by the same receipt says so).
+    /// (retry the call: deliveries that the same receipt has already settled are reported as such).
     pub async fn settle(
         &self,
         request: &v1::SettleRequest,
@@ -50,7 +50,7 @@ impl AuthorizedBroker {
             let receipts = self.receipts(namespace, queue);
             let batch =
                 SettleBatch::new(items, |receipt| self.read_receipt_of(&receipts, receipt))?;
-            // The receipts identify the queue's incarnation, but the name must still exist.
+            // The receipts identify their queue by id, but a queue with the requested name must still exist.
             let is_known = |state: &State| {
                 state
                     .queue(namespace_or_default(namespace), queue)
@@ -88,7 +88,8 @@ impl AuthorizedBroker {
             .await
     }
 
-    /// Refuses the first receipt of another namespace. `ranges` has one lease for each item of the list `field`. A deleted queue passes.
+    /// Fails at the first receipt that belongs to another namespace; receipts of deleted queues are accepted.
+    /// `ranges` must have one lease per item of the request's list `field`, so that the error can give the item's index.
     pub(crate) fn check_namespace(
         &self,
         namespace: &str,
@@ -129,7 +130,7 @@ pub(crate) fn lease_of(
     })
 }
 
-/// The items of a request, with neighbours joined into ranges.
+/// The items of a settle request, with consecutive leases merged into ranges.
 #[derive(Default)]
 struct SettleBatch {
     ranges: Vec<SettleRange>,
@@ -186,7 +187,7 @@ impl SettleBatch {
         results
     }
 
-    /// The fates by the index of their items.
+    /// What happened to each nacked or rejected message, keyed by the index of its item in the request.
     fn fates(&self, fates: &[SettleFate]) -> BTreeMap<u32, v1::Fate> {
         let each = fates.iter().flat_map(|run| {
             let items = self.items(run.range, run.first_offset, run.count);
@@ -195,7 +196,7 @@ impl SettleBatch {
         each.collect()
     }
 
-    /// The indexes of the items for these messages of a range.
+    /// Maps `count` messages of a range, starting at `first_offset`, to the indexes of their items in the request.
     fn items(&self, range: u32, first_offset: Offset, count: u32) -> Range<usize> {
         let Some(whole) = self.ranges.get(range as usize) else {
             return 0..0;

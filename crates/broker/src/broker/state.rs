@@ -62,8 +62,8 @@ impl AuthorizedBroker {
         Position { index, place: 0 }
     }
 
-    /// A linearizable read of a queue, or of a group by its joined name, on which the caller needs `right`. Callers may always watch the
-    /// exclusive queues of their own consumers, since no permission can name those.
+    /// A linearizable read of a queue or consumer group, on which the caller needs `right`. Callers may always watch the
+    /// exclusive queues of their own consumers, since no permission can name those queues.
     pub(crate) async fn read_queue<T>(
         &self,
         right: Right,
@@ -75,7 +75,7 @@ impl AuthorizedBroker {
         let named = namespace_or_default(namespace);
         let mut is_own = false;
         if right == Right::Watch && !self.caller().may(right, Resource::queue(named, queue)) {
-            // Its consumer may have been opened on another node a moment ago.
+            // Catch up before checking ownership: the caller may have just opened the queue's consumer on another node.
             self.log().read_barrier(deadline).await?;
             is_own = self.owns_queue(named, queue);
         }
@@ -117,8 +117,8 @@ impl AuthorizedBroker {
         Ok(self.replica().with_state(|state| read(state, &visibility)))
     }
 
-    /// Why a command was refused, without the names that the caller may not watch. Where the namespace is known,
-    /// [`Self::problem_in`] can name more.
+    /// Converts a rejection into a client error, hiding names that the caller may not watch. If the namespace is known,
+    /// prefer [`Self::problem_in`], which can show more names.
     pub(crate) fn problem_for(&self, rejection: &Rejection) -> Problem {
         self.problem_in(ANY_NAMESPACE, rejection)
     }
@@ -142,7 +142,7 @@ impl AuthorizedBroker {
             .not_found_for(&self.visibility(), namespace, queue)
     }
 
-    /// Refuses a caller who lacks a right on a queue, an exchange, or a group by its joined name.
+    /// Refuses a caller who lacks a right on a queue, an exchange or a consumer group (named together with its stream).
     pub(crate) async fn require(
         &self,
         right: Right,
@@ -153,7 +153,7 @@ impl AuthorizedBroker {
         self.caller().require(right, resource).await
     }
 
-    /// Checks the rights that a command needs, and submits it with its entry of the audit log. `take` finds the result in its outcome.
+    /// Checks the rights that a command needs, and submits it with its audit entry. `take` extracts the result from the outcome.
     pub(crate) async fn perform<T>(
         &self,
         namespace: &str,
@@ -167,7 +167,7 @@ impl AuthorizedBroker {
             .await
     }
 
-    /// Submits a command whose rights are checked.
+    /// Submits a command. The caller's rights must already have been checked.
     pub(crate) async fn write_checked<T>(
         &self,
         namespace: &str,
@@ -185,7 +185,7 @@ impl AuthorizedBroker {
         })
     }
 
-    /// Submits a command whose rights are checked, with the bytes of its messages, and returns the whole outcome.
+    /// Submits a command with its message bodies, and returns the whole outcome. The caller's rights must already have been checked.
     pub(crate) async fn submit_checked(
         &self,
         namespace: &str,

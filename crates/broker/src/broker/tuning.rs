@@ -1,7 +1,7 @@
-//! Whether a program's declaration fits a queue or a group that an operator may have tuned.
+//! Checks a program's declaration against an existing queue or group whose settings an operator may have changed.
 //!
-//! A program that started yesterday must start today. So each declared value may be the current one, the one before the first change, or
-//! one with which a program has started since. The queue keeps its current values.
+//! Such a change must not stop the program from starting. So each declared value may be the current value, the original value, or a value
+//! that a program has successfully declared since. The queue keeps its current values.
 
 use ticketrail_core::command::CreateQueue;
 use ticketrail_core::{Command, QueueSettings, QueueView};
@@ -10,23 +10,23 @@ use tokio::time::Instant;
 
 use super::authorized::AuthorizedBroker;
 
-/// A declaration that fits.
+/// A declaration that is compatible with the existing queue.
 pub(crate) struct Fit {
-    /// What to declare to the state machine, which knows only the current values.
+    /// The settings to declare to the state machine: the queue's current ones, since it compares only against those.
     pub(crate) settings: QueueSettings,
-    /// The declaration, if it has a value that would no longer fit after the next change.
+    /// The declaration to record, if one of its values matches only the current setting and would conflict once that changes.
     to_note: Option<CreateQueue>,
 }
 
 impl Fit {
-    /// Fails with the names of the settings that do not fit.
+    /// Checks declared settings against the existing queue `there`. Fails with the names of the conflicting settings.
     pub(crate) fn of(
         declared: &QueueSettings,
         there: &QueueView<'_>,
     ) -> Result<Self, Vec<&'static str>> {
         let differences = |settings: &QueueSettings| {
             let mut names = settings.differences(declared);
-            // Whether deliveries are paused is not a matter of declaring.
+            // Ignore `paused`: it is not part of a declaration.
             names.retain(|name| *name != "paused");
             names
         };
@@ -49,8 +49,8 @@ impl Fit {
 }
 
 impl AuthorizedBroker {
-    /// Records a declaration in the log, so that it still fits after the queue's next change. This changes no setting, so the right
-    /// `watch`, which is already checked, is enough.
+    /// Records a declaration in the log, so that it is still accepted after the queue's settings change. Recording changes no setting, so
+    /// the right `watch`, which is already checked, is enough.
     pub(crate) async fn note_fit(&self, fit: &Fit, deadline: Instant) -> Result<(), Problem> {
         if let Some(declaration) = &fit.to_note {
             let command = Command::NoteDeclaration(declaration.clone());

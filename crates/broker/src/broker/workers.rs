@@ -1,6 +1,6 @@
-//! Who works on queues. `consuming/workers` does the work.
+//! Lists the workers (consumers) of queues, by delegating to `consuming/workers`.
 //!
-//! To list workers, a protocol gets a report from each node, its own included, and has them merged.
+//! A protocol collects a report from every node, including its own, and passes them to `merge_workers`.
 
 use ticketrail_core::{QueueId, QueueView, Right, State};
 use ticketrail_proto::error::Problem;
@@ -19,12 +19,12 @@ use crate::input::names::{Namespace, QueueRef};
 use crate::input::valid::Valid;
 
 impl Broker {
-    /// The workers that this node serves. Asks nobody, and needs no leader.
+    /// Reports the workers that this node serves. Contacts no other node, and needs no leader.
     pub async fn report_workers(&self, query: &WorkerQuery) -> WorkerReport {
         self.parts.deliverer.report_workers(query).await
     }
 
-    /// The workers of a queue on this node, in numbers. Cheap, and may be called while the state is held.
+    /// Counts a queue's workers on this node. Cheap, and safe to call while holding the state lock.
     #[must_use]
     pub fn worker_counts(&self, queue: QueueId) -> WorkerCounts {
         self.parts.deliverer.roster().counts(queue)
@@ -73,7 +73,7 @@ impl AuthorizedBroker {
         }
         if !queue.is_empty() {
             let scope = |_: &State, view: QueueView<'_>| match view.stream {
-                // Its consumers are those of its groups.
+                // A stream's consumers belong to its groups, so query the whole namespace.
                 Some(_) => WorkerScope::Namespace(view.namespace.to_owned()),
                 None => WorkerScope::Queue(view.id),
             };
@@ -87,8 +87,8 @@ impl AuthorizedBroker {
         Ok(WorkerScope::Namespace(namespace.to_owned()))
     }
 
-    /// Merges the reports that nodes made for `query`. Hands the queues that have a worker or had one, and that the caller may watch, to `take`,
-    /// the oldest queue first, until that refuses one. Returns whether these were all. The sessions of a node without a report are listed
+    /// Merges the nodes' reports for `query`. Calls `take` for each queue that has or had a worker and that the caller may watch, oldest
+    /// queue first, until `take` returns `false`. Returns whether all queues were taken. Sessions on a node that sent no report are listed
     /// without names and counts.
     pub async fn merge_workers(
         &self,

@@ -1,4 +1,4 @@
-//! How a process begins its work: it founds the cluster where there is none, and says that it is here.
+//! Node startup: bootstraps the cluster if it does not exist yet, then announces this process in the log.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::access::log_in::FIRST_ADMIN;
 use crate::access::token::TokenHash;
 use crate::runtime::Entropy;
 
-/// How long one attempt of these commands may take before it is tried again.
+/// The timeout for one attempt at a startup command, after which it is retried.
 const START_ATTEMPT: Duration = Duration::from_secs(5);
 /// How often to check whether the cluster has been founded.
 const FOUNDED_LOOK: Duration = Duration::from_millis(10);
@@ -28,7 +28,7 @@ pub(crate) async fn announce(cluster: Arc<Cluster>, access: Arc<Access>, entropy
             if lead.is_leader {
                 cluster.found(lead.term, access.first_admin, &entropy).await;
             }
-            // Only in the first moments of a new cluster or an empty node.
+            // Polling is acceptable here: it happens only briefly, when a new cluster or an empty node starts.
             while !cluster.log.is_founded() {
                 tokio::time::sleep(FOUNDED_LOOK).await;
             }
@@ -36,7 +36,7 @@ pub(crate) async fn announce(cluster: Arc<Cluster>, access: Arc<Access>, entropy
         tokio::select! {
             biased;
             changed = leadership.changed() => if changed.is_err() { return },
-            // In time or not, the state is looked at again.
+            // Ignore a timeout: the loop checks the state again either way.
             _ = tokio::time::timeout(START_ATTEMPT, founded) => {}
         }
     }
@@ -52,20 +52,20 @@ pub(crate) async fn announce(cluster: Arc<Cluster>, access: Arc<Access>, entropy
     {
         tracing::debug!(%error, "boot not announced yet");
     }
-    // An entry of this boot is applied, and so is all that was committed before it.
+    // This process's `NodeBooted` has been applied, so everything that was committed before the start has been applied too.
     access.directory.caught_up();
     tracing::info!(%node, "serving");
 }
 
 impl Cluster {
     /// Proposes the first entry of a cluster, in a term that this node leads.
-    /// The entry sets the newest version of the state machine. An upgrade would wait for absent members, and what is created meanwhile
-    /// would keep the old version's defaults.
-    /// The entry also creates the first user, if one is configured, so that the cluster is never open.
+    /// The entry sets the newest state machine version directly. A later upgrade would have to wait for absent members, and anything
+    /// created in the meantime would keep the old version's defaults.
+    /// The entry also creates the first user, if one is configured, so that the cluster never allows anonymous access.
     async fn found(&self, term: u64, first_admin: Option<TokenHash>, entropy: &Entropy) {
         if first_admin.is_some() {
-            // After a restart the first entry may be in the log, and not applied yet. A second `Bootstrap` does nothing, but the
-            // commands beside it would bring back a user who was deleted since.
+            // Catch up first: after a restart the first entry may be in the log but not applied yet. A second `Bootstrap` does nothing,
+            // but the commands proposed with it would recreate a user who has since been deleted.
             while self.log.replica.read_index().await.is_err() {
                 tokio::time::sleep(FOUNDED_LOOK).await;
             }
@@ -88,7 +88,7 @@ impl Cluster {
     }
 }
 
-/// Makes the first user, and takes all rights from `anonymous`.
+/// The commands that create the first administrator and revoke all rights of `anonymous`.
 fn closing(token: TokenHash, key: u128) -> [Command; 2] {
     let admin = CreateUser {
         name: FIRST_ADMIN.to_owned(),

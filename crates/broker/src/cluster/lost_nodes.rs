@@ -1,4 +1,4 @@
-//! The leader tells the log whose sessions are lost: those of a process that is not heard of any more.
+//! The leader detects node processes that have gone silent, and records in the log that their sessions are lost.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,8 +13,8 @@ use crate::log::peers::GONE_AFTER;
 
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-/// Decides whether a leader may declare processes gone: not before it has listened for the full time, and not
-/// after it was paused itself, when the messages of the others are still unread.
+/// Decides whether the leader may declare silent processes dead. It must have listened for `GONE_AFTER` without interruption.
+/// That wait restarts if the leader itself was paused, since its peers' messages may still be unread.
 #[derive(Debug, Default)]
 struct FailureDetector {
     listening_since: Option<Instant>,

@@ -26,9 +26,9 @@ pub(crate) struct Cluster {
     pub(crate) cluster_id: u128,
     /// The disk that this node's id is bound to.
     disk: DiskId,
-    /// The newest version of the state machine that this program says it knows.
+    /// The newest state machine version that this binary advertises.
     state_version: u32,
-    /// See [`health`].
+    /// Recent measurements of this node's health; see [`health`].
     observed: std::sync::Mutex<Observed>,
     /// Held while the members are changed.
     changing_members: tokio::sync::Mutex<()>,

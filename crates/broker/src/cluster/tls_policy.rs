@@ -1,4 +1,4 @@
-//! The TLS policy of this cluster, as the log has it. The server enforces it.
+//! The cluster's TLS policy, stored in the replicated log. The server enforces it.
 
 use ticketrail_core::command::SetTlsPolicy;
 use ticketrail_core::{Act, Command, Outcome, State, TlsPolicy, TlsRule};
@@ -27,7 +27,7 @@ impl Cluster {
         }
     }
 
-    /// A rule that came with a backup is another cluster's, and binds nobody here.
+    /// The cluster's TLS rule, if any. A rule restored from a backup belongs to another cluster, and is ignored.
     pub(crate) fn tls_rule(&self) -> Option<TlsRule> {
         let rule = self.log.replica.with_state(State::tls_rule);
         rule.filter(|rule| rule.cluster_id == self.cluster_id)

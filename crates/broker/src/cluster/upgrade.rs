@@ -1,10 +1,10 @@
-//! Raises the version of the state machine while a cluster is upgraded node by node.
+//! Raises the version of the state machine during a rolling upgrade.
 //!
-//! Every replica must decide alike, so a new version begins with an entry of the log, and the leader proposes that only when the
-//! processes of all members, learners included, have said that they know it. A member that is away may come back with an older
-//! program, so it is waited for. An older program that is started after all stops at that entry, or before it touches its disk.
+//! All replicas must behave identically, so a log entry switches on the new version. The leader proposes that entry only when every
+//! member, learners included, has reported that it supports the version. It waits for unreachable members, since they may return with an
+//! older binary. An older binary that is started anyway stops at that entry, or before it touches its disk.
 //!
-//! A new cluster begins with the newest version that its founder knows (`announce`), so this is for upgrades alone.
+//! A new cluster starts at the newest version that its first leader supports (see `announce`), so only upgrades need this module.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,10 +19,10 @@ use crate::log::peers::{SILENCE_MAX, is_away};
 use crate::overload::Admission;
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
-/// How long one attempt may take before all are asked again.
+/// The timeout for one attempt to raise the version, after which the members' versions are checked again.
 const ATTEMPT_MAX: Duration = Duration::from_secs(5);
 
-/// Ends once the state machine has the newest version that this program knows.
+/// Raises the state machine's version once all members support a newer one. Returns when it is the newest that this binary supports.
 pub(crate) async fn raise_version(cluster: Arc<Cluster>, admission: Arc<Admission>) {
     let mut look = tokio::time::interval(LOOK_EVERY);
     look.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -33,7 +33,7 @@ pub(crate) async fn raise_version(cluster: Arc<Cluster>, admission: Arc<Admissio
             return;
         }
         let leads = cluster.log.leadership.borrow().is_leader;
-        // Before the first entry of a cluster there is no version to raise. And each node writes it down, for which it needs space.
+        // Wait while the cluster has no first entry (version 0), or a node is short of space: every node must store the new version.
         if version == 0 || !leads || admission.pressure_of_all().0 != 0 {
             continue;
         }
@@ -55,8 +55,8 @@ pub(crate) async fn raise_version(cluster: Arc<Cluster>, admission: Arc<Admissio
     }
 }
 
-/// The newest version that the programs of all members know; `None` while one of them does not answer. A process that claims to be
-/// a member but does not follow the log does not count: one on another disk, say.
+/// The newest version that all members support; `None` while any member does not answer. A process that claims a member's id but does
+/// not follow the log, such as one on another disk, does not count as an answer.
 fn known_by_all(cluster: &Cluster) -> Option<u32> {
     let members = cluster.log.replica.status().members;
     let follows = |member: &Member| !is_away(member, SILENCE_MAX);

@@ -9,21 +9,21 @@ use ticketrail_raft::Status;
 use super::Cluster;
 use crate::log::peers::silence;
 
-/// One node, as the node that answers sees it.
+/// One cluster member, as seen by the reporting node.
 #[derive(Clone, Debug)]
 pub struct NodeView {
     /// The node.
     pub node: NodeId,
-    /// Milliseconds since it was heard of; `None`: never, or it is the node that answers.
+    /// Milliseconds since the last contact with the node; `None` if there was none, or for the reporting node itself.
     pub silent_ms: Option<u64>,
-    /// The newest version of the state machine that its program knows; `None` while it is not heard of.
+    /// The newest state machine version that the node supports; `None` while there is no contact with it.
     pub state_version_max: Option<u32>,
 }
 
-/// The cluster, as the node that answers sees it.
+/// The cluster, as seen by the reporting node.
 #[derive(Clone, Debug)]
 pub struct ClusterView {
-    /// Its identity.
+    /// The cluster's id.
     pub cluster_id: u128,
     /// The Raft status.
     pub status: Status,
@@ -37,7 +37,7 @@ pub struct ClusterView {
     pub digest: u64,
     /// State machine version.
     pub version: u32,
-    /// An id above all that any node ever had.
+    /// A node id that is higher than every id used so far.
     pub next_node: NodeId,
 }
 
@@ -59,7 +59,7 @@ impl Cluster {
             },
         };
         let nodes = status.members.keys().map(node).collect();
-        // A first member that was never up is a member, and not yet in the state.
+        // Consider the Raft members too: an initial member that has never started is not in the state yet.
         let last_member = status.members.keys().map(|id| id.0).max().unwrap_or(0);
         self.log.replica.with_state(|state| ClusterView {
             cluster_id: self.cluster_id,

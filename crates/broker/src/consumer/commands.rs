@@ -1,4 +1,4 @@
-//! A consumer's commands on their way to the log. A lost command is proposed again, so a later one can overtake it unless it waits here.
+//! Orders a consumer's commands. A lost command is proposed again, so a later command could overtake it unless held back here.
 
 use std::collections::VecDeque;
 
@@ -17,17 +17,17 @@ type Command = BoxFuture<'static, Result<Done, Problem>>;
 pub(super) enum Done {
     Settled {
         batch: Batch,
-        /// How many messages it named.
+        /// The number of messages in the settle command.
         messages: u64,
-        /// `None` if all deliveries that it named were already forgotten, so nothing was proposed.
+        /// The command's result; `None` if nothing was proposed, because none of its delivery ids is still remembered.
         settled: Option<Settled>,
     },
     Credit,
-    /// Grants have stopped at the client's request. Has the number of released leases.
+    /// Grants have stopped at the client's request. `released` counts the released leases, if the client asked to release them.
     Stopped {
         released: Option<u32>,
     },
-    /// Grants have stopped for the node's stop, if the session is still this connection's.
+    /// Grants were stopped because the node is shutting down. `is_ours` says whether this connection still owns the session.
     Leaving {
         is_ours: bool,
     },
@@ -39,9 +39,9 @@ pub(super) enum Done {
 #[derive(Default)]
 pub(super) struct Commands {
     running: FuturesOrdered<Command>,
-    /// A change of credit is running. If a settlement overtook it, the old credit would be refilled.
+    /// Whether a credit change is in flight. Settlements must wait for it, or they would trigger deliveries under the old credit.
     changes_credit: bool,
-    /// The commands behind that change, and whether each changes the credit again.
+    /// Commands that wait for the credit change in flight, as (command, whether it also changes the credit).
     deferred: VecDeque<(Command, bool)>,
     /// The client may hold several messages of a key, so its settlements go to the log one after the other.
     settles_in_order: bool,
@@ -84,7 +84,8 @@ impl Commands {
         self.running.push_back(command);
     }
 
-    /// Where settlements go in order: the commit that the next one must wait for, and where it reports its own.
+    /// Chains a settlement after the previous one. Returns (receiver for the previous commit, sender to signal this commit).
+    /// Both are `None` if settlements need not be ordered.
     pub(super) fn take_turn(
         &mut self,
     ) -> (Option<oneshot::Receiver<()>>, Option<oneshot::Sender<()>>) {
@@ -107,7 +108,7 @@ impl Commands {
         Some(done)
     }
 
-    /// Runs all commands for a client that is gone. None waits for a change of credit: time is short, and nobody takes deliveries.
+    /// Runs all remaining commands after the client has gone. They no longer wait for credit changes: time is short, and deliveries are over.
     pub(super) async fn finish(&mut self) {
         let deferred = self.deferred.drain(..).map(|(command, _)| command);
         self.running.extend(deferred);

@@ -1,4 +1,4 @@
-//! How a consumer ends: at the node's stop, at its goodbye, with its session, with its right, or with its connection.
+//! How a consumer ends: the node shuts down, the client closes, the session ends, the user loses the right, or the connection breaks.
 
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
@@ -15,15 +15,15 @@ use crate::log::submit::RETRY_AFTER;
 
 /// The state of a consumer that takes no more input.
 pub(super) enum Ending {
-    /// The user has lost the right. Input that was taken is answered until the deadline, and then the session is closed. So no message is
-    /// lost, and no delivery counts as failed.
+    /// The user has lost the right to consume. Input already accepted is answered until the deadline, and then the session is closed, so
+    /// that no message is lost and no delivery counts as failed.
     Revoked(Problem, Instant),
     /// The end is reported once this future has resolved.
     Closing(BoxFuture<'static, ConsumerEnd>),
 }
 
 impl Consumer {
-    /// Commits the last settlements of a client that is gone. Call [`Self::close`] first if it said goodbye.
+    /// Commits the last settlements of a client that is gone. Call [`Self::close`] first if the client closed cleanly.
     pub async fn disconnect(mut self) {
         self.flush();
         let finished = timeout(limits::LAST_SETTLEMENTS_WAIT_MAX, self.commands.finish()).await;
@@ -43,7 +43,7 @@ impl Consumer {
         }));
     }
 
-    /// After the last grant, releases the messages that the client has not seen, uncounted, before it hears of the stop.
+    /// Releases the messages not yet sent, without counting a delivery. Call it after the last grant and before announcing the shutdown.
     pub(super) fn release_unstarted(&mut self) {
         let released = self.attachment.release_unstarted(limits::LEAVE_WAIT_MAX);
         self.commands
@@ -58,7 +58,7 @@ impl Consumer {
         let holds_any =
             || self.settlements.held.unsettled() > 0 && self.attachment.handle.holds_any();
         if self.is_client_done() {
-            // A session that holds nothing ends at once; any other has its grace period.
+            // End the session now if it holds no leases. A session with leases stays for its grace period.
             match self.phase == (Phase::Drained { released: true }) || holds_any() {
                 true => self.end(ConsumerEnd::Closed),
                 false => self.end_session(
@@ -75,12 +75,12 @@ impl Consumer {
         self.ending = Some(Ending::Closing(ready(end).boxed()));
     }
 
-    /// Gives back what the session holds before the client hears of the end.
+    /// Closes the session, which releases its leases, and only then reports `end` to the client.
     fn end_session(&mut self, end: ConsumerEnd, deadline: Instant) {
         let handle = self.attachment.handle.clone();
         self.ending = Some(Ending::Closing(Box::pin(async move {
             if let Err(problem) = handle.close(deadline).await {
-                // Dropping the attachment detaches it.
+                // Logging is enough: dropping the attachment detaches the session anyway.
                 tracing::debug!(%problem, "the session of a consumer has not ended yet");
             }
             end
@@ -124,7 +124,7 @@ impl Consumer {
         }
     }
 
-    /// The next event of a consumer that is ending. The last one repeats. Cancel safe.
+    /// The next event of a consumer that is ending. Further calls repeat the final event. Cancel safe.
     pub(super) fn last_events(&mut self) -> BoxFuture<'_, ConsumerEvent> {
         Box::pin(async move {
             if let Some(Ending::Revoked(problem, deadline)) = &self.ending {
@@ -154,7 +154,7 @@ impl Consumer {
                 return Some(event);
             }
         }
-        // An answer implies that all earlier commands succeeded, so none may follow a failure.
+        // Drop any commands after a failed one: answering them would tell the client that all earlier commands succeeded.
         self.commands = Commands::default();
         let delivered = match self.attachment.acknowledged().await {
             Ok(batch) if batch.is_empty() => return None,

@@ -1,4 +1,4 @@
-//! What the client of a consumer sends: settlements, changes of credit, and its goodbye.
+//! Handles input from a consumer's client: settlements, credit changes, and a clean close.
 
 use std::mem;
 use std::sync::Arc;
@@ -29,8 +29,8 @@ impl Consumer {
         !self.is_closed && !self.gathered.is_full() && self.commands.has_room()
     }
 
-    /// Takes one settlement, of deliveries by id and by receipt. [`super::ConsumerEvent::Settled`] answers it and names its invalid parts;
-    /// `share` is held until then. Returns whether a further settlement could go to the log in the same command.
+    /// Accepts one settlement, with `ranges` by delivery id and `items` by receipt. [`super::ConsumerEvent::Settled`] answers it and lists its
+    /// invalid parts; `share` is held until then. Returns whether another settlement could be batched into the same command.
     pub fn settle(
         &mut self,
         ranges: &[v1::SettleRange],
@@ -46,7 +46,7 @@ impl Consumer {
         self.shares.extend(share);
         let (broker, receipts) = (&self.broker, &self.receipts);
         let queue = self.attachment.handle.queue();
-        // A consumer does not wait for an upgrade of the cluster.
+        // Refuse a kind of settlement that the cluster does not support yet, instead of waiting for the upgrade.
         let understood = |kind| broker.log().check_settlement(kind).map(|()| kind);
         let ranges = ranges.iter().enumerate().map(|(place, range)| {
             let (first, last) = delivery_ids_of(range).into_inner();
@@ -171,8 +171,8 @@ impl Consumer {
         Ok(())
     }
 
-    /// Stops deliveries after those that are granted already. With `release_unsettled` the session ends instead, and all that it holds
-    /// goes back uncounted. Only the first call has an effect. Returns the ids of deliveries that another call has settled.
+    /// Stops deliveries after those already granted. With `release_unsettled`, ends the session instead and releases its leases without
+    /// counting a delivery. Only the first call has an effect. Returns the ids of deliveries that were settled outside this connection.
     pub fn drain(&mut self, release_unsettled: bool) -> Vec<u64> {
         self.flush();
         let is_first = matches!(self.phase, Phase::Delivering | Phase::Leaving | Phase::Left);
@@ -198,8 +198,8 @@ impl Consumer {
         settled_elsewhere
     }
 
-    /// The client says goodbye, so it is not blamed for messages that it had not begun. Events go on until all its input is answered;
-    /// with auto-ack, until it is drained.
+    /// Records a clean close, so that messages the client had not started do not count as failed. Events continue until all input is
+    /// answered, or with auto-ack until the consumer is drained.
     pub fn close(&mut self) {
         self.is_closed = true;
         self.attachment.leave_in_order();

@@ -42,15 +42,15 @@ pub enum ConsumerEvent {
         /// The ids of earlier deliveries that another call has settled.
         settled_elsewhere: Vec<u64>,
     },
-    /// Settlements are committed, and so are all before them.
+    /// These settlements, and all earlier ones, are committed.
     Settled(Answer),
     /// A change of credit is committed.
     CreditChanged,
     /// Leases ended before the client settled them.
     LeasesLost {
-        /// Their deliveries.
+        /// The delivery ids of the lost leases.
         delivery_ids: Vec<u64>,
-        /// Whether an operator ended them.
+        /// Whether an operator ended the leases.
         revoked: bool,
     },
     /// The answer to [`Consumer::drain`]: no delivery follows.
@@ -58,7 +58,7 @@ pub enum ConsumerEvent {
         /// How many unsettled deliveries were released.
         released: u32,
     },
-    /// The node stops. The client may still settle what it holds, and should go on at another node.
+    /// The node is shutting down. The client may still settle its deliveries, and should reconnect to another node.
     GoAway,
     /// The last event.
     Ended(ConsumerEnd),
@@ -67,7 +67,7 @@ pub enum ConsumerEvent {
 /// Why a [`Consumer`] has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ConsumerEnd {
-    /// The client said goodbye, and all that it sent is answered.
+    /// The client closed cleanly, and all its input has been answered.
     Closed,
     /// The consumer gets no more messages: it lost its queue, its session or its right.
     Cancelled(Problem),
@@ -96,7 +96,7 @@ pub struct Consumer {
     has_lapsed: bool,
     /// The client was sent a message with a key, so each ack may unblock another message.
     has_keys: bool,
-    /// The client has said goodbye.
+    /// Whether the client has closed cleanly.
     is_closed: bool,
     phase: Phase,
     ending: Option<Ending>,
@@ -109,7 +109,7 @@ enum Phase {
     Draining {
         stopped: bool,
     },
-    /// The client asked to stop and to give everything back.
+    /// The client asked to stop and to release all its leases.
     Releasing,
     /// No more messages are delivered.
     Drained {
@@ -117,7 +117,7 @@ enum Phase {
     },
     /// This node is stopping: grants are stopped, and undelivered messages are released.
     Leaving,
-    /// The client was sent elsewhere; what it holds may still be settled here.
+    /// The client was told to reconnect to another node, but may still settle its deliveries here.
     Left,
 }
 
@@ -129,8 +129,8 @@ impl Consumer {
         event
     }
 
-    /// Like [`Self::next`], for a protocol that buffers its output. It polls `write`, too, and `read` while input is wanted, in an order
-    /// that lets no client delay a stop. Cancel safe if those two are.
+    /// Like [`Self::next`], for a protocol that buffers its output. Also polls `write`, and `read` while input is wanted, in an order
+    /// that prevents a client from delaying a shutdown. Cancel safe if `write` and `read` are.
     pub async fn step<W: Future, R: Future>(
         &mut self,
         buffered: Buffered,
@@ -175,7 +175,7 @@ impl Consumer {
         }
     }
 
-    /// An auto-ack client may say goodbye and keep reading.
+    /// Whether the client has closed and expects no more deliveries. An auto-ack client may keep reading after it closes, until drained.
     fn is_client_done(&self) -> bool {
         self.is_closed && (!self.auto_ack || matches!(self.phase, Phase::Drained { .. }))
     }
@@ -255,7 +255,7 @@ impl Consumer {
             held.sent(delivery.offset, delivery.fence, delivery.delivery_count);
         }
         if self.auto_ack {
-            // Auto-ack has settled these deliveries. Recording that gives a later settlement by the client the right answer.
+            // Mark auto-acked deliveries as settled, so that the client gets the correct answer if it settles them anyway.
             held.leases(first_id, held.next_id() - 1, true);
         }
         let deliveries = self.receipts.deliveries(batch, first_id..)?;
@@ -266,7 +266,8 @@ impl Consumer {
         })
     }
 
-    /// A worker that finishes each message by a transaction never settles here, so its deliveries would pile up.
+    /// Forgets deliveries that were settled outside this connection, and returns their ids.
+    /// They would otherwise pile up for a client that settles only through transactions.
     fn forget_settled_elsewhere(&mut self) -> Vec<u64> {
         match self.attachment.leased() {
             Some(leased) => self.settlements.held.settled_elsewhere(&leased),
@@ -281,8 +282,8 @@ fn has_key(delivery: &v1::Delivery) -> bool {
     properties.is_some_and(|properties| !properties.group_key.is_empty())
 }
 
-/// The next event; `None` if grants have stopped and all earlier ones are delivered. A plain function, so that no protocol compiles
-/// the making of batches again.
+/// Polls for the next event; `None` once grants have stopped and all of them are delivered. Neither generic nor `async`, so that the
+/// batching code is not compiled again in each protocol crate.
 fn poll_attachment(
     attachment: &mut Attachment,
     is_stopped: bool,

@@ -19,7 +19,7 @@ use crate::consuming::right::ConsumerRight;
 use crate::input::{check, limits};
 use crate::runtime::host::{Host, Signals};
 
-/// A consumer that was just opened, and what its client may want to know.
+/// A newly opened consumer, with the details to report to its client.
 pub struct OpenedConsumer {
     /// The consumer.
     pub consumer: Consumer,
@@ -29,9 +29,9 @@ pub struct OpenedConsumer {
     pub resumed: bool,
     /// The name of the queue or stream, which the broker may have chosen.
     pub queue: String,
-    /// The duration of its leases.
+    /// The consumer's lease duration.
     pub lease: Duration,
-    /// Its limit on unsettled deliveries.
+    /// The consumer's limit on unsettled deliveries.
     pub prefetch: u32,
 }
 
@@ -90,14 +90,14 @@ impl AuthorizedBroker {
     ) -> Result<OpenedConsumer, Problem> {
         let deadline = Instant::now() + limits::STREAM_COMMAND_WAIT_MAX;
         if let Some(session) = request.session {
-            // Look the session up first, because attaching would create it and grant it messages.
+            // Check that the session exists first, because attaching would create a missing session and grant it messages.
             request.key_prefetch = self.key_prefetch_of(session, &request, deadline).await?;
         }
         let (credit, auto_ack, lease_ms) = (request.credit, request.auto_ack, request.lease_ms);
         let (resumes, settles_in_order) = (request.session.is_some(), request.key_prefetch > 1);
         let attachment = self.attach(request, deadline).await?;
         if resumes && !attachment.resumed {
-            // The session ended in between and was just recreated, so it holds nothing that a client has seen.
+            // The session ended after the lookup, and attaching recreated it. Close it again; no client has seen its messages.
             attachment.handle.close(deadline).await?;
             return Err(no_session());
         }
@@ -132,7 +132,7 @@ impl AuthorizedBroker {
         })
     }
 
-    /// The `key_prefetch` of a session of the caller. The state grants by the value of its first connection.
+    /// Looks up the `key_prefetch` of the caller's session. A resumed session keeps the value from its first connection.
     async fn key_prefetch_of(
         &self,
         session: SessionId,

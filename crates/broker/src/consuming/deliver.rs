@@ -1,4 +1,4 @@
-//! From a grant to what a consumer gets.
+//! Turns grants into deliveries for a consumer.
 
 use std::ops::Deref;
 use std::time::Duration;
@@ -21,31 +21,31 @@ use crate::overload::Share;
 /// One leased message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Delivery {
-    /// The queue's incarnation.
+    /// The queue's id. A recreated queue has a new id.
     pub queue: QueueId,
-    /// Its place there.
+    /// The message's offset in the queue.
     pub offset: Offset,
     /// Fencing number of the lease; 0: nothing is leased (peek and release).
     pub fence: Fence,
-    /// Its id.
+    /// The message's id.
     pub message_id: MessageId,
-    /// How many times it was granted, this time included.
+    /// How many times the message has been granted, including this time.
     pub delivery_count: u32,
-    /// What is left of the lease, less what passed since this node applied the grant.
+    /// The remaining lease time, reduced by the time since this node applied the grant.
     pub lease_left: Duration,
-    /// When it was published.
+    /// When the message was published.
     pub published_at: WallTime,
-    /// Commit position of its publish.
+    /// The commit position of the message's publish.
     pub position: Position,
-    /// Death history, oldest first; empty but for dead letters.
+    /// The message's dead-letter history, oldest first; empty if it was never dead-lettered.
     pub deaths: Vec<Death>,
     /// For a dead letter, its failed deliveries. Boxed, since few messages have any.
     pub failures: Option<Box<Failures>>,
-    /// Sent before to the same session, which has come back.
+    /// Whether the message was already sent to this session before the session was resumed.
     pub resent: bool,
-    /// The exchange that it was published to; empty for the default one.
+    /// The exchange that the message was published to; empty for the default exchange.
     pub exchange: String,
-    /// Key that it was published with.
+    /// The routing key that the message was published with.
     pub routing_key: String,
     /// The encoded `store.v1.StoredMessage`.
     pub message: Bytes,
@@ -53,9 +53,9 @@ pub struct Delivery {
 
 /// The overhead of a delivery in an answer, on any protocol, beside its message and names.
 const DELIVERY_BYTES: usize = 192;
-/// The overhead of one line of a death history.
+/// The overhead, in bytes, of one record in a message's dead-letter history.
 const DEATH_BYTES: usize = 96;
-/// The size of a dead letter's failures. Always the maximum: they are looked up after the answer is filled, and may change.
+/// The bytes reserved for a dead letter's failure details. Always the maximum, since they are looked up later and may change.
 const FAILURES_BYTES: usize = 24 + REASON_BYTES_MAX;
 
 /// The maximum size of a message in an answer. `published`: the bytes of its exchange and its routing key.
@@ -69,8 +69,8 @@ pub(crate) fn answer_bytes(message: &[u8], published: usize, deaths: &[Death]) -
 }
 
 impl Delivery {
-    /// Its maximum size in an answer, on any protocol. It never varies, so that a repeated attempt gets the same
-    /// messages.
+    /// An upper bound on this delivery's size in an answer, on any protocol. The value never changes, so that a retried `Receive` gets the
+    /// same messages.
     pub(crate) fn answer_bytes(&self) -> usize {
         let published = self.exchange.len() + self.routing_key.len();
         answer_bytes(&self.message, published, &self.deaths)
@@ -78,14 +78,14 @@ impl Delivery {
 
     fn failures_in(&self, state: &State) -> Option<Failures> {
         let message = state.peek(self.queue, None, self.offset, 1).pop()?;
-        // A message that was redriven keeps its deaths, but is no dead letter.
+        // A redriven message keeps its dead-letter history, but no longer counts as a dead letter.
         let is_letter = message.offset == self.offset && message.redriven_by.is_none();
         message.failures.filter(|_| is_letter)
     }
 }
 
 impl Deliverer {
-    /// Gives dead letters their failures, which no grant carries. A batch without dead letters does not lock the state.
+    /// Adds failure details from the state to a batch's dead letters, since grants lack them. Locks the state only if there are any.
     pub(super) fn add_failures(&self, batch: &mut [Delivery]) {
         let has_died = |delivery: &Delivery| !delivery.deaths.is_empty();
         if !batch.iter().any(has_died) {
@@ -107,7 +107,7 @@ pub struct Deliveries {
 }
 
 impl Deliveries {
-    /// The messages, and what is to be held until the client has them.
+    /// Returns the messages and their share of the memory budget. Hold the share until the client has received them.
     #[must_use]
     pub fn into_parts(self) -> (Vec<Delivery>, Option<Share>) {
         (self.deliveries, self.share)
@@ -131,7 +131,7 @@ impl IntoIterator for Deliveries {
     }
 }
 
-/// When a grant was seen: replicated lease time, and this node's instant of seeing it.
+/// When this node saw a grant, on both the replicated lease clock and the local clock.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Seen {
     pub(crate) lease_now: LeaseTime,
@@ -139,14 +139,14 @@ pub(crate) struct Seen {
 }
 
 impl Seen {
-    /// What is left until `deadline`.
+    /// The time remaining until `deadline`.
     pub(crate) fn left(&self, deadline: LeaseTime) -> Duration {
         let granted = Duration::from_millis(deadline.0.saturating_sub(self.lease_now.0));
         granted.saturating_sub(self.at.elapsed())
     }
 
-    /// Seen again at `lease_now`, if more replicated time has passed since than this node's clock
-    /// knows of: a node that catches up applies in a moment what took the leader seconds.
+    /// Moves this reference point to `lease_now` if the lease clock has advanced more than the local clock.
+    /// That happens while a node catches up, when it applies several seconds of entries in an instant.
     pub(crate) fn caught_up(self, lease_now: LeaseTime) -> Self {
         let passed = Duration::from_millis(lease_now.0.saturating_sub(self.lease_now.0));
         if passed <= self.at.elapsed() {
@@ -172,8 +172,8 @@ impl Seen {
         Instant::now() + wait.clamp(DISK_WAIT_MIN, DISK_WAIT_MAX)
     }
 
-    /// When the pause ends that a reader makes for the sake of others, after reading a batch with this grant from the disk. The pause
-    /// takes at most a quarter of the lease.
+    /// The time until which the reader must pause after reading this batch from the disk, if the backlog throttle requires it.
+    /// The pause takes at most a quarter of the grant's lease.
     pub(crate) fn pause(
         &self,
         deliverer: &Deliverer,
@@ -207,13 +207,13 @@ const DISK_WAIT_MAX: Duration = Duration::from_secs(5);
 /// Bounds of one batch of deliveries.
 pub(crate) const BATCH_MESSAGES_MAX: usize = 200;
 pub(crate) const BATCH_BYTES_MAX: usize = 256 * 1024;
-/// A message that would make a batch larger than this begins the next one, so that a large message comes alone.
+/// A message that would push a batch over this size starts a new batch, so that a large message is sent alone.
 const BATCH_BYTES_HARD: usize = 2 * BATCH_BYTES_MAX;
 
 const _: () = assert!(BATCH_BYTES_HARD + ANSWER_SPARE_BYTES <= ANSWER_BYTES_MAX);
 
-/// Takes messages off the front of `grant` into `batch` until the batch is full; whether the grant
-/// is used up.
+/// Moves messages from the front of `grant` into `batch` until the batch is full.
+/// Returns whether the grant is used up.
 pub(crate) fn take(
     bodies: &Bodies,
     entry: &Entry,
@@ -279,14 +279,14 @@ pub(crate) struct Answer {
     deliveries: Vec<Delivery>,
     /// The deadlines of the deliveries' leases.
     deadlines: Vec<LeaseTime>,
-    /// What is left over.
+    /// The grants that did not fit into this answer.
     rest: Vec<Grant>,
-    /// The first grant that was not in memory.
+    /// The first grant whose messages had to be read from the disk.
     cold: Option<Grant>,
 }
 
 impl Answer {
-    /// The messages that fit and that the disk reads until then, in their order, except those whose lease is over.
+    /// Reads the granted messages in order, until the answer is full or the disk misses the deadline `until`. Skips expired leases.
     pub(crate) async fn read(
         bodies: &Bodies,
         grants: Vec<Grant>,
@@ -363,7 +363,7 @@ impl Answer {
                     break;
                 }
                 *bytes_left = bytes_left.saturating_sub(bytes);
-                // Not a slice of its entry, which would keep all of that in memory until the client has read the answer.
+                // Copy the bytes: a slice would keep the whole log entry in memory until the client has read the answer.
                 delivery.message = Bytes::copy_from_slice(&delivery.message);
                 self.deliveries.push(delivery);
                 self.deadlines.push(grant.deadline);
@@ -388,7 +388,7 @@ fn advance(grant: &mut Grant) {
     };
 }
 
-/// Returns the runs of a grant's messages whose fences are wanted, each with the value that the callback returned for it.
+/// Splits a grant into runs of consecutive messages for which `wanted` returns the same `Some` value. Returns (run, value) pairs.
 pub(crate) fn split<T: Copy + PartialEq>(
     mut grant: Grant,
     wanted: impl Fn(Fence) -> Option<T>,

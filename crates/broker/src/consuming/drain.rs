@@ -1,5 +1,5 @@
-//! The graceful shutdown of a node: long polls return with what is ready, and the log hears of
-//! the connections that ended here, so that the others need not find out by this node's silence.
+//! Graceful shutdown: long polls return whatever is ready, and ended consumer connections are recorded in the log, so that the other nodes
+//! need not wait to notice that this node has gone silent.
 
 use std::sync::Arc;
 
@@ -8,38 +8,38 @@ use tokio::time::{Instant, timeout_at};
 
 use super::Deliverer;
 
-/// What a stop waits for.
+/// Tracks a graceful shutdown and the work that it must wait for.
 #[derive(Debug, Default)]
 pub(crate) struct Drain {
-    /// Nobody waits for messages any more.
+    /// Whether the shutdown has begun. From then on, long polls do not wait for messages.
     begun: watch::Sender<bool>,
-    /// Ends of connections, and leases that no client has seen, on their way to the log.
+    /// The number of consumer detaches and lease releases that are still on their way to the log.
     detaching: watch::Sender<usize>,
 }
 
 impl Drain {
-    /// The node stops soon: long polls are answered at once, empty where nothing is ready.
+    /// Begins the shutdown: long polls return at once, with no messages if none are ready.
     pub(crate) fn begin(&self) {
         self.begun.send_replace(true);
     }
 
-    /// Waits until the log knows of all connections that ended here, and of what their clients have not seen; `false`: not by
-    /// `deadline`.
+    /// Waits until the pending consumer detaches and releases of undelivered messages have reached the log.
+    /// Returns `false` if `deadline` passes first.
     pub(crate) async fn end(&self, deadline: Instant) -> bool {
         let mut detaching = self.detaching.subscribe();
         let all = detaching.wait_for(|count| *count == 0);
         timeout_at(deadline, all).await.is_ok()
     }
 
-    /// Whether the stop has begun.
+    /// Whether the shutdown has begun.
     pub(crate) fn has_begun(&self) -> bool {
         *self.begun.borrow()
     }
 
-    /// Resolves when the stop has begun.
+    /// Resolves when the shutdown has begun.
     pub(crate) async fn begun(&self) {
         let mut begun = self.begun.subscribe();
-        // The sender lives as long as this.
+        // The wait cannot fail, since `self` owns the sender.
         let _ = begun.wait_for(|begun| *begun).await;
     }
 }

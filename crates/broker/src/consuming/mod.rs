@@ -33,11 +33,11 @@ use crate::log::Log;
 use crate::overload::Admission;
 use crate::runtime::{Enclose, Entropy, lock};
 
-/// What the consumers and long polls of this node share.
+/// The state shared by this node's consumers and long polls.
 pub(crate) struct Deliverer {
     log: Arc<Log>,
     admission: Arc<Admission>,
-    /// Messages on their way to consumers.
+    /// Fetches the bodies of messages that are delivered to consumers.
     bodies: Bodies,
     pub(crate) drain: Drain,
     roster: Mutex<Roster>,
@@ -65,12 +65,12 @@ impl Deliverer {
         }
     }
 
-    /// The workers that this node serves. Whoever needs the state, too, locks that first.
+    /// Locks the list of workers that this node serves. Lock order: if the state is needed too, lock the state first.
     pub(crate) fn roster(&self) -> MutexGuard<'_, Roster> {
         lock(&self.roster)
     }
 
-    /// A fresh connection of this process.
+    /// Allocates a new connection number, and returns it as a session owner in this process.
     fn connect(&self) -> Owner {
         let connection = self.next_connection.fetch_add(1, Ordering::Relaxed);
         Owner {

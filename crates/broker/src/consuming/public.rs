@@ -19,7 +19,7 @@ impl Receipts {
         deliveries: Vec<Delivery>,
         ids: impl Iterator<Item = u64>,
     ) -> Result<Vec<v1::Delivery>, Problem> {
-        // Not collected: a list of results would grow step by step, and each delivery is large.
+        // Preallocate: collecting an iterator of `Result`s would grow the vector repeatedly, and each delivery is large.
         let mut converted = Vec::with_capacity(deliveries.len());
         for ((delivery, receipt), id) in self.of(deliveries).zip(ids) {
             converted.push(one(delivery, receipt, id)?);
@@ -60,13 +60,14 @@ pub(crate) fn corrected_from(stored: &[u8]) -> Option<v1::CorrectedFrom> {
     })
 }
 
-/// The death history of a message that was published with this exchange and key, and had these until it left its first queue.
+/// Converts a dead-letter history to its public form. `exchange` and `routing_key` are those of the original publish, and apply to the
+/// message's first queue.
 pub(crate) fn death_records(
     deaths: &[Death],
     exchange: &str,
     routing_key: &str,
 ) -> Vec<v1::DeathRecord> {
-    // Records are not ordered by their first death, so search for it. A full history may have dropped that record.
+    // Search for the earliest record, since they are not sorted by `first_time`. A full history may have dropped the earliest one.
     let first = deaths.iter().min_by_key(|death| death.first_time);
     let first = first.filter(|_| deaths.len() < DEATHS_MAX);
     // From version 2 of the state machine on, the last record has the latest death. In older histories any record may have it.
@@ -105,7 +106,7 @@ mod tests {
     use super::*;
     use crate::input::limits::ANSWER_SPARE_BYTES;
 
-    /// With the largest value in each field.
+    /// A delivery with the largest possible value in each field.
     fn large() -> Delivery {
         let latest = WallTime(u64::MAX);
         let name = "x".repeat(255);
@@ -171,7 +172,7 @@ mod tests {
             first_time: WallTime(first_time),
             ..large().deaths.remove(0)
         };
-        // It died in `errors` again after it was in `dead`.
+        // The message was dead-lettered in `errors`, `dead`, and `errors` again, so its first queue comes last in the history.
         let history = [death("dead", 2), death("errors", 1)];
         let told = death_records(&history, "logs", "kern.error");
         let told: Vec<_> = told

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use ticketrail_core::command::{Settle, SettleRange};
 use ticketrail_core::{SessionId, failure};
 
-/// The different reasons of some ranges.
+/// The distinct failure reasons of a set of settle ranges.
 #[derive(Clone, Debug, Default)]
 pub struct FailureReasons {
     texts: Vec<Arc<str>>,
@@ -14,8 +14,8 @@ pub struct FailureReasons {
 }
 
 impl FailureReasons {
-    /// Adds a reason, cut to the bytes that are kept, and gives the index for [`SettleRange::reason`]. An empty text has none. Neither has
-    /// a new text once all 65,536 indexes are used.
+    /// Adds a reason, truncated to the stored size, and returns its index for [`SettleRange::reason`]. Returns `None` for an empty text, and
+    /// for a new text once all 65,536 indexes are used.
     pub fn add(&mut self, reason: &str) -> Option<u16> {
         if reason.is_empty() {
             return None;
@@ -35,7 +35,7 @@ impl FailureReasons {
         self.texts.len()
     }
 
-    /// The command for some of the ranges. It contains only the reasons that these name.
+    /// Builds the settle command for `ranges`, with only the reasons that those ranges refer to.
     pub(crate) fn command(
         &self,
         session: Option<SessionId>,

@@ -1,4 +1,4 @@
-//! Receipts, on any protocol: each delivery goes out with one, and its user settles by it, on any node.
+//! Receipts, for all protocols. Each delivery carries a receipt, with which its user can settle it on any node.
 
 use bytes::{Bytes, BytesMut};
 use ticketrail_proto::receipt::{Receipt, ReceiptKey, SIGNED_RECEIPT_BYTES, queue_tag};
@@ -10,13 +10,13 @@ use crate::input::namespace::namespace_or_default;
 #[derive(Clone, Copy, Debug)]
 pub struct Receipts {
     cluster_id: u128,
-    /// None without a login.
+    /// The key that signs the receipts; `None` for a client without a login.
     key: Option<ReceiptKey>,
     pub(crate) queue_tag: u32,
 }
 
 impl Receipts {
-    /// For deliveries of a queue to the user with this key, or to a client without a login. An empty namespace is the default one.
+    /// Creates the receipt builder for one queue and user. `user_key` is `None` without a login. An empty namespace means the default.
     #[must_use]
     pub fn new(cluster_id: u128, user_key: Option<u128>, namespace: &str, queue: &str) -> Self {
         Self {
@@ -28,7 +28,7 @@ impl Receipts {
 
     /// Pairs each delivery with its receipt.
     pub fn of(&self, deliveries: Vec<Delivery>) -> impl Iterator<Item = (Delivery, Bytes)> {
-        // One buffer for the receipts of all.
+        // All receipts share one allocation.
         let mut receipts = BytesMut::with_capacity(deliveries.len() * SIGNED_RECEIPT_BYTES);
         deliveries.into_iter().map(move |delivery| {
             let receipt = Receipt {

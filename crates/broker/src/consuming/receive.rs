@@ -1,5 +1,5 @@
-//! Receiving by long poll: waits on this node and asks the log only when there is something. What does not fit into an answer
-//! that any client accepts is given back before it is sent.
+//! Receiving by long poll: a call waits on this node, and writes to the log only when messages are ready. Messages that would make the
+//! answer too large for some clients are released before the answer is sent.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +25,7 @@ use crate::log::submit::{stopped, unexpected};
 use crate::log::visibility::Visibility;
 use crate::runtime::half_way;
 
-/// A call that leases nothing, and was shown none of the ready messages, asks again after this time unless more become ready.
+/// The retry delay for a zero-lease `Receive` that got nothing although messages seemed ready. Newly ready messages end the delay early.
 const SHOW_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// Refuses a call that was allowed when it began, if its caller has lost the right since.
@@ -38,24 +38,24 @@ fn check_right(caller: &Caller, request: &ReceiveRequest) -> Result<(), Problem>
 
 struct Look {
     id: QueueId,
-    /// For a consumer group, its stream: a publish raises only that signal.
+    /// For a consumer group, the id of its stream. A publish signals only the stream, so the call must listen there too.
     stream: Option<QueueId>,
     /// How many ready messages a call can expect to get.
     promised: u64,
     /// A waiting call must reach the log within this time, or the queue counts as unused.
     use_within: Option<Duration>,
-    /// The queue belongs to one stream, so the call will be refused.
+    /// Whether the queue is exclusive to one consumer, in which case the call will be refused.
     is_exclusive: bool,
 }
 
 impl Look {
-    /// Whether a wait for this number of messages can end.
+    /// Whether the call can expect to get at least this many messages.
     fn has(&self, messages: u64) -> bool {
         self.promised >= messages
     }
 }
 
-/// How many messages a call may expect of a queue. One that waits for its key comes only behind the first of that key.
+/// How many ready messages a call can expect. Messages queued behind another of their key count only as far as `key_prefetch` allows.
 fn promised(view: &QueueView<'_>, key_prefetch: u32) -> u64 {
     let free = view.ready.saturating_sub(view.waiting_for_key);
     view.ready.min(free.saturating_mul(key_prefetch.into()))
@@ -69,7 +69,7 @@ struct Granted {
 }
 
 impl Deliverer {
-    /// Leases messages, and waits for them as the request says. `AuthorizedBroker::receive` has the rules.
+    /// Leases messages, waiting for them as long as the request allows. See `AuthorizedBroker::receive` for the rules.
     pub(crate) async fn receive(
         self: &Arc<Self>,
         request: &ReceiveRequest,
@@ -77,7 +77,7 @@ impl Deliverer {
         deadline: Instant,
     ) -> Result<(Option<Position>, Deliveries), Problem> {
         let until = deadline.min(Instant::now() + request.wait);
-        // A repeated attempt may have been answered already, also by another node: the log knows.
+        // With an attempt id, go to the log even if nothing is ready: this may be a retry that some node has already answered.
         let mut ask = !request.attempt.is_empty();
         let mut fresh = false;
         if ask && !request.batch_wait.is_zero() {
@@ -103,7 +103,7 @@ impl Deliverer {
             }
             if ask || promises {
                 let (position, deliveries) = self.receive_once(request, caller, deadline).await?;
-                // This node may not have known the queue before it applied the grant.
+                // Register the call now if that was not done before: this node may have learned of the queue only while awaiting the grant.
                 if let Some(first) = deliveries.first()
                     && let Some(call) = self.enter(&mut entered, first.queue, request)
                 {
@@ -114,7 +114,8 @@ impl Deliverer {
                 if !deliveries.is_empty() || Instant::now() >= until || self.was_answered(request) {
                     return Ok((Some(position), deliveries));
                 }
-                // A group counts expired messages as ready until a lease passes over them. Asking again at once would flood the log.
+                // Back off if a zero-lease call got nothing although messages seem ready, or its retries would flood the log.
+                // This happens because a group counts expired messages as ready until a real lease skips them.
                 if promises
                     && request.lease_ms == Some(0)
                     && let Some(look) = &look
@@ -130,7 +131,7 @@ impl Deliverer {
                 continue;
             }
             if !fresh {
-                // Nothing is ready here, but this replica may be behind what the caller knows.
+                // Nothing is ready locally, but this replica may be stale. Catch up and look again.
                 self.log.read_barrier(deadline).await?;
                 fresh = true;
                 continue;
@@ -140,7 +141,7 @@ impl Deliverer {
                 return Err(log.no_deliveries_for(&visibility, &request.namespace, &request.queue));
             };
             if look.use_within == Some(Duration::ZERO) {
-                // This comes before any wait, because a call with a zero wait uses the queue, too.
+                // Write to the log to reset the queue's idle timer. Do so before waiting, since a call with a zero wait counts as a use too.
                 ask = true;
                 continue;
             }
@@ -159,7 +160,7 @@ impl Deliverer {
         }
     }
 
-    /// Registers the call in the roster of workers, once for each incarnation of its queue. A call that leases nothing is not registered.
+    /// Registers the call in the roster of workers, and again if its queue was recreated. A call that leases nothing is not registered.
     fn enter<'a, 'b>(
         &'a self,
         entered: &'b mut Option<CallGuard<'a>>,
@@ -200,7 +201,7 @@ impl Deliverer {
         })
     }
 
-    /// None if there is no such queue or group. A stream itself delivers nothing.
+    /// Reads the queue's status from the local state. `None` if the queue or group does not exist, or is a stream (only its groups deliver).
     fn look(&self, request: &ReceiveRequest) -> Option<Look> {
         let namespace = namespace_or_default(&request.namespace);
         let passed = self.log.hub.since_applied();
@@ -211,14 +212,14 @@ impl Deliverer {
             let idle = idle.map(|idle| (idle, view.unused_at.unwrap_or_default().0));
             let left = idle.map(|(idle, unused_at)| {
                 let left = unused_at.saturating_sub(state.lease_now().0);
-                // Use the queue again when a quarter of its idle time has passed.
+                // The idle timer must be reset once a quarter of the queue's idle expiry has passed.
                 Duration::from_millis(left.saturating_sub(idle / 4 * 3)).saturating_sub(passed)
             });
             Some(Look {
                 id: view.id,
                 stream: view.group.map(|group| group.stream),
                 promised: match view.exclusive {
-                    // No other consumer gets messages here. The log refuses the call at once, even if the queue is empty.
+                    // Pretend that an exclusive queue has messages, so that the call goes to the log and is refused without waiting.
                     true => u64::MAX,
                     false if view.receivable => promised(&view, request.key_prefetch),
                     false => 0,
@@ -257,14 +258,14 @@ impl Deliverer {
                 return Err(problem);
             }
         };
-        // Release the rest before answering, so that the next call finds these messages in their places.
+        // Release the messages that did not fit before answering, so that the client's next call finds them ready and in order.
         let rest = Unseen::of(self, &rest, false);
         rest.give_back(half_way(deadline)).await;
         unseen.seen();
         Ok((position, deliveries))
     }
 
-    /// Reads what fits into one answer, and also returns what is left over.
+    /// Reads as many granted messages as fit into one answer. Also returns the grants that did not fit.
     async fn read(
         &self,
         grants: Vec<Grant>,
@@ -295,13 +296,13 @@ impl Deliverer {
         Ok((Deliveries { deliveries, share }, rest))
     }
 
-    /// Has the log grant what is asked for.
+    /// Submits the `Receive` command to the log, and returns its grants.
     async fn granted(
         self: &Arc<Self>,
         request: &ReceiveRequest,
         deadline: Instant,
     ) -> Result<Granted, Problem> {
-        // Without a client's attempt id, each command gets a fresh one: the leases of the previous one may have ended.
+        // If the client gave no attempt id, each command gets a new one. Reusing an id could return leases that have already ended.
         let command = self.receive_command(request);
         if !request.attempt.is_empty() {
             return self.ask(&command, true, deadline).await;
@@ -315,7 +316,7 @@ impl Deliverer {
             let is_in_doubt = granted.as_ref().is_err_and(is_unknown);
             drop(answer.send(granted));
             if is_in_doubt {
-                // Repeating the same attempt returns what it was granted, if anything.
+                // The outcome is unknown. Repeat the attempt to get any leases that it was granted; dropping them releases them.
                 let until = Instant::now() + GIVE_BACK_MAX;
                 drop(deliverer.ask(&command, false, until).await);
             }
@@ -342,8 +343,8 @@ impl Deliverer {
         })
     }
 
-    /// Waits until the queue has enough messages ready by this node's view, or is gone; `false`: time is up, or
-    /// the node stops. An error: the caller has lost the right to wait here.
+    /// Waits until this node sees enough ready messages, or the queue is gone. Returns `false` on a timeout or a shutdown.
+    /// Fails if the caller loses the right to consume.
     async fn wait_for_ready(
         &self,
         &Look { id, stream, .. }: &Look,

@@ -11,7 +11,7 @@ use crate::access::Resource;
 use crate::input::names::QueueRef;
 use crate::input::{check, limits};
 
-/// What a protocol knows of a consumer's client. Operators see it.
+/// Details about a consumer's client, supplied by the protocol and shown to operators.
 #[derive(Clone, Debug, Default)]
 pub struct ClientInfo {
     /// Where the client connects from.
@@ -43,12 +43,12 @@ impl Credit {
 /// A checked [`v1::ConsumeOpen`].
 pub(crate) struct ConsumeRequest {
     pub(crate) namespace: String,
-    /// The joined name for a consumer group. Empty for a new `exclusive` queue whose name the broker chooses.
+    /// The queue's name, or a group's name combined with its stream's. Empty for a new `exclusive` queue that the broker will name.
     pub(crate) queue: String,
     pub(crate) credit: Credit,
     pub(crate) key_prefetch: u32,
     pub(crate) priority: i32,
-    /// `None`: the queue's lease duration.
+    /// The lease duration; `None` uses the queue's setting.
     pub(crate) lease_ms: Option<u64>,
     /// The session to resume.
     pub(crate) session: Option<SessionId>,
@@ -67,7 +67,7 @@ impl ConsumeRequest {
                 .into_owned(),
         };
         let consumer_name = consumer_name(&open.consumer_name)?;
-        // Deliveries are never delayed to fill a batch, which satisfies any maximum wait that a client asks for.
+        // `max_batch_wait` is only validated. Deliveries are never delayed to fill a batch, so any maximum is met.
         let batch_wait = open.max_batch_wait.as_ref();
         check::duration(batch_wait, limits::BATCH_WAIT_MAX, "max_batch_wait")?;
         let lease = open.lease_duration.as_ref();
@@ -98,15 +98,15 @@ impl ConsumeRequest {
 #[derive(Clone, Debug)]
 pub struct ReceiveRequest {
     pub(crate) namespace: String,
-    /// The joined name for a consumer group.
+    /// The queue's name, or a consumer group's name combined with its stream's.
     pub(crate) queue: String,
     pub(crate) max_messages: u32,
     pub(crate) key_prefetch: u32,
     /// How long to wait for the first message.
     pub(crate) wait: Duration,
-    /// How long to wait from then on until there are `max_messages`.
+    /// How long to wait, after the first message is ready, for `max_messages` to accumulate.
     pub(crate) batch_wait: Duration,
-    /// `None`: the queue's lease duration; 0: show messages without leasing them.
+    /// The lease duration. `None` uses the queue's setting; 0 shows messages without leasing them.
     pub(crate) lease_ms: Option<u64>,
     /// The client's attempt id. Without one the call cannot be repeated.
     pub(crate) attempt: Vec<u8>,
@@ -146,7 +146,7 @@ impl ReceiveRequest {
         })
     }
 
-    /// What its caller must be allowed to consume.
+    /// The resource on which the caller needs the `consume` right.
     pub(crate) fn target(&self) -> Resource<'_> {
         Resource::queue(&self.namespace, &self.queue)
     }

@@ -9,23 +9,23 @@ use ticketrail_proto::error::Problem;
 use crate::access::{Caller, Resource};
 use crate::input::namespace::namespace_or_default;
 
-/// How often a stream without a login is recorded again. An operator who closes the cluster must see it, however old it is.
+/// How often an anonymous consumer's activity is recorded again, so that an operator about to require logins also sees long-lived streams.
 const NOTE_AGAIN_AFTER: Duration = Duration::from_secs(10);
 
-/// What a stream needs to get the messages of one queue or group.
+/// The permission that a consumer needs to get the messages of one queue or group.
 #[derive(Clone)]
 pub(crate) struct ConsumerRight {
     pub(crate) caller: Caller,
     pub(crate) namespace: String,
-    /// The joined name for a consumer group.
+    /// The queue's name, or a consumer group's name combined with its stream's.
     pub(crate) queue: String,
-    /// The broker named this exclusive queue. Any `publish` right in the namespace allows one, for replies. So does any `consume` right,
-    /// for a copy of an exchange's messages.
+    /// Whether this is an exclusive queue with a broker-generated name. Consuming it needs only some right in the namespace: `publish`
+    /// (to receive replies) or `consume` (to get a copy of an exchange's messages).
     is_for_answers: bool,
 }
 
 impl ConsumerRight {
-    /// For a queue that the caller names.
+    /// The right needed for a queue whose name the caller gave.
     pub(crate) fn on(caller: &Caller, namespace: &str, queue: &str) -> Self {
         Self {
             caller: caller.clone(),
@@ -35,8 +35,8 @@ impl ConsumerRight {
         }
     }
 
-    /// For a name that the broker has just chosen, or for the queue of a session that the caller comes back to. The state machine gives
-    /// neither of them to another user.
+    /// The right needed for a queue that the broker has just named, or whose session the caller resumes. In both cases the state machine
+    /// keeps other users out.
     pub(crate) fn on_own(caller: &Caller, namespace: &str, queue: &str) -> Self {
         Self {
             is_for_answers: queue.starts_with(EXCLUSIVE_PREFIX),
@@ -67,7 +67,7 @@ impl ConsumerRight {
                 false => Right::Publish,
             };
             return match caller.require_somewhere(right, namespace).await {
-                // The check made this node catch up, which may have brought another right that suffices.
+                // Check again after a refusal: this node has just caught up, and may have learned of another right that suffices.
                 Err(_) if self.holds() => Ok(()),
                 required => required,
             };
@@ -86,7 +86,7 @@ impl ConsumerRight {
         }
     }
 
-    /// Notes the right by which the caller gets these messages.
+    /// Records, for the activity report, which right the caller uses to consume this queue.
     fn note(&self) {
         let anywhere = Resource::name(&self.namespace, "");
         match self.caller.may(Right::Consume, self.target()) {
@@ -105,7 +105,7 @@ impl ConsumerRight {
             let changed = self.caller.changed(revision);
             if self.caller.is_noted() {
                 self.note();
-                // The time is over or the rights have changed: either needs another round.
+                // Ignore the result: the loop checks again after both a timeout and a change of rights.
                 let _ = tokio::time::timeout(NOTE_AGAIN_AFTER, changed).await;
             } else {
                 changed.await;

@@ -1,7 +1,7 @@
-//! Keeps the state's view of this process's sessions equal to the streams that serve them.
+//! Reconciles this process's sessions in the replicated state with its open consumer streams.
 //!
-//! A session without its stream would be granted messages that nobody delivers, one lease after the
-//! other until they are given up; a stream without its session would wait for ever.
+//! A session without a stream would be granted messages that nobody delivers, and their leases would expire until the queue gives up on
+//! them. A stream without a session would wait for ever.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::log::Log;
 
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-/// A session and the connection that the state says it is served by.
+/// A session, and the number of the connection that serves it.
 type Served = (SessionId, u64);
 
 /// Periodically reconciles the state's sessions with the streams.
@@ -37,7 +37,7 @@ pub(crate) async fn reconcile(log: Arc<Log>) {
             tracing::info!(%session, "a session was taken for lost; its stream ends so that the client comes back");
             log.hub.unserve(session, connection);
         }
-        // Act only at the second check: the stream's own detach command is usually on its way.
+        // Detach only sessions that had no stream at the previous check too: the stream's own detach command is usually still in flight.
         for served in left.intersection(&before) {
             if !detach(&log, *served).await {
                 break;
@@ -47,9 +47,8 @@ pub(crate) async fn reconcile(log: Arc<Log>) {
     }
 }
 
-/// When the leader took this process for lost while it lives (a pause, a partition), its sessions
-/// are disconnected in the state but connected in truth: their streams are ended, and clients come
-/// back to their sessions, here or elsewhere.
+/// Sessions that still have a stream here but are disconnected in the state, because the leader presumed this process dead
+/// (after a pause or a partition). Their streams must be ended, so that the clients resume the sessions on any node.
 fn taken_for_lost(state: &State, owner: Owner, served: &[Served]) -> Vec<Served> {
     let lost = |&(session, connection): &Served| {
         let served_by = Owner {

@@ -17,25 +17,26 @@ use crate::input::limits::SETTLEMENT_MESSAGES_MAX;
 use crate::log::route::Urgency;
 use crate::log::submit::{RETRY_AFTER, unexpected};
 
-/// Messages that the ranges of one settle may name, repetitions included. Many of them take several commands.
+/// The maximum number of messages in one settle call, counting duplicates. A large call is split into several commands.
 pub(crate) const SETTLE_MESSAGES_MAX: u64 = 4 * PREFETCH_MAX as u64;
 const _: () = assert!(2 * SETTLEMENT_MESSAGES_MAX <= SETTLE_MESSAGES_MAX);
-/// Different reasons in one command, so that they take no more than a batch of deliveries does. More of them take several commands.
+/// The maximum number of distinct failure reasons per command, which keeps them within the size of a delivery batch.
+/// A settlement with more is split into several commands.
 const REASONS_PER_COMMAND_MAX: usize = 1_000;
 
-/// What became of a settle.
+/// The result of a settle call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settled {
     /// Commit position.
     pub position: Position,
-    /// What was not OK, in request order.
+    /// The leases whose settlement did not return OK, in request order.
     pub exceptions: Vec<SettleException>,
-    /// What the nacks and rejects did, in request order.
+    /// What happened to the nacked and rejected messages, in request order.
     pub fates: Vec<SettleFate>,
 }
 
 impl Deliverer {
-    /// Settles ranges of leases, each on its own. `session` is set for settlements on its stream, so that the queue hears of it.
+    /// Settles ranges of leases independently. `session` tells the queue which consumer's stream the settlement came from, if any.
     pub(crate) async fn settle(
         &self,
         session: Option<SessionId>,
@@ -50,24 +51,24 @@ impl Deliverer {
                 format!("of at most {SETTLE_MESSAGES_MAX} messages together, not {messages}");
             return Err(Problem::invalid_field("ranges", must));
         }
-        // An older node would ignore the session, and decide differently from the others.
+        // Send the session only once all nodes support it: an older node would ignore it, and its state would diverge.
         let session = session.filter(|_| self.log.hub.state_version() >= CAREFUL_DELIVERY);
         let settle =
             |ranges| self.settle_at_once(reasons.command(session, ranges), urgency, deadline);
         let fits = messages <= u64::from(SETTLED_PER_COMMAND_MAX)
             && reasons.len() <= REASONS_PER_COMMAND_MAX;
-        // No ranges, or too many, are for the state machine to refuse.
+        // Submit an empty or overlong list of ranges unsplit, so that the state machine refuses it.
         if fits || ranges.is_empty() || ranges.len() > SETTLE_RANGES_MAX {
             return settle(ranges).await;
         }
-        // All parts go at once, so that a later settlement does not overtake them.
+        // Submit all parts concurrently, so that a later settlement cannot overtake any of them.
         let (places, parts): (Vec<_>, Vec<_>) = parts(ranges).into_iter().unzip();
         let answers = join_all(parts.into_iter().map(settle)).await;
         let (mut position, mut exceptions, mut fates) =
             (Position::default(), Vec::new(), Vec::new());
         for (place, answer) in places.into_iter().zip(answers) {
             let part = answer.map_err(|problem| match problem.reason() {
-                // `NoLeader` promises that nothing was done, which is true of this part only.
+                // `NoLeader` would promise that nothing was done, but the other parts may have been committed.
                 Reason::NoLeader => Problem::outcome_unknown(RETRY_AFTER),
                 _ => problem,
             })?;
@@ -111,7 +112,7 @@ impl Deliverer {
     }
 }
 
-/// Cuts ranges into those of several commands. Each part comes with the place of the range that it begins in.
+/// Splits ranges into parts that each fit into one command. Returns (index of the part's first range in the input, the part's ranges).
 fn parts(ranges: Vec<SettleRange>) -> Vec<(u32, Vec<SettleRange>)> {
     let (mut parts, mut left) = (Vec::new(), 0);
     let mut reasons = BTreeSet::new();

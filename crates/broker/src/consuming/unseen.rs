@@ -19,8 +19,8 @@ use crate::log::route::Urgency;
 /// How long to try to release leases. After that they are left to expire.
 pub(crate) const GIVE_BACK_MAX: Duration = Duration::from_secs(10);
 
-/// Leases that are released on an error, and when the call is dropped. A dropped call keeps them if its client may repeat the
-/// attempt: on another node, the client could otherwise get leases that are being released here.
+/// A guard that releases undelivered leases on an error, or when the call is dropped. A dropped call keeps its leases if the client may
+/// retry the attempt, since a retry on another node could otherwise get leases that are being released here.
 pub(crate) struct Unseen {
     deliverer: Arc<Deliverer>,
     leases: Vec<SettleRange>,
@@ -28,7 +28,7 @@ pub(crate) struct Unseen {
 }
 
 impl Unseen {
-    /// The leases of some grants; `may_repeat`: the client has named its attempt.
+    /// Guards the leases of `grants`. `may_repeat` is true if the client gave an attempt id, and so may retry the call.
     pub(crate) fn of(deliverer: &Arc<Deliverer>, grants: &[Grant], may_repeat: bool) -> Self {
         Self {
             deliverer: Arc::clone(deliverer),
@@ -42,7 +42,7 @@ impl Unseen {
         self.leases.clear();
     }
 
-    /// Gives them back, and waits until they are ready again, but no longer than `until`.
+    /// Releases the leases, and waits until their messages are ready again, but no longer than `until`.
     pub(crate) async fn give_back(mut self, until: Instant) {
         if let Some(given_back) = release(&self.deliverer, mem::take(&mut self.leases)) {
             // The release continues after a timeout.
@@ -59,7 +59,7 @@ impl Drop for Unseen {
     }
 }
 
-/// Releases leases by a task of its own, as the call that they were granted to may be over.
+/// Releases leases in a separate task, since the call that they were granted to may have ended.
 fn release(deliverer: &Arc<Deliverer>, leases: Vec<SettleRange>) -> Option<JoinHandle<()>> {
     if leases.is_empty() {
         return None;
@@ -80,7 +80,7 @@ fn release(deliverer: &Arc<Deliverer>, leases: Vec<SettleRange>) -> Option<JoinH
     Some(runtime.spawn(enclose(task.boxed())))
 }
 
-/// The leases of some grants, joined into ranges. Messages that are only shown have none.
+/// The leases of `grants`, merged into ranges. Skips grants with fence 0, which show messages without leasing them.
 fn leased(grants: &[Grant]) -> Vec<SettleRange> {
     let mut ranges: Vec<SettleRange> = Vec::new();
     for grant in grants.iter().filter(|grant| grant.first_fence != Fence(0)) {

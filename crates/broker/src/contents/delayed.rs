@@ -1,6 +1,6 @@
 //! Cancellation of delayed messages.
 //!
-//! Publishers cancel as often as they like. So cancelling needs `publish`, and has no entry in the audit log.
+//! Cancelling is routine work for publishers, so it needs only the `publish` right and is not recorded in the audit log.
 
 use std::collections::BTreeSet;
 
@@ -19,13 +19,13 @@ use crate::input::names::Namespace;
 use crate::log::visibility::Visibility;
 
 impl AuthorizedBroker {
-    /// Removes messages whose publish delay has not passed yet, from one queue or from all that got them. Returns the messages
-    /// that were not waiting. Without a queue, this may take several commands; the position is that of the last.
-    /// Only queues that the caller may publish to are looked into: ids are easy to guess.
+    /// Removes messages whose publish delay has not passed yet, from one queue or from all queues that got them. Returns the messages
+    /// that were not waiting. If no queue is given, this may take several commands; the position is that of the last one.
+    /// Only queues that the caller may publish to are searched, because message ids are easy to guess.
     ///
     /// # Errors
-    /// No such namespace or queue; none or too many messages; without a queue, delayed messages in too many queues; no leader in time.
-    /// Whatever the error, a part may be removed.
+    /// No such namespace or queue; no or too many messages; no queue is given and too many have delayed messages; no leader in time.
+    /// After any error, some of the messages may have been removed.
     pub async fn cancel_delayed(
         &self,
         Namespace(namespace): Namespace<'_>,
@@ -57,7 +57,7 @@ impl AuthorizedBroker {
         Ok(committed)
     }
 
-    /// One command for each queue that has delayed messages and that the caller may publish to.
+    /// Submits one cancel command for each queue that has delayed messages and that the caller may publish to.
     async fn cancel_in_own_queues(
         &self,
         namespace: &str,
@@ -86,7 +86,7 @@ impl AuthorizedBroker {
                     position = committed.position;
                     missing = &missing & &committed.value.into_iter().collect();
                 }
-                // Deleted meanwhile, with its messages.
+                // The queue was deleted in the meantime, so it has nothing left to cancel.
                 Err(problem) if problem.reason() == Reason::QueueNotFound => {}
                 Err(problem) => return Err(problem),
             }
@@ -131,7 +131,7 @@ impl AuthorizedBroker {
     }
 }
 
-/// The messages to cancel, each once: one that is named twice would be missing the second time.
+/// Checks the number of ids and removes duplicates, which would otherwise be reported as missing.
 fn distinct(mut ids: Vec<MessageId>) -> Result<Vec<MessageId>, Problem> {
     let most = CANCELLED_PER_COMMAND_MAX;
     if !(1..=most).contains(&ids.len()) {

@@ -23,15 +23,15 @@ use crate::log::visibility::Visibility;
 #[derive(Default)]
 struct Locations {
     all: BTreeSet<(QueueId, Offset)>,
-    /// The names of their queues.
+    /// The names of the queues that hold or held a copy.
     names: BTreeMap<QueueId, String>,
-    /// The lowest and the highest of their offsets. Most events are ruled out by these.
+    /// The (lowest, highest) offset of any copy, used to rule out most events quickly.
     offsets: Option<(Offset, Offset)>,
 }
 
 impl AuthorizedBroker {
-    /// The events of all copies of a message, in the queues of a namespace that still exist and that the caller may watch.
-    /// The reason of a failure may quote the message, and a hash may betray a short body, so both need `peek`.
+    /// Lists the events of all copies of a message, in the namespace's existing queues that the caller may watch.
+    /// Failure reasons and body hashes need the `peek` right: a reason may quote the message, and a hash may reveal a short body.
     ///
     /// # Errors
     /// No such namespace; no leader in time.
@@ -52,7 +52,7 @@ impl AuthorizedBroker {
             .locations(&visibility, &remembered.blocks, namespace, message)
             .await;
         let (mut last, mut omitted) = (VecDeque::new(), 0);
-        // The locations at which another message was seen last.
+        // Locations that a different message currently occupies. Their events are skipped.
         let mut taken = BTreeSet::new();
         let blocks = remembered.blocks.iter();
         for block in blocks.take_while(|_| !locations.all.is_empty()) {
@@ -129,7 +129,7 @@ impl AuthorizedBroker {
                 if let Some(name) = self.replica().with_state(name) {
                     locations.add(event.queue, name, offset);
                 }
-                // A message may have a copy in each of thousands of queues.
+                // Let other tasks run: a message may have copies in thousands of queues.
                 consume_budget().await;
             }
             yield_now().await;
@@ -184,7 +184,7 @@ impl AuthorizedBroker {
                 v1::MessageEventKind::Dropped
             }
             EventKind::Moved(to) => {
-                // A dead letter may go back to a group, of which only the stream is named.
+                // If the target is a consumer group, report only the name of its stream.
                 (event.to_queue, _) = QueueName(name(to)).into_fields();
                 v1::MessageEventKind::Moved
             }

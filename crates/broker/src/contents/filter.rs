@@ -24,7 +24,8 @@ const HEADERS_MAX: usize = 16;
 /// The maximum size of a filter's search text.
 const TEXT_BYTES_MAX: usize = 1_024;
 
-// A filter is stored with its job. An id or offset has up to 10 bytes; the framing of a header or name fits into a key's length.
+// Assert that the largest encoded filter fits into a job. An id or offset takes up to 10 bytes, and the framing of a header or name
+// takes no more than the maximum key length.
 const _: () = {
     let ids = 2 * 10 * IDS_MAX;
     let headers = HEADERS_BYTES_MAX + HEADERS_MAX * HEADER_KEY_BYTES_MAX;
@@ -101,7 +102,7 @@ impl MessageFilter {
         })
     }
 
-    /// The messages with this id and at this offset, as far as these are given.
+    /// A filter that matches this message id and this offset. `None` matches any.
     pub(crate) fn of(message: Option<MessageId>, offset: Option<Offset>) -> Self {
         let given = v1::MessageFilter {
             message_ids: message.iter().map(|message| message.0).collect(),
@@ -132,7 +133,7 @@ impl MessageFilter {
         (!self.fits_all()).then_some(self.given)
     }
 
-    /// Whether the filter tests the content of messages. The reason of a failure may quote that content.
+    /// Whether the filter needs the `peek` right: it tests message content, or failure reasons, which may quote that content.
     pub(crate) fn needs_peek(&self) -> bool {
         let given = &self.given;
         self.asks_for_content()
@@ -158,12 +159,12 @@ impl MessageFilter {
         self
     }
 
-    /// Whether there is nothing to compare.
+    /// Whether the filter is empty, and so matches every message.
     pub(crate) fn fits_all(&self) -> bool {
         self.given == v1::MessageFilter::default()
     }
 
-    /// Whether a message fits as far as the state knows it.
+    /// Whether a message's metadata in the state matches. Headers and body are not checked.
     pub(crate) fn fits(&self, message: &Peeked) -> bool {
         let is_among = |all: &[u64], one| all.is_empty() || all.binary_search(&one).is_ok();
         is_among(&self.given.message_ids, message.message_id.0)
@@ -172,7 +173,7 @@ impl MessageFilter {
             && self.fits_failures(message.failures.as_ref())
     }
 
-    /// The first offset from this one on at which a message may fit.
+    /// The first offset at or after `from` that the filter can match.
     pub(crate) fn first_from(&self, from: Offset) -> Option<Offset> {
         let offsets = &self.given.offsets;
         if offsets.is_empty() {
@@ -199,7 +200,7 @@ impl MessageFilter {
                 .is_none_or(|before| last.last_time < before)
     }
 
-    /// A message that never failed has the kind `UNSPECIFIED` and an empty reason, as its group in a summary does.
+    /// Whether a message's last failure matches. No failure counts as the kind `UNSPECIFIED` with an empty reason, as in summaries.
     fn fits_failures(&self, failures: Option<&Failures>) -> bool {
         let given = &self.given;
         let kind = failures.map_or(v1::FailureKind::Unspecified, |last| {
@@ -212,7 +213,7 @@ impl MessageFilter {
             && like.as_ref().is_none_or(|like| *like == pattern(reason))
     }
 
-    /// Whether the message itself must be read, too.
+    /// Whether the filter tests headers or the body, so that the stored message must be read.
     pub(crate) fn asks_for_content(&self) -> bool {
         !self.given.headers.is_empty() || !self.given.body_text.is_empty()
     }
@@ -254,7 +255,7 @@ fn check_failure(given: &v1::MessageFilter) -> Result<(), Problem> {
     at_most(pattern.len(), REASON_BYTES_MAX, "failure_pattern")
 }
 
-/// The headers of a filter as a message would have them: where any value fits, it is an empty one.
+/// Copies a filter's headers, replacing each "any value" with an empty value so that they look like a message's headers.
 fn with_values(headers: &[v1::Header]) -> Vec<v1::Header> {
     let mut headers = headers.to_vec();
     for header in &mut headers {
@@ -264,7 +265,7 @@ fn with_values(headers: &[v1::Header]) -> Vec<v1::Header> {
     headers
 }
 
-/// Whether a header is one that is asked for.
+/// Whether the message header `there` matches the filter header `wanted`.
 fn is_like(wanted: &v1::Header, there: &v1::Header) -> bool {
     wanted.key == there.key
         && match (value(wanted), value(there)) {
@@ -279,7 +280,7 @@ fn value(header: &v1::Header) -> Option<&Value> {
     header.value.as_ref()?.value.as_ref()
 }
 
-/// Whether `text` is the value or its written form. A user at a terminal can only type text.
+/// Whether `text` equals the value's text form. This lets users at a terminal, who can type only text, match typed values.
 fn is_written(text: &str, value: &Value) -> bool {
     match value {
         Value::Text(there) => text == there,

@@ -1,4 +1,4 @@
-//! The keys that wait in a queue or a group. The state has only their hashes: the text of a key is in the message that it waits for.
+//! Lists the waiting keys of a queue or group. The state has only their hashes, so each key's text is read from its first message.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -26,10 +26,10 @@ use crate::overload::Share;
 const LOOK_KEYS: usize = 512;
 
 impl AuthorizedBroker {
-    /// Lists the keys that wait in a queue or a group. The list is not a snapshot. Hold the share until the client has the answer.
+    /// Lists the waiting keys of a queue or group; the list is not a snapshot. Hold the returned budget share until the client has the answer.
     ///
     /// # Errors
-    /// A field is invalid; no such namespace, queue or group; it is a stream; no leader in time.
+    /// A field is invalid; no such namespace, queue or group; the name is that of a stream; no leader in time.
     pub async fn list_keys(
         &self,
         request: &v1::ListKeysRequest,
@@ -52,7 +52,7 @@ impl AuthorizedBroker {
             None => self.walk_keys(id, &mut first).await,
         }
         let total = first.total;
-        // Read each key again, together with its head: a busy key has moved on since the walk.
+        // Read each key again together with its first message, since an active key may have advanced since the scan.
         let look = |state: &State| {
             let keys = first.into_keys().filter_map(|key| listed(state, id, key));
             keys.collect()
@@ -62,7 +62,7 @@ impl AuthorizedBroker {
         let mut share = self.admission().answer(deadline).await?;
         let (mut keys, mut bytes) = (Vec::new(), ANSWER_SPARE_BYTES);
         for (key, head) in found {
-            // The head may have left the queue meanwhile.
+            // The key's first message may have left the queue in the meantime.
             let Some(head) = self.broker().peeked_message(id, head, deadline).await? else {
                 continue;
             };
@@ -109,12 +109,12 @@ fn waiting_key(key: KeyView, head: v1::PeekedMessage) -> v1::WaitingKey {
     }
 }
 
-/// The place of a key in a list, the lowest first: by its messages if that is asked for, then by its wait, then by the age of its head.
+/// The sort order of keys, lowest first: (waiting messages or 0 if not sorted by them, start of the wait, first message's offset, key).
 type Rank = (Reverse<u64>, Option<WallTime>, Offset, KeyHash);
 
 /// Keeps the keys that rank first among those added.
 struct TopKeys {
-    /// Only keys that a parked message holds.
+    /// Whether to list only keys that are blocked by a parked message.
     held_only: bool,
     order: KeyOrder,
     keys_max: usize,

@@ -14,7 +14,7 @@ use crate::broker::state::Committed;
 use crate::input::check;
 use crate::input::names::QueueRef;
 
-/// A pause between parts. The state's lock is not fair: retaking it at once may keep apply waiting through all parts.
+/// The pause between two locks of the state. The lock is not fair, so retaking it at once could starve the task that applies entries.
 const BETWEEN_PARTS: Duration = Duration::from_millis(1);
 
 /// Who holds messages of a queue.
@@ -48,11 +48,11 @@ impl AuthorizedBroker {
         })
     }
 
-    /// Takes messages back from one holder or all, and returns how many. They are ready again, and that delivery does not count.
-    /// Many leases take several commands, between which other commands run; the position is that of the last.
+    /// Ends the leases of one holder or of all, and returns how many. The messages become ready again without counting a delivery.
+    /// Many leases take several commands, between which other commands run; the position is that of the last one.
     ///
     /// # Errors
-    /// No such namespace or queue; no leader in time. Whatever the error, a part may be taken back; asking again does the rest.
+    /// No such namespace or queue; no leader in time. After any error, some leases may have ended; retry to end the rest.
     pub async fn end_leases(
         &self,
         queue: QueueRef<'_>,
@@ -67,7 +67,7 @@ impl AuthorizedBroker {
             check::at_most(id.len(), ATTEMPT_ID_BYTES_MAX, "receive_attempt_id")?;
         }
         let (namespace, queue) = (queue.namespace(), &*queue.joined());
-        // Leases that are granted meanwhile must not be ended.
+        // Count the current leases to bound the loop below, so that it does not keep ending newly granted ones.
         let held = self.read_queue(Right::Pause, namespace, queue, deadline, |_, view| {
             view.in_flight
         });

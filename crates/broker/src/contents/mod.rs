@@ -1,8 +1,7 @@
-//! The messages in a queue, as an operator sees and changes them: `peek` shows them, `search` finds them by a text, and `events` tells
-//! their past. `leases` says who has them and ends leases, `delayed` cancels those that wait for their time, and `removal` and `replace`
-//! work on single ones.
+//! Lets operators inspect and change the messages in a queue. `peek` shows them, `search` finds them by text, and `events` gives their
+//! history. `leases` lists and ends leases, `delayed` cancels delayed messages, and `removal` and `replace` change individual messages.
 //!
-//! Start at `peek`. It goes through a queue with `reader` and chooses with `filter`; the work on dead letters uses these two as well.
+//! Start at `peek`. It scans a queue with `reader` and selects messages with `filter`; the dead-letter code uses both modules too.
 
 pub(crate) mod delayed;
 pub(crate) mod events;

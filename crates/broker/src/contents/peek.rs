@@ -51,15 +51,15 @@ pub struct PeekPage {
     pub messages: Vec<v1::PeekedMessage>,
     /// The offset at which to continue; `None` at the end.
     pub next: Option<Offset>,
-    /// To be held until the client has the messages.
+    /// The page's share of the memory budget. Hold it until the client has received the messages.
     pub share: Share,
 }
 
 impl Valid<Vec<MessageState>> {
-    /// The states that a peek asks for, as numbers of [`v1::MessageState`].
+    /// Validates the states that a peek asks for, given as [`v1::MessageState`] numbers.
     ///
     /// # Errors
-    /// A state is unknown, or does not go with another.
+    /// A state is unknown, or two of the states cannot be combined.
     pub fn states(asked: &[i32]) -> Result<Self, Problem> {
         let mut states = Vec::new();
         for (place, &state) in asked.iter().enumerate() {
@@ -78,7 +78,7 @@ impl Valid<Vec<MessageState>> {
         }
         states.sort_unstable();
         states.dedup();
-        // The delayed messages of a stream are numbered apart, so one page cannot have both.
+        // A stream numbers its delayed messages separately from its kept ones, so one page cannot list both.
         if states.contains(&MessageState::Kept) && states.contains(&MessageState::Delayed) {
             let must = "without DELAYED where it has KEPT: a delayed message has no offset in its stream yet";
             return Err(Problem::invalid_field("states", must));
@@ -87,7 +87,7 @@ impl Valid<Vec<MessageState>> {
     }
 }
 
-/// Messages of a queue that were looked at together.
+/// The result of one bounded scan of a queue.
 #[derive(Clone, Debug)]
 pub struct PeekedPart {
     /// The matching messages, ordered by offset.
@@ -99,11 +99,11 @@ pub struct PeekedPart {
 /// A message that was read without a lease.
 #[derive(Clone, Debug)]
 pub struct PeekedMessage {
-    /// Where it is and what state it is in.
+    /// The message's location and state.
     pub(crate) peeked: Peeked,
-    /// The exchange that it was published to; empty for the default one.
+    /// The exchange that the message was published to; empty for the default exchange.
     pub exchange: String,
-    /// The routing key that it was published with.
+    /// The routing key that the message was published with.
     pub routing_key: String,
     /// The encoded `store.v1.StoredMessage`.
     pub message: Bytes,
@@ -112,13 +112,13 @@ pub struct PeekedMessage {
 }
 
 impl PeekedMessage {
-    /// Its offset in its queue.
+    /// The message's offset in its queue.
     #[must_use]
     pub fn offset(&self) -> Offset {
         self.peeked.offset
     }
 
-    /// Its id.
+    /// The message's id.
     #[must_use]
     pub fn id(&self) -> MessageId {
         self.peeked.message_id
@@ -216,7 +216,7 @@ impl AuthorizedBroker {
             }
             match part.next {
                 Some(next) if !is_empty => from = next,
-                // If nothing matches for a long stretch, the client still sees progress.
+                // Also end the page after a scan without matches, so that the client sees progress.
                 end => break end,
             }
         };
@@ -257,10 +257,10 @@ impl Broker {
         Ok(PeekedPart { messages, next })
     }
 
-    /// Reads the bytes of a peeked message; `None` if it is gone by now. The call that found it has checked the right.
+    /// Reads the bytes of a peeked message; `None` if it is gone by now. The caller's right must already have been checked.
     ///
     /// # Errors
-    /// Bytes that cannot be read here, or not in time.
+    /// This node cannot read the bytes, or the read timed out.
     pub(crate) async fn peeked_message(
         &self,
         queue: QueueId,

@@ -17,15 +17,15 @@ use crate::bodies::{Bodies, Browser, NotRead, Unreadable};
 
 /// How many messages are examined per lock of the state. No entry is applied meanwhile.
 pub(crate) const LOOK_MESSAGES: usize = 256;
-/// The maximum number of such batches per call: about 100,000 messages.
+/// The maximum number of batches of `LOOK_MESSAGES` per call: about 100,000 messages.
 pub(crate) const CALL_LOOKS: usize = 400;
-/// How long the leader's work on one queue waits for the disk before others have their turn. The read goes on meanwhile.
+/// How long the leader waits for a disk read for one queue before it turns to other queues. The read continues in the background.
 pub(crate) const TURN_WAIT_MAX: Duration = Duration::from_millis(100);
 /// The maximum bytes of log entries that one reader reads, not counting the last entry.
 pub(crate) const READ_BYTES_MAX: usize = 16 << 20;
 /// A reader yields to other tasks after this many bytes.
 pub(crate) const TURN_BYTES: usize = 256 << 10;
-/// How many exchanges of a namespace are checked for one that compares headers. If there are more, one is assumed to.
+/// How many of a namespace's exchanges are checked to see if any routes by headers. With more exchanges, headers are assumed to be needed.
 const EXCHANGES_LOOKED_MAX: usize = 1_000;
 
 /// A bounded scan of a queue for the messages that match a filter.
@@ -48,7 +48,7 @@ pub(crate) struct Reader<'a> {
 /// Which messages of a queue are looked at.
 #[derive(Clone, Copy, Debug)]
 pub struct PeekFilter<'a> {
-    /// Only those in one of these states; empty: in any.
+    /// Only messages in one of these states; empty means any state.
     pub states: &'a [MessageState],
     /// Only messages that match this filter.
     pub messages: &'a MessageFilter,
@@ -67,7 +67,7 @@ pub(crate) enum Found {
 /// The parts of a message that an exchange needs for routing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct RoutingParts {
-    /// The key that it was published with.
+    /// Whether the message's original routing key is needed.
     pub(crate) routing_key: bool,
     pub(crate) headers: bool,
 }
@@ -150,12 +150,12 @@ impl<'a> Reader<'a> {
         looked.map(|message| message.offset).or(self.next)
     }
 
-    /// Whether it ended because the disk has not answered yet.
+    /// Whether the scan ended because a disk read timed out.
     pub(crate) fn is_late(&self) -> bool {
         self.is_late
     }
 
-    /// [`Self::rest`] for a client that started at `from`. Fails if there was no progress, or the client would retry for ever.
+    /// Like [`Self::rest`], but fails if a disk timeout prevented any progress past `from`. The client would otherwise retry for ever.
     pub(crate) fn rest_behind(&self, from: Offset) -> Result<Option<Offset>, Problem> {
         match self.is_late && self.rest() == Some(from) {
             true => Err(NotRead::Late.into_problem()),
@@ -172,8 +172,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Turns a found message into a letter for a command, with what the exchange needs. `None` if the message is gone, or if the
-    /// disk is late: then the rest begins with that message.
+    /// Builds the `Letter` for a found message, with the routing data in `asked`. Returns `None` if the message is gone or the disk read
+    /// timed out; after a timeout, `rest` points at this message.
     pub(crate) async fn letter(
         &mut self,
         found: &Peeked,
@@ -211,7 +211,7 @@ impl<'a> Reader<'a> {
         self.is_late = true;
     }
 
-    /// Looks at some more messages. False if there are none, or enough were looked at.
+    /// Fetches the next batch of messages from the state. Returns `false` if none are left, or the batch limit is reached.
     fn look(&mut self) -> bool {
         self.next = self
             .next

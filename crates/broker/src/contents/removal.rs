@@ -14,10 +14,10 @@ use crate::input::names::QueueRef;
 use crate::input::valid::Valid;
 
 impl AuthorizedBroker {
-    /// Moves messages that are not leased to the end of `to_queue`, or deletes them if there is none. Returns the result for each.
+    /// Moves unleased messages to the end of `to_queue`, or deletes them if no `to_queue` is given. Returns the result for each message.
     ///
     /// # Errors
-    /// No such namespace, queue or target; none or too many messages; the target is the queue itself; no leader in time.
+    /// No such namespace, queue or target; no or too many messages; the target is the queue itself; no leader in time.
     pub async fn remove_messages(
         &self,
         queue: QueueRef<'_>,
@@ -57,7 +57,7 @@ impl AuthorizedBroker {
 }
 
 impl Valid<MessageRef> {
-    /// One message of a queue.
+    /// Validates a client's reference to one message of a queue.
     ///
     /// # Errors
     /// The id is missing.

@@ -19,11 +19,11 @@ use crate::log::submit::unexpected;
 use crate::publishing::publish::{Publishing, command};
 
 impl AuthorizedBroker {
-    /// Publishes a message to the end of a queue, replacing one that is not leased. Returns the new id. The exchange and the key of
-    /// `message` do not matter: consumers see those of the old one. With `keep_times` they also see its time to live and its delay.
+    /// Replaces an unleased message with a new one at the end of the queue, and returns the new id. Consumers see the old message's exchange
+    /// and routing key, not those of `message`. With `keep_times` they also see the old time to live and delay.
     ///
     /// # Errors
-    /// No such namespace or queue; the old message is not there, or somebody holds it; what a publish may be refused for; no leader in time.
+    /// No such namespace or queue; the old message is gone or leased; any error of a publish; no leader in time.
     pub async fn replace_message(
         &self,
         queue: Name<'_>,
@@ -63,7 +63,7 @@ impl AuthorizedBroker {
         Ok(Committed { position, value })
     }
 
-    /// Refuses a replacement before anything is read for it.
+    /// Validates a replacement early, before the old message is read.
     pub(crate) fn check_replacement(
         &self,
         message: &NewMessage,
@@ -76,7 +76,7 @@ impl AuthorizedBroker {
         }
     }
 
-    /// Publishes what [`in_place_of`] has made. Returns its id, and how many queues took it.
+    /// Publishes a replacement built by [`in_place_of`]. Returns its id and the number of queues that accepted it.
     pub(crate) async fn publish_in_place(
         &self,
         namespace: &str,
@@ -108,9 +108,9 @@ impl AuthorizedBroker {
     }
 }
 
-/// The message as it is published in the place of an old one of this queue. On the default exchange it shows the old one's exchange and
-/// routing key. Without a `group_key` of its own it has the old one's, so that it does not overtake the messages of that key.
-/// The text is for the audit log.
+/// Builds the message that replaces `old`, and returns it with the detail text for the audit log.
+/// If it goes to the default exchange, consumers see the old exchange and routing key.
+/// If it has no `group_key`, it inherits the old one, so that it does not overtake the other messages of that key.
 pub(crate) fn in_place_of(
     old: PeekedMessage,
     queue: &str,
@@ -148,9 +148,9 @@ pub(crate) fn in_place_of(
         routing_key,
     };
     let message = NewMessage {
-        // An unroutable replacement would be lost, along with the old message.
+        // Require a route: an unroutable replacement would be lost along with the old message.
         mandatory: true,
-        // A replacement that counted as a duplicate of the old message would be lost too.
+        // Skip deduplication, or the replacement could be dropped as a duplicate of the old message.
         deduplication_id: None,
         message: encode_corrected(&message, correction),
         ..new

@@ -23,14 +23,14 @@ const AGAIN_MIN: Duration = Duration::from_secs(1);
 const AGAIN_MAX: Duration = Duration::from_secs(30);
 /// The retry delay is at least this multiple of the time that a round takes.
 const AGAIN_TIMES: u32 = 10;
-/// Letters that stay are logged after this many tries, so a queue that was full for a moment alarms nobody.
+/// Stuck dead letters are logged only after this many tries, so that a briefly full queue causes no warning.
 const TOLD_AFTER: u32 = 3;
 
 /// The progress and retry state of forwarding one queue's dead letters to an exchange.
 pub(super) struct Forwarding {
-    /// Since when there may be untried letters.
+    /// When new dead letters may have arrived; `None` if all have been tried.
     new_since: Option<Instant>,
-    /// The letters that stayed since the last round began.
+    /// The dead letters that could not be forwarded in the current round.
     tried: Tried,
     again_at: Option<Instant>,
     /// When the present round began.
@@ -62,7 +62,7 @@ impl Forwarding {
         }
     }
 
-    /// When the next turn is due; `None` if only a change can bring more work.
+    /// When to forward next; `None` if there is nothing to try or retry.
     pub(super) fn due(&self) -> Option<Instant> {
         self.new_since.into_iter().chain(self.again_at).min()
     }
@@ -71,7 +71,7 @@ impl Forwarding {
         self.due().is_some_and(|due| due <= now)
     }
 
-    /// The queue may have parked more.
+    /// Records that the queue may have parked new dead letters.
     pub(super) fn more_came(&mut self, now: Instant) {
         self.new_since.get_or_insert(now);
     }
@@ -86,7 +86,7 @@ impl Forwarding {
         }
     }
 
-    /// Sends some letters on.
+    /// Forwards the next batch of dead letters.
     pub(super) async fn turn(&mut self, log: &Log, browsed: &Bodies, queue: QueueId) {
         let began = Instant::now();
         if self.again_at.is_some_and(|at| at <= began) {
@@ -156,20 +156,21 @@ impl Forwarding {
     fn note(&mut self, moved: u64, offsets: &[Offset], asked: RoutingParts) {
         let is_retry = mem::take(&mut self.is_retry);
         if moved > 0 {
-            // The letters that stayed are retried with the next ones: their target may only have lacked room for the whole batch.
+            // Do not mark the remaining letters as tried: their target may only have lacked room for the whole batch.
             if is_retry {
                 self.failed_rounds = 0;
             }
             return;
         }
         if asked == RoutingParts::default() && offsets.len() >= MOVED_PER_COMMAND_MAX {
-            // All letters take the same route, and a thousand have failed on it.
+            // All letters take the same route, and a full batch has failed on it, so skip the rest until the next round.
             self.tried.add_all();
         }
         offsets.iter().for_each(|at| self.tried.add(*at));
     }
 
-    /// Letters that were not tried yet, and whether there may be more even if these are none. A message that holds its key counts as tried.
+    /// Reads the next untried letters. The flag is true if more may follow even when the list is empty.
+    /// Parked messages that block their key are marked as tried and skipped.
     async fn read(
         &mut self,
         log: &Log,
@@ -213,7 +214,7 @@ impl Forwarding {
                 Err(why) => {
                     self.tried.add(found.offset);
                     if !mem::replace(&mut self.is_unreadable_told, true) {
-                        // The next leader may be able to read the letter.
+                        // Only log the failure (`into_problem` does) and leave the letter parked: the next leader may be able to read it.
                         drop(why.into_problem());
                     }
                 }
@@ -235,14 +236,14 @@ fn asked_by_target(state: &State, queue: QueueId) -> Option<RoutingParts> {
     Some(RoutingParts::on_the_way_to(target, state, view.namespace))
 }
 
-/// Tells an operator that letters stay.
+/// Logs that a queue's dead letters cannot be forwarded.
 fn tell(log: &Log, queue: QueueId) {
     let look = |state: &State| {
         let view = state.queue_by_id(queue)?;
         let exchange = |target: &DeadLetter| target.exchange.clone();
         let exchange = view.settings.dead_letter.as_ref().map(exchange)?;
         let names = (view.namespace.to_owned(), view.name.to_owned());
-        // A message that holds its key is meant to stay.
+        // Do not count parked messages that block their key: they stay parked on purpose.
         let parked = view.parked.saturating_sub(view.held_keys);
         (parked > 0).then_some((names, exchange, parked))
     };
@@ -273,7 +274,7 @@ mod tests {
         (0..count).map(Offset).collect()
     }
 
-    /// Seconds until what stayed is tried again.
+    /// Ends the round, and returns the seconds until the stuck letters are retried.
     fn pause(forwarding: &mut Forwarding, now: Instant) -> u64 {
         forwarding.end_round(now);
         (forwarding.due().unwrap() - now).as_secs()

@@ -1,5 +1,5 @@
-//! One job as the leader runs it: it reads the next letters, filters them, and has the log do the rest. The job's progress is in
-//! the state, which applies no step twice. So whatever becomes of a step, the next turn begins by reading the state.
+//! Runs one job on the leader: reads the next dead letters, filters them, and proposes them as a step. The job's progress is kept in
+//! the state, which never applies a step twice. So each turn starts by reading the state, whether or not the previous step succeeded.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ use crate::contents::reader::{
 };
 use crate::log::Log;
 
-/// Steps that are on their way to the log together, so that a job does not wait for the disks of the nodes after each.
+/// How many steps of a job may be in flight at once, so that the job need not wait for a commit after each step.
 const STEPS_TOGETHER: usize = 4;
 /// The maximum reads of the state per step. If few letters match, the step ends early and records its progress.
 const STEP_LOOKS: usize = 64;
@@ -48,28 +48,28 @@ pub(super) struct Job {
     is_told: bool,
 }
 
-/// What the next steps need to know.
+/// The parts of a job's state that are needed to build its next steps.
 struct Plan {
-    /// The queue whose letters it works on, or gets back.
+    /// The queue whose dead letters the job processes, or to which an undo returns them.
     queue: QueueId,
     next: JobPlace,
     end: Offset,
     asked: RoutingParts,
-    /// The job that is undone.
+    /// For an undo, the job that is being undone.
     undone: Option<JobId>,
 }
 
 #[derive(Clone, Copy)]
 struct StepsOutcome {
     moved: u64,
-    /// All that they asked for is done.
+    /// Whether all steps completed in full.
     is_whole: bool,
-    /// The job cannot go on at once.
+    /// Whether the job must back off before it continues.
     is_blocked: bool,
 }
 
 impl Plan {
-    /// Returns `None` if the job is not running.
+    /// Reads a job's plan from the state; `None` if the job is not running.
     fn of(state: &State, id: JobId) -> Option<Self> {
         let job = state.job(id)?;
         let asked = match &job.task {
@@ -111,17 +111,17 @@ impl Job {
         }
     }
 
-    /// How fast it may go from now on.
+    /// The current state of the job's rate limiter.
     pub(super) fn limiter(&self) -> RateLimiter {
         self.limiter
     }
 
-    /// When the job's next turn is due.
+    /// When the job may run next.
     pub(super) fn due(&self) -> Instant {
         self.due.max(self.limiter.due())
     }
 
-    /// Makes some steps.
+    /// Builds and submits the job's next few steps.
     pub(super) async fn turn(&mut self, log: &Log, browsed: &Bodies) {
         let plan = log.replica.with_state(|state| Plan::of(state, self.id));
         let Some(plan) = plan else {
@@ -139,7 +139,7 @@ impl Job {
             let job = state.job(self.id);
             job.is_some_and(|job| job.waits_for.is_some())
         });
-        // If a step stops early, the later steps are rejected: the job is not at the place where they begin.
+        // If a step stops early, the later steps are rejected, because they no longer start at the job's current position.
         let went = StepsOutcome {
             moved: answers.iter().map(moved).sum(),
             is_whole: !waits && answers.iter().all(Result::is_ok),
@@ -202,7 +202,7 @@ impl Job {
         steps
     }
 
-    /// Returns matching letters from a place on, and the place at which to continue.
+    /// Reads the next matching dead letters. Also returns the position at which to continue.
     async fn read(
         &mut self,
         browsed: &Bodies,
@@ -257,7 +257,7 @@ impl Job {
     }
 }
 
-/// How many letters an answer says that it moved.
+/// The number of dead letters that a step moved, according to its outcome.
 fn moved(answer: &Result<(Position, Outcome), Problem>) -> u64 {
     match answer {
         Ok((_, Outcome::Moved { moved, .. })) => *moved,
@@ -296,7 +296,7 @@ fn left_alone(from: JobPlace, found: &Peeked) -> Letter {
     })
 }
 
-/// The bytes that a letter adds to its command, apart from its place.
+/// The bytes that a letter's routing key and headers add to a command.
 pub(super) fn bytes_of(letter: &Letter) -> usize {
     let headers = letter.headers.iter();
     let headers = headers.map(|(name, value)| name.len() + value.len());

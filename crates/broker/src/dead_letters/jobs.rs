@@ -25,9 +25,9 @@ use crate::log::visibility::{NOT_SHOWN, Visibility};
 /// A job to start.
 #[derive(Clone, Debug)]
 pub struct JobRequest {
-    /// What it does with each letter.
+    /// What the job does with each dead letter.
     pub task: JobTask,
-    /// Its maximum speed.
+    /// The job's rate limit, if any.
     pub rate: Option<Rate>,
 }
 
@@ -96,7 +96,7 @@ impl AuthorizedBroker {
             rate,
         });
         self.require_all(&self.rights_for(&command)).await?;
-        // The count of a job would tell what the letters contain.
+        // Filtering by content needs `peek`, since the job's match count would reveal what the letters contain.
         if filter.needs_peek() {
             self.require(Right::Peek, namespace, queue).await?;
         }
@@ -125,10 +125,10 @@ impl AuthorizedBroker {
             .await
     }
 
-    /// Pauses a job, lets it go on, or ends it.
+    /// Pauses, resumes or cancels a job.
     ///
     /// # Errors
-    /// No such job; it has ended; no leader in time.
+    /// No such job; the job has ended; no leader in time.
     pub async fn change_job(
         &self,
         Namespace(namespace): Namespace<'_>,
@@ -181,7 +181,7 @@ impl AuthorizedBroker {
         self.job_row(namespace, job)
     }
 
-    /// A job as this node has it now: at least as new as what was just answered here.
+    /// Reads a job from this node's local state, which includes every command that this node has answered.
     ///
     /// # Errors
     /// No such job.
@@ -202,8 +202,8 @@ impl AuthorizedBroker {
         Ok(shown(&visibility, row))
     }
 
-    /// Lists a page of the jobs before a given one, and one more, newest first. Each filter may have 64 KiB, so the list
-    /// ends with the job that reaches the size limit of an answer.
+    /// Lists up to `size + 1` jobs older than `before`, newest first. A job's filter can take 64 KiB, so the list
+    /// ends early with the job that reaches the size limit of an answer.
     ///
     /// # Errors
     /// No such namespace; no leader in time.
@@ -222,7 +222,7 @@ impl AuthorizedBroker {
             jobs.map(|(id, _)| id).collect()
         };
         let ids = self.read_namespace(namespace, deadline, look).await?;
-        // Jobs are copied one at a time, because applying entries waits for the state's lock.
+        // Lock the state separately for each job, because no entry can be applied while the lock is held.
         let copy = |id: JobId| self.job_row(namespace, id).ok().map(|row| (id, row));
         let found = ids.into_iter().rev().filter_map(copy).take(size.get() + 1);
         let mut bytes_left = ANSWER_BYTES_MAX;
@@ -240,7 +240,7 @@ fn is_listed(visibility: &Visibility, namespace: &str, job: &JobRow) -> bool {
     job.namespace == namespace && visibility.sees(namespace, &job.queue_name)
 }
 
-/// A job without the texts and the names that somebody may not see.
+/// Redacts the filter texts and the names in a job that the caller may not see.
 fn shown(visibility: &Visibility, mut job: JobRow) -> JobRow {
     let namespace = job.namespace.as_str();
     if !visibility.may(Right::Peek, namespace, &job.queue_name) {

@@ -20,7 +20,7 @@ pub(super) fn progress(job: &JobRow, state: &State) -> f64 {
     }
 }
 
-/// Stays below 1 until the undo ends: redriven messages may be in any queue or already acknowledged, so their number is unknown.
+/// Estimates an undo's progress, always below 1. The total is unknown: redriven messages may be in any queue or already acknowledged.
 fn of_undo(job: &JobRow, undone: &JobRow) -> f64 {
     let done = done(job);
     part(done, undone.moved.saturating_sub(done).max(1))

@@ -1,18 +1,18 @@
-//! How fast a job may go: its letters are spread evenly over time.
+//! Rate-limits a job by spreading its dead letters evenly over time.
 
 use std::time::Duration;
 
 use ticketrail_core::Rate;
 use tokio::time::Instant;
 
-/// The letters that are due within this interval are sent together, since each step costs an entry of the log.
+/// The letters allowed within this interval are sent as one batch, since each step costs a log entry.
 const TOGETHER: Duration = Duration::from_millis(100);
 
 /// The rate limiter of a job.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RateLimiter {
     rate: Option<Rate>,
-    /// When the next letters may go.
+    /// The earliest time at which the next letters may be sent.
     due: Instant,
 }
 
@@ -22,19 +22,19 @@ impl RateLimiter {
         Self { rate, due: now }
     }
 
-    /// Another leader began the job, and may have sent its last letter just now.
+    /// Creates a limiter for a job taken over from another leader. It starts with a delay, since that leader may have just sent a letter.
     pub(super) fn taken_over(rate: Option<Rate>, now: Instant) -> Self {
         let mut limiter = Self::new(rate, now);
         limiter.note(1, now);
         limiter
     }
 
-    /// When the next letters may go.
+    /// The earliest time at which the next letters may be sent.
     pub(super) fn due(&self) -> Instant {
         self.due
     }
 
-    /// How many letters may be sent when the job is due.
+    /// The maximum number of letters in one batch.
     pub(super) fn letters(&self) -> usize {
         let Some(Rate(rate)) = self.rate else {
             return usize::MAX;
@@ -48,7 +48,7 @@ impl RateLimiter {
         let Some(Rate(rate)) = self.rate else {
             return;
         };
-        // Idle time is not made up for.
+        // Restart the schedule after an idle period, so that the job does not burst to catch up.
         if now.saturating_duration_since(self.due) > TOGETHER {
             self.due = now;
         }

@@ -1,4 +1,4 @@
-//! A dead letter that is sent again with another body, other headers or another key.
+//! Replaces a dead letter with a corrected message that has a different body, headers or key.
 
 use ticketrail_core::command::{MessageAt, Taken};
 use ticketrail_core::version::GROUP_REPAIRS;
@@ -19,14 +19,14 @@ use crate::log::submit::not_proposed;
 /// The maximum number of letters with the same id that a refusal lists.
 const LISTED_MAX: usize = 10;
 
-/// Which dead letter is replaced, and how. It has an id, an offset, or both.
+/// Identifies the dead letter to replace by its id, its offset or both, and says how to replace it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Replacement {
-    /// The letter's id, which the other copies of its message have, too.
+    /// The dead letter's message id. Other copies of the same message share this id.
     message_id: Option<MessageId>,
-    /// Its offset.
+    /// The dead letter's offset in its queue.
     offset: Option<Offset>,
-    /// The new message shows the letter's time to live and delay, which do not begin again.
+    /// Whether the new message shows the dead letter's time to live and delay. Neither timer is restarted.
     keep_times: bool,
 }
 
@@ -53,14 +53,13 @@ impl Replacement {
 }
 
 impl AuthorizedBroker {
-    /// Replaces a dead letter with a new message, in one command. Returns the new id, and how many queues took it. With neither
-    /// exchange nor key it goes to the queue that gave the letter up last. One that reaches no queue is refused, as nothing would be left.
-    /// The caller needs `operate` and `peek`, and `publish` on a destination that it names. On the queue that gave the letter up, `operate`
-    /// will do as well, and a group needs it.
+    /// Replaces a dead letter with a new message, in one command. Returns the new id and the number of queues that accepted it.
+    /// A message without exchange and routing key goes to the source queue, which last dead-lettered it. An unroutable message is refused,
+    /// since both messages would be lost. The caller needs `operate` and `peek`, plus `publish` on the destination.
+    /// For the source queue, `operate` can replace `publish`; if the source is a consumer group, `operate` is required.
     ///
     /// # Errors
-    /// No such namespace or queue; the letter is not there any more, or somebody holds it; several letters fit; what a publish may be
-    /// refused for; no leader in time.
+    /// No such namespace or queue; the letter is gone or leased; several letters match; any error of a publish; no leader in time.
     pub async fn replace_dead_letter(
         &self,
         queue: QueueRef<'_>,
@@ -92,13 +91,13 @@ impl AuthorizedBroker {
         };
         let letter = self.broker().peeked_message(id, found, deadline).await?;
         let letter = letter.ok_or_else(not_found)?;
-        // A message that says nothing of where it goes is for the queue that gave the letter up last.
+        // Without an exchange and a routing key, the replacement goes to the queue that last dead-lettered the message.
         if message.exchange.is_empty()
             && message.routing_key.is_empty()
             && let Some(last) = letter.peeked.deaths.last()
         {
             let source = last.queue.as_str();
-            // Unlike a redrive, this puts a body of the caller's choice there.
+            // Require a right on the source queue too: unlike a redrive, this writes a body of the caller's choice into it.
             if split_group(source).1.is_some() && source != queue {
                 self.read_queue(Right::Operate, namespace, source, deadline, |_, _| ())
                     .await?;
@@ -118,7 +117,7 @@ impl AuthorizedBroker {
             .await
     }
 
-    /// The letters that fit, up to one more than are listed.
+    /// Finds up to `LISTED_MAX + 1` matching dead letters.
     async fn find_letters(
         &self,
         queue: QueueId,

@@ -1,4 +1,4 @@
-//! Dead letters in numbers: where they come from, and why.
+//! Counts dead letters by source queue and reason.
 
 use std::collections::BTreeMap;
 
@@ -15,45 +15,45 @@ use crate::contents::reader::{CALL_LOOKS, Found, PeekFilter, Reader};
 use crate::input::names::{QueueName, QueueRef};
 use crate::runtime::half_way;
 
-/// The maximum number of groups in one part. That many always fit into an answer.
+/// The maximum number of groups in one page of a summary. That many always fit into an answer.
 const GROUPS_MAX: usize = 8_000;
 /// The maximum number of groups if they include the reasons of failures.
 const FAILURE_GROUPS_MAX: usize = 1_000;
 /// The maximum number of different reasons that a group counts.
 const REASONS_MAX: usize = 10;
 
-/// Dead letters that one queue gave up last for one reason.
+/// Dead letters with the same source queue and reason, going by the last time each was dead-lettered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeadLetterGroup {
-    /// That queue or consumer group.
+    /// The queue or consumer group that dead-lettered the messages.
     pub source_queue: QueueName,
     /// Why the letters were given up.
     pub reason: DeathReason,
     /// The number of letters.
     pub count: u64,
-    /// When the first of them was given up.
+    /// When the earliest of these messages was dead-lettered.
     pub first_time: WallTime,
-    /// When the last of them was given up.
+    /// When the latest of these messages was dead-lettered.
     pub last_time: WallTime,
-    /// How their last deliveries failed. None where that was not asked for, or is not recorded.
+    /// How the letters' last deliveries failed. `None` if grouping by failure was not requested, or no failure is recorded.
     pub failure: Option<FailureGroup>,
 }
 
-/// Failures of one kind whose reasons have one pattern.
+/// Failures of the same kind whose reason texts share a pattern.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FailureGroup {
     /// The kind.
     pub kind: FailureKind,
     /// The pattern; empty for failures without a reason.
     pub pattern: String,
-    /// The first different reasons, each with its number of letters.
+    /// The first few distinct reason texts, as (reason, number of letters).
     pub reasons: Vec<(String, u64)>,
 }
 
-/// A part of the dead letters of a queue.
+/// One page of a summary of a queue's dead letters.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeadLetterSummary {
-    /// By source queue, reason and failure.
+    /// The counts, grouped by source queue, reason and failure.
     pub groups: Vec<DeadLetterGroup>,
     /// How many of these letters are held by consumers.
     pub in_flight: u64,
@@ -65,11 +65,11 @@ pub struct DeadLetterSummary {
 type Groups = BTreeMap<(String, DeathReason, Option<(FailureKind, String)>), DeadLetterGroup>;
 
 impl AuthorizedBroker {
-    /// Counts the dead letters that fit, from a place on, among a bounded number of messages. Where the queue was created anew since, nothing
-    /// is left. With `by_failure` the groups also tell failures apart.
+    /// Counts the matching dead letters among a bounded number of messages, starting at `from`. The result is empty if the queue was
+    /// recreated since `from` was returned. With `by_failure`, letters are also grouped by their last failure.
     ///
     /// # Errors
-    /// No such namespace or queue; no leader in time; bytes that cannot be read here, where the filter asks for them.
+    /// No such namespace or queue; no leader in time; the filter needs message content that this node cannot read.
     pub async fn summarize_dead_letters(
         &self,
         queue: QueueRef<'_>,
@@ -115,7 +115,7 @@ impl AuthorizedBroker {
     }
 }
 
-/// Counts a letter by its last death and its last failure.
+/// Adds a dead letter to the group for its latest history record and its last failure.
 fn count(groups: &mut Groups, last: Death, failures: Option<Failures>) {
     let (reason, time) = (last.reason, last.last_time);
     let failure = failures

@@ -1,10 +1,10 @@
-//! Places of letters that an exchange did not take: they are left out until their next try, so that they hold up no others.
+//! The offsets of dead letters that an exchange did not accept. They are skipped until the next retry, so that they do not block others.
 
 use std::collections::BTreeMap;
 
 use ticketrail_core::Offset;
 
-/// The maximum number of ranges. Beyond it two ranges merge, and the letters between them wait too.
+/// The maximum number of ranges. Beyond that, two ranges are merged, so the letters between them also wait for the next retry.
 const RANGES_MAX: usize = 256;
 
 /// The offsets of tried letters, as a map from the start of a range to its exclusive end. Ranges do not touch.

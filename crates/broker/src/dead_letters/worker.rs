@@ -1,5 +1,5 @@
-//! The task that works on dead letters. It is idle unless this node leads and there is something to do. Queues whose letters go to
-//! exchanges have their turns, and then each job, so that a large one holds up nobody for long.
+//! The background task for dead letters. It is idle unless this node leads and has work. It serves the queues that forward dead letters to
+//! exchanges, and then each job, one short turn at a time, so that a large queue or job does not delay the others for long.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
@@ -18,10 +18,10 @@ use crate::hub::dead_letter_news::PendingNews;
 use crate::log::Log;
 use crate::runtime::sleep_until_some;
 
-/// How many queues are served concurrently: each waits for the disks of the nodes.
+/// How many queues forward their dead letters concurrently, since each spends its time waiting for a commit.
 const QUEUES_TOGETHER: usize = 32;
 
-/// Runs until the replica ends.
+/// Runs dead-letter jobs and forwarding while this node leads. Returns when the replica stops.
 pub(crate) async fn work(log: Arc<Log>, browsed: Arc<Bodies>) {
     let mut leadership = log.leadership.clone();
     let mut worker = DeadLetterWorker::default();
@@ -68,16 +68,16 @@ fn tell_deleted(log: &Log, id: JobId) {
 struct DeadLetterWorker {
     /// The running jobs; `None` for one that this node cannot work on.
     jobs: BTreeMap<JobId, Option<Job>>,
-    /// The limiter of paused jobs that ran here. They resume with it, or each resume would send letters at once.
+    /// The rate limiters of paused jobs that ran on this node. Without them, every resume would send letters immediately.
     paused: BTreeMap<JobId, RateLimiter>,
     /// The queues whose dead letters go to exchanges.
     queues: BTreeMap<QueueId, Forwarding>,
-    /// Whether `queues` has been filled with all such queues.
+    /// Whether `queues` has been loaded from the state.
     knows_queues: bool,
 }
 
 impl DeadLetterWorker {
-    /// Gives a turn to everything that is due, and says when the next thing is.
+    /// Runs one turn of every queue and job that is ready. Returns when to run again.
     async fn turn(&mut self, log: &Log, browsed: &Bodies) -> Option<Instant> {
         let pending = log.hub.letters.take();
         self.look_for_jobs(log);
@@ -127,7 +127,7 @@ impl DeadLetterWorker {
         }
     }
 
-    /// Updates the set of queues. There may be very many, and apply waits during the scan, so it runs only when a queue has work.
+    /// Refreshes the set of forwarding queues. Scans the state only if there may be work, since a long scan delays applying entries.
     fn look_for_queues(&mut self, log: &Log, pending: &PendingNews) {
         let now = Instant::now();
         let knows_all = mem::replace(&mut self.knows_queues, true);

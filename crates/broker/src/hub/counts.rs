@@ -6,9 +6,9 @@ use ticketrail_core::Command;
 use ticketrail_raft::Histogram;
 use tokio::time::Instant;
 
-/// Bounds for the commands of one entry; the last is the proposer's own.
+/// Histogram buckets for the number of commands per entry. The last bound is the proposer's limit.
 const ENTRY_COMMANDS_BOUNDS: &[u64] = &[0, 1, 2, 4, 8, 16, 32, 64, 128, 256, 512];
-/// Bounds for the bytes of one entry; entries above 512 KiB hold one command.
+/// Histogram buckets for the size of an entry. An entry above 512 KiB contains a single command.
 const ENTRY_BYTES_BOUNDS: &[u64] = &[
     1 << 10,
     4 << 10,
@@ -46,7 +46,7 @@ impl Default for Counts {
 }
 
 impl Counts {
-    /// A command that was taken in at `since` is committed, and applied here.
+    /// Records the latency of a command that arrived at `since` and has now been applied on this node.
     pub(crate) fn note_confirm(&self, command: &Command, since: Instant) {
         let histogram = match command {
             Command::Publish(_) => &self.publishes,
@@ -57,7 +57,7 @@ impl Counts {
         histogram.record_duration(since.elapsed());
     }
 
-    /// This node, as the leader, proposed an entry.
+    /// Records the size of an entry that this node proposed as the leader.
     pub(crate) fn note_entry(&self, commands: usize, bytes: usize) {
         self.entry_commands.record(commands as u64);
         self.entry_bytes.record(bytes as u64);

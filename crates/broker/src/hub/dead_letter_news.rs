@@ -1,4 +1,4 @@
-//! What the hub tells whoever works on dead letters: there is something to do.
+//! Notifies the dead-letter worker of new work.
 
 use std::collections::BTreeSet;
 use std::mem;
@@ -10,10 +10,10 @@ use tokio::sync::Notify;
 
 use crate::runtime::lock;
 
-/// The maximum of queues that are reported singly; beyond it, any queue may be meant. On a follower nothing collects the news.
+/// The maximum number of queues tracked individually; beyond that, all count as changed. This bounds followers, which never drain the set.
 const QUEUES_MAX: usize = 1_000;
 
-/// The dead-letter work that has come up since the news was last taken.
+/// The dead-letter work that has come up since the last call of `take`.
 #[derive(Debug, Default)]
 pub(crate) struct News {
     came: Notify,
@@ -21,11 +21,11 @@ pub(crate) struct News {
     ways: AtomicBool,
 }
 
-/// See [`News`].
+/// The pending dead-letter work, as taken from [`News`].
 #[derive(Debug, Default)]
 pub(crate) struct PendingNews {
     pub(crate) parked: Parked,
-    /// Messages that had no route may have one now.
+    /// Whether routing has changed, so that unroutable dead letters may have a route now.
     pub(crate) ways: bool,
 }
 
@@ -61,7 +61,7 @@ impl Parked {
 }
 
 impl News {
-    /// Looks for news in applied commands. This is on the path of every message, and most commands bring none.
+    /// Checks applied commands for new dead-letter work. This is on the hot path, and most commands cause none.
     pub(crate) fn applied(&self, commands: &[Command]) {
         for command in commands {
             match command {
@@ -79,13 +79,13 @@ impl News {
         }
     }
 
-    /// A queue parked messages.
+    /// Records that a queue has parked messages, and wakes the dead-letter worker.
     pub(crate) fn parked(&self, queue: QueueId) {
         lock(&self.parked).add(queue);
         self.ring();
     }
 
-    /// Each queue may have parked messages.
+    /// Records that any queue may have parked messages, and wakes the dead-letter worker.
     pub(crate) fn parked_somewhere(&self) {
         lock(&self.parked).add_each();
         self.ring();
@@ -96,7 +96,7 @@ impl News {
         self.came.notify_one();
     }
 
-    /// Takes the news. Call it before reading the state.
+    /// Takes the pending notifications. Call it before reading the state.
     pub(crate) fn take(&self) -> PendingNews {
         PendingNews {
             parked: mem::take(&mut *lock(&self.parked)),
@@ -104,7 +104,7 @@ impl News {
         }
     }
 
-    /// Resolves when there is news since it last resolved. Only one task may wait.
+    /// Waits for a notification; returns at once if one came since the previous wait. Only one task may wait.
     pub(crate) async fn came(&self) {
         self.came.notified().await;
     }

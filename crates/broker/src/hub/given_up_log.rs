@@ -1,5 +1,5 @@
-//! Tells an operator what queues gave up, and what to do: a line per queue, cause and fate in ten seconds, from the leader alone, since
-//! every node applies the same.
+//! Logs the messages that queues dead-lettered, parked or dropped, with advice for the operator: at most one line per queue, cause and
+//! outcome every ten seconds. Only the leader logs, since all nodes apply the same entries.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -12,18 +12,18 @@ use tokio::sync::Notify;
 use super::Hub;
 use crate::runtime::lock;
 
-/// Messages that are given up within this time after the first are reported with it.
+/// How long a report collects given-up messages, counted from the first one.
 const GATHER: Duration = Duration::from_secs(1);
 /// The pause after a report, before the next one begins to gather.
 const PAUSE: Duration = Duration::from_secs(9);
 /// The maximum lines of one report. Further queues show only in their metrics.
 const LINES_MAX: usize = 100;
 
-/// What was given up since the last report.
+/// Counts of the messages that queues gave up on since the last report.
 #[derive(Debug, Default)]
 pub(crate) struct Notes {
     noted: Mutex<Noted>,
-    /// Messages that were deleted with unused queues, by namespace and queue.
+    /// The number of messages deleted along with each unused queue, keyed by (namespace, queue).
     unused: Mutex<BTreeMap<(String, String), u64>>,
     came: Notify,
 }
@@ -33,11 +33,11 @@ type Noted = BTreeMap<(QueueId, Cause, GivenUp), Note>;
 /// Why a message was given up. The advice depends on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Cause {
-    /// Consumers could do nothing with a message.
+    /// A consumer rejected the message, or it reached its delivery limit.
     Consumers,
     /// The message expired.
     Time,
-    /// Its queue was full.
+    /// The message's queue was full.
     Capacity,
 }
 
@@ -58,7 +58,7 @@ struct Note {
 }
 
 impl Notes {
-    /// A queue gave messages up.
+    /// Records that a queue gave up on `count` messages.
     pub(crate) fn add(&self, queue: QueueId, count: u64, reason: DeathReason, fate: GivenUp) {
         let mut noted = lock(&self.noted);
         let key = (queue, Cause::from(reason), fate);
@@ -88,7 +88,7 @@ impl Notes {
 }
 
 impl Note {
-    /// Why, in the words that death histories have.
+    /// The reasons as text, with the same names as in dead-letter histories.
     fn reasons(&self) -> String {
         let word = |reason: &DeathReason| match reason {
             DeathReason::Rejected => "rejected",
@@ -101,19 +101,19 @@ impl Note {
     }
 }
 
-/// A queue as its owner calls it.
+/// A queue's user-facing names and dead-letter target, for the log line.
 struct Named {
     namespace: String,
     queue: String,
-    /// Where its dead letters go; empty where that is nowhere.
+    /// The name of the dead-letter queue; empty if there is none.
     dead_letter_queue: String,
     dead_letter_exchange: String,
-    /// Parked messages hold keys in it.
+    /// Whether parked messages are blocking any keys in the queue.
     has_held_keys: bool,
 }
 
 impl Named {
-    /// None where it is deleted.
+    /// Looks a queue up in the state; `None` if it has been deleted.
     fn of(state: &State, queue: QueueId) -> Option<Self> {
         let view = state.queue_by_id(queue)?;
         let target = view.settings.dead_letter.as_ref();
@@ -128,7 +128,7 @@ impl Named {
         })
     }
 
-    /// A dead letter for an exchange is parked until it is forwarded, usually for a moment. `dead_letters` reports those that stay.
+    /// Whether the messages are only parked briefly until they are forwarded to an exchange. `dead_letters` reports any that get stuck.
     fn is_on_its_way(&self, fate: GivenUp) -> bool {
         fate == GivenUp::Parked && !self.dead_letter_exchange.is_empty() && !self.has_held_keys
     }
@@ -204,7 +204,7 @@ fn tell_one(named: &Named, cause: Cause, fate: GivenUp, note: &Note) {
     }
 }
 
-/// What happened, and what to do.
+/// The log message that tells the operator what happened and what to do.
 fn advice(cause: Cause, fate: GivenUp) -> &'static str {
     match (cause, fate) {
         (Cause::Consumers, GivenUp::DeadLettered) => {

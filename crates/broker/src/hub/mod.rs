@@ -1,11 +1,10 @@
-//! Where committed entries meet those who wait: the one sink of the replica's apply task.
+//! Dispatches applied entries to whatever waits for them. The hub is the only sink of the replica's apply task.
 //!
-//! Called in log order. For each command with an origin on this node and boot, the waiting call
-//! gets position and outcome; for each event that concerns a session served here, that session
-//! gets it; long polls are woken. Nothing here blocks and nothing allocates per message.
+//! It is called in log order. Each call that this process submitted gets its position and outcome, each session served here gets its
+//! events, and long polls are woken. Nothing here blocks, and nothing allocates per message.
 //!
-//! The hub also takes notes for those who come later: `counts` and `recent_losses` for metrics, `given_up_log` for the operator's log,
-//! `event_ring` for the past of a message, and `dead_letter_news` for the work on dead letters.
+//! The hub also keeps records: `counts` and `recent_losses` for metrics, `given_up_log` for the operator's log,
+//! `event_ring` for message histories, and `dead_letter_news` for the dead-letter worker.
 //!
 //! Start at `applied` in this file, then `waiters` and `sessions`.
 
@@ -46,7 +45,7 @@ pub(crate) struct Hub {
     /// may hold; one that does not keep up is cut off rather than buffered.
     sessions: Mutex<BTreeMap<(SessionId, u64), mpsc::Sender<SessionEvent>>>,
     polls: Mutex<BTreeMap<QueueId, Arc<Notify>>>,
-    /// Long polls of consumer groups, which wait for two signals.
+    /// The number of long polls on consumer groups. Each holds a second signal (its stream's), which metrics must not count.
     second_signals: AtomicUsize,
     next_correlation: AtomicU64,
     applied_term: AtomicU64,
@@ -59,28 +58,28 @@ pub(crate) struct Hub {
     began: Instant,
     /// When the last entry was applied, in milliseconds since the hub was created.
     applied_at: AtomicU64,
-    /// When a group was last moved.
+    /// When a seek last moved any consumer group.
     sought_at: Mutex<Option<Instant>>,
     /// When a session of this node last lost leases.
     lost_at: Mutex<Option<Instant>>,
-    /// What is counted of this node's work.
+    /// This node's metrics.
     pub(crate) counts: Counts,
-    /// What queues gave up, for the log.
+    /// Counts of the messages that queues gave up on, for the operator's log.
     pub(crate) given_up: given_up_log::Notes,
-    /// What queues lost lately, for alerts.
+    /// Counts of recently lost messages, for alerts.
     pub(crate) losses: RecentLosses,
     /// What happened to messages lately.
     pub(crate) events: EventRing,
-    /// Whether there is work on dead letters.
+    /// Notifications for the dead-letter worker.
     pub(crate) letters: News,
     /// How fast backlogs are delivered.
     pub(crate) throttle: BacklogThrottle,
-    /// The new messages that consumers of this node get.
+    /// A cache of decoded new entries, for deliveries to this node's consumers.
     pub(crate) recent: Arc<RecentEntries>,
 }
 
 impl Hub {
-    /// A hub of this node and boot (`connection` is ignored).
+    /// Creates the hub of the process that `owner` identifies. `owner.connection` is ignored.
     pub(crate) fn new(owner: Owner) -> Self {
         Self {
             owner,
@@ -110,27 +109,27 @@ impl Hub {
         }
     }
 
-    /// This node and boot.
+    /// The identity of this process: its node id and boot id.
     pub(crate) fn owner(&self) -> Owner {
         self.owner
     }
 
-    /// When a group was last moved, whichever it was. Grants from before may be void.
+    /// When a seek last moved any consumer group. Grants from before that time may no longer be valid.
     pub(crate) fn sought_at(&self) -> Option<Instant> {
         *lock(&self.sought_at)
     }
 
-    /// When a session of this node last lost leases, whichever it was. Grants from before may be void.
+    /// When any session on this node last lost leases. Grants from before that time may no longer be valid.
     pub(crate) fn lost_at(&self) -> Option<Instant> {
         *lock(&self.lost_at)
     }
 
-    /// Commands that wait for their outcome.
+    /// The number of commands that are waiting for their outcome.
     pub(crate) fn waiting(&self) -> usize {
         lock(&self.waiters).len()
     }
 
-    /// Long polls that wait.
+    /// The number of waiting long polls.
     pub(crate) fn polling(&self) -> usize {
         // The map holds one reference to each signal; the others are long polls.
         let polls = lock(&self.polls);
@@ -153,26 +152,26 @@ impl Hub {
         lock(&self.waiters).give_up(correlation)
     }
 
-    /// The command is about to be handed to the leader of `term`; `false`: do not, nobody waits.
-    /// A term that is over here already is answered at once.
+    /// Records that a command is about to be sent to the leader of `term`. Returns `false` if it must not be sent: either its call no longer
+    /// waits, or that term has ended, in which case the call gets `Answer::Lost`.
     pub(crate) fn hand_over(&self, correlation: u64, term: u64) -> bool {
         lock(&self.waiters).hand_over(correlation, term)
     }
 
-    /// The command was refused before it was proposed.
+    /// Tells the waiting call that its command was refused before it was proposed.
     pub(crate) fn refused(&self, correlation: u64) {
         lock(&self.waiters).answer(correlation, Answer::Lost);
     }
 
-    /// Woken when messages become ready in a queue with nobody to take them, or the queue goes.
+    /// Returns a queue's signal for long polls. It fires when messages become ready that no consumer takes, or the queue is deleted.
     pub(crate) fn poll(&self, queue: QueueId) -> Arc<Notify> {
         Arc::clone(lock(&self.polls).entry(queue).or_default())
     }
 
-    /// A long poll is over; forgets the queue's signal when this was the last.
+    /// Unregisters a long poll, and removes the queue's signal if no other poll uses it.
     pub(crate) fn unpoll(&self, queue: QueueId, signal: &Arc<Notify>) {
         let mut polls = lock(&self.polls);
-        // The two references are the map's and the caller's.
+        // With only two references left (the map's and the caller's), no other long poll uses the signal.
         if Arc::strong_count(signal) <= 2 {
             polls.remove(&queue);
         }
@@ -216,8 +215,8 @@ impl AppliedSink for Hub {
         if self.delivers_from(&applied) {
             self.recent.keep_applied(&mut applied);
         }
-        // Replayed entries count, too: sessions of earlier boots are not this process's, and a new
-        // leader may put entries of the present boot where this node's log had others.
+        // Notify sessions even during replay: a new leader may overwrite the end of this node's log with entries for current sessions.
+        // Entries that really are old do no harm, since their sessions belong to earlier processes.
         self.tell_sessions(&applied, state, now);
         self.letters.applied(&applied.entry.commands);
         self.losses.applied(state, applied.events);

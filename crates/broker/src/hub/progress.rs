@@ -1,4 +1,4 @@
-//! How far the applied entries have come: term, version, clocks and the next deadline. They are read without the lock of the state.
+//! The term, version, clocks and next deadline as of the last applied entry, readable without locking the state.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

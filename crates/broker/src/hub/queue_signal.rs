@@ -1,4 +1,4 @@
-//! What a long poll waits for.
+//! The signal that wakes a long poll.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -27,7 +27,7 @@ impl<'a> QueueSignal<'a> {
         }
     }
 
-    /// A second signal for the same long poll, which metrics count only once.
+    /// Creates an additional signal for a long poll that already has one. Metrics still count the poll only once.
     pub(crate) fn second(hub: &'a Hub, queue: QueueId) -> Self {
         let mut signal = Self::of(hub, queue);
         signal.is_second = true;

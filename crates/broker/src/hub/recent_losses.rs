@@ -1,7 +1,7 @@
-//! What queues lost in the last quarter of an hour, for alerts.
+//! Counts the messages that queues lost in the last 15 minutes, for alerts.
 //!
-//! The counters of a queue do not say when. Whoever sees one for the first time cannot tell a new queue's first losses from old ones, and a
-//! node that replays its log counts old losses anew. Here each loss has the time of its entry.
+//! A queue's own counters have no timestamps: a monitor that first sees one cannot tell new losses from old ones, and a node that replays
+//! its log counts old losses again. Here each loss is dated by its log entry.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -12,28 +12,28 @@ use crate::input::names::QueueName;
 use crate::runtime::lock;
 
 const MINUTE_MS: u64 = 60_000;
-/// How many whole minutes count beside the current one.
+/// The length of the window in whole minutes, excluding the current minute.
 const MINUTES: u64 = 15;
-/// The maximum of counts per minute that name their queue; the others are summed up.
+/// The maximum number of per-queue counters in one minute. Further losses are summed without a queue name.
 const NAMED_MAX: usize = 250;
 
-/// How a message was lost to its queue.
+/// The way in which a message was lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Loss {
-    /// It was given up, and moved to the dead-letter target.
+    /// The message was moved to its queue's dead-letter target.
     DeadLettered,
-    /// It was rejected or over the limit, and is gone.
+    /// The message was rejected or exceeded a limit, and was discarded.
     Dropped,
-    /// It expired, and is gone.
+    /// The message expired, and was discarded.
     Expired,
-    /// It reached no queue.
+    /// The message reached no queue.
     Unroutable,
 }
 
 /// A namespace, and a queue in it.
 type Name = (String, QueueName);
 
-/// Messages by how they were lost and by their queue; without one where they had none, or too many queues lost some.
+/// Message counts by (kind of loss, queue). The queue is `None` for messages that had no queue, or if too many queues had losses.
 pub type Losses = BTreeMap<(Loss, Option<Name>), u64>;
 
 /// The messages that queues lost recently, counted by minute.
@@ -42,17 +42,17 @@ pub(crate) struct RecentLosses(Mutex<Noted>);
 
 #[derive(Debug, Default)]
 struct Noted {
-    /// By minutes since 1970.
+    /// The losses of each minute, keyed by minutes since 1970.
     minutes: BTreeMap<u64, Minute>,
-    /// The count of the state after the last entry.
+    /// The state's total of unroutable messages after the last entry.
     unroutable: Option<u64>,
 }
 
-/// By id, so that a name is copied once in a minute.
+/// One minute's losses, as (queue name, count). Keyed by queue id, so that a name is copied only once per minute.
 type Minute = BTreeMap<(Loss, Option<QueueId>), (Option<Name>, u64)>;
 
 impl RecentLosses {
-    /// An entry was applied, and this is the state after it.
+    /// Records the losses of an applied entry. `state` is the state after that entry.
     pub(crate) fn applied(&self, state: &State, events: &[Event]) {
         let (mut noted, at) = (lock(&self.0), state.wall_now());
         let before = noted.unroutable.replace(state.unroutable());
@@ -83,7 +83,7 @@ impl RecentLosses {
         }
     }
 
-    /// A snapshot took the place of the state: nobody knows here when its losses were.
+    /// Resets the baseline after a snapshot replaced the state. The snapshot's losses are not counted, since their times are unknown.
     pub(crate) fn replaced(&self, state: &State) {
         lock(&self.0).unroutable = Some(state.unroutable());
     }
@@ -145,7 +145,7 @@ mod tests {
     #[test]
     fn a_loss_counts_for_a_quarter_of_an_hour_from_its_entry_whenever_that_is_applied() {
         let mut noted = Noted::default();
-        // The queue was deleted and made anew in between.
+        // Two ids with the same name: the queue was deleted and recreated between the two losses.
         for (at, id, count) in [(100, 1, 2), (110, 2, 5)] {
             let key = (Loss::Dropped, Some(QueueId(id)));
             noted.add(minute(at), key, count, || name("q"));

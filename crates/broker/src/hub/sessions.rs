@@ -1,4 +1,4 @@
-//! The sessions that are served on this node hear what an applied entry or a snapshot did to them.
+//! Notifies this node's sessions of the changes that an applied entry or a snapshot made to them.
 
 use std::cell::LazyCell;
 
@@ -13,34 +13,33 @@ use tokio::time::Instant;
 use super::Hub;
 use crate::runtime::lock;
 
-/// What a session served here is told.
+/// A notification for a session that this node serves.
 #[derive(Debug)]
 pub(crate) enum SessionEvent {
-    /// Messages were leased to it, by an entry applied at this instant.
+    /// Messages were leased to the session. `at` is when this node applied the entry.
     Granted {
         grant: Grant,
         lease_now: LeaseTime,
         at: Instant,
     },
-    /// Leases of it ended.
+    /// The session lost some of its leases.
     LeasesLost {
         queue: QueueId,
         first_offset: Offset,
         count: u32,
         revoked: bool,
     },
-    /// It ended.
+    /// The session ended.
     Ended(SessionEnd),
-    /// Another connection serves it from now on.
+    /// Another connection has taken over the session.
     Moved,
     /// This node does not know what became of the session: the client should resume it.
     CutOff,
-    /// A snapshot took the place of the state: what happened to the session on the way there was not
-    /// told.
+    /// A snapshot replaced the state, so the session missed the events of the skipped entries.
     Resynced(Resynced),
 }
 
-/// A session as a snapshot has it.
+/// A session's state after a snapshot was installed.
 #[derive(Debug)]
 pub(crate) struct Resynced {
     /// The last entry that the snapshot covers.
@@ -50,19 +49,19 @@ pub(crate) struct Resynced {
     pub(crate) now: SessionSnapshot,
 }
 
-/// See [`Resynced`].
+/// A session's status in a snapshot; part of [`Resynced`].
 #[derive(Debug)]
 pub(crate) enum SessionSnapshot {
     /// The session holds these grants.
     Holds(Vec<Grant>),
-    /// Another connection serves it.
+    /// Another connection serves the session.
     Moved,
     /// There is no such session.
     Gone,
 }
 
 impl Hub {
-    /// Events of a session that this process serves under `connection`, at most `capacity` waiting.
+    /// Subscribes `connection` to a session's events. The channel buffers at most `capacity` events.
     pub(crate) fn serve(
         &self,
         session: SessionId,
@@ -79,12 +78,12 @@ impl Hub {
         lock(&self.sessions).remove(&(session, connection));
     }
 
-    /// Sessions served here now.
+    /// The sessions that this node currently serves, as (session, connection number).
     pub(crate) fn served(&self) -> Vec<(SessionId, u64)> {
         lock(&self.sessions).keys().copied().collect()
     }
 
-    /// Hands each event to whoever it concerns: mostly a session, else a long poll or the notes of what was given up.
+    /// Dispatches each event of an entry to its session, to long polls, or to the report of given-up messages.
     pub(super) fn tell_sessions(&self, applied: &AppliedEntry<'_>, state: &State, at: Instant) {
         let (mut sessions, lease_now) = (None, state.lease_now());
         let revoked_in = LazyCell::new(|| queues_with_ended_leases(&applied.entry.commands, state));
@@ -172,7 +171,7 @@ impl Hub {
                 .get(&key)
                 .is_some_and(|sender| sender.try_send(told).is_err());
             if full {
-                // Dropping the sender ends the connection; its leases come back by the grace.
+                // Drop the sender to disconnect a consumer that does not keep up. Its leases end after the grace period.
                 sessions.remove(&key);
             }
         }
@@ -201,7 +200,8 @@ impl Hub {
     }
 }
 
-/// Events do not say what ended a lease. So one that expires in the same queue and entry counts as revoked, too.
+/// The queues in which these commands revoke leases. Events do not say why a lease ended, so a lease that merely expires in the same
+/// queue and entry is also reported as revoked.
 fn queues_with_ended_leases(commands: &[Command], state: &State) -> Vec<QueueId> {
     let queues = commands.iter().filter_map(|command| match command {
         Command::EndLeases(end) => state.queue(&end.namespace, &end.queue),

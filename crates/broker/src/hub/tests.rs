@@ -132,8 +132,8 @@ async fn giving_up_tells_whether_it_may_have_been_proposed() {
     assert!(!hub.give_up(handed), "may be proposed");
 }
 
-/// A restarted node's log may end in entries that nobody else has; a new leader puts others in
-/// their place, of consumers that have come back meanwhile.
+/// A restarted node's log may end in entries that no other node has. A new leader overwrites them with entries that look replayed,
+/// but may concern consumers that have reconnected since the restart.
 #[tokio::test]
 async fn a_session_of_this_boot_hears_of_entries_that_look_replayed() {
     let hub = Hub::new(OWNER);
@@ -187,7 +187,7 @@ async fn a_session_that_a_snapshot_does_not_know_is_told_so() {
     assert!(gone);
 }
 
-/// Whether entry 10 stays decoded after it has granted to `owner` a message of the entry `published_in`.
+/// Whether the hub caches entry 10 if that entry grants `owner` a message that was published in entry `published_in`.
 fn is_kept_decoded(owner: Owner, published_in: u64) -> bool {
     let position = Position {
         index: published_in,

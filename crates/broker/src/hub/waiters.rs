@@ -1,4 +1,4 @@
-//! Commands that wait for their outcome, by the number that they carry.
+//! Commands that wait for their outcome, keyed by their correlation number.
 
 use std::collections::BTreeMap;
 
@@ -8,12 +8,12 @@ use tokio::sync::oneshot;
 /// How a command that was handed to the log ended, as far as this node can know.
 #[derive(Debug)]
 pub(crate) enum Answer {
-    /// It was applied.
+    /// The command was applied.
     Applied(AppliedCommand),
-    /// It was not and never will be: it was refused before it was proposed, or its term ended
-    /// without it.
+    /// The command was not applied and never will be: it was refused before it was proposed, or the leader's term ended
+    /// without committing it.
     Lost,
-    /// A snapshot took the place of entries that it may have been in.
+    /// The outcome is unknown: a snapshot replaced entries that may have contained the command.
     Unknown,
 }
 
@@ -38,7 +38,7 @@ struct Waiter {
 
 /// Where a waiting command is.
 enum Stage {
-    /// In the route's queue: surely not proposed.
+    /// Still queued on this node, so certainly not proposed.
     Queued,
     /// Handed to the leader of this term.
     Handed { term: u64 },
@@ -49,7 +49,7 @@ impl Waiters {
         self.by_correlation.len()
     }
 
-    /// Adds a waiter whose command is in the route's queue.
+    /// Adds a waiter for a command that has not been sent to the leader yet.
     pub(crate) fn wait(&mut self, correlation: u64) -> oneshot::Receiver<Answer> {
         let (answer, receiver) = oneshot::channel();
         let stage = Stage::Queued;
@@ -58,14 +58,14 @@ impl Waiters {
         receiver
     }
 
-    /// Removes a waiter. Returns whether the command was still in the route's queue.
+    /// Removes a waiter. Returns `true` if its command had not been sent to the leader yet.
     pub(crate) fn give_up(&mut self, correlation: u64) -> bool {
         let waiter = self.by_correlation.remove(&correlation);
         waiter.is_some_and(|waiter| matches!(waiter.stage, Stage::Queued))
     }
 
-    /// The command is about to be handed to the leader of `term`; `false`: nobody waits, or that term
-    /// is over here and it was answered so.
+    /// Records that a command is about to be sent to the leader of `term`. Returns `false` if it must not be sent: either its call no longer
+    /// waits, or that term has ended, in which case the call gets `Answer::Lost`.
     pub(crate) fn hand_over(&mut self, correlation: u64, term: u64) -> bool {
         if self.applied_term > term {
             self.answer(correlation, Answer::Lost);
@@ -77,7 +77,7 @@ impl Waiters {
             .is_some()
     }
 
-    /// Answers one, if it still waits.
+    /// Sends the answer to the waiter with this correlation number, if it is still waiting.
     pub(crate) fn answer(&mut self, correlation: u64, answer: Answer) {
         if let Some(waiter) = self.by_correlation.remove(&correlation) {
             // An error means that the call ended meanwhile: nobody to tell.

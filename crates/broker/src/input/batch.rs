@@ -1,4 +1,4 @@
-//! Messages that come together: a batch has bounds of its own, beside those of each message.
+//! Validates batches of messages. A batch has its own limits, in addition to those of each message.
 
 use std::mem;
 
@@ -14,13 +14,13 @@ use super::trace::Trace;
 pub struct MessageLimits {
     /// Largest body.
     pub body_bytes_max: usize,
-    /// Most messages of a batch.
+    /// The maximum number of messages in a batch.
     pub batch_messages_max: usize,
-    /// Most bytes of a batch; at least a body's.
+    /// The maximum size of a batch; at least `body_bytes_max`.
     pub batch_bytes_max: usize,
 }
 
-/// Messages of a stream's frame that go to the broker together, or one that is wrong in itself.
+/// A part of a publish frame: either a run of valid messages or a single invalid one.
 #[derive(Debug)]
 pub(crate) enum BatchPart {
     /// Consecutive valid messages.
@@ -79,7 +79,7 @@ impl MessageLimits {
             match (message, parts.last_mut()) {
                 (Ok(message), Some(BatchPart::Messages(messages))) => messages.push(message),
                 (Ok(message), _) => {
-                    // Most frames are one part.
+                    // Give the first part capacity for the whole frame, since most frames have only one part.
                     let mut messages = Vec::with_capacity(mem::take(&mut capacity));
                     messages.push(message);
                     parts.push(BatchPart::Messages(messages));
@@ -122,7 +122,7 @@ impl MessageLimits {
 }
 
 impl BatchPart {
-    /// How many messages it stands for.
+    /// The number of messages in this part.
     pub(crate) fn count(&self) -> usize {
         match self {
             Self::Messages(messages) => messages.len(),

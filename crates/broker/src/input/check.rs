@@ -1,5 +1,4 @@
-//! What the fields of a request must be, on any protocol. Whatever is wrong is named by its field, as the
-//! protocol calls it.
+//! Validates request fields, for all protocols. Each error names the invalid field, using the protocol's name for it.
 
 use std::fmt::Display;
 use std::ops::RangeInclusive;
@@ -12,10 +11,10 @@ use ticketrail_proto::error::Problem;
 const NANOS: u64 = 1_000_000_000;
 const NANOS_OF_MS: u64 = 1_000_000;
 
-/// Refuses a field of a later release that is set.
+/// Refuses a request that sets a field which only a later release will support.
 ///
 /// # Errors
-/// It is set.
+/// The field is set.
 pub fn not_yet(is_set: bool, field: &str) -> Result<(), Problem> {
     if is_set {
         Err(Problem::not_yet(field))
@@ -59,7 +58,7 @@ pub(crate) fn duration(
     Ok(Duration::from_millis(millis.unwrap_or_default()))
 }
 
-/// Returns a number that is within its bounds.
+/// Returns `number` if it is within `bounds`, or else an error that names the field.
 pub(crate) fn within<T: PartialOrd + Display>(
     number: T,
     bounds: RangeInclusive<T>,
@@ -76,10 +75,10 @@ pub(crate) fn producer_id(bytes: &[u8], field: &str) -> Result<ProducerId, Probl
     id(bytes, field, "OpenProducer").map(ProducerId)
 }
 
-/// A session's id.
+/// Parses a session id.
 ///
 /// # Errors
-/// It does not have 16 bytes.
+/// The id is not 16 bytes long.
 pub fn session_id(bytes: &[u8], field: &str) -> Result<SessionId, Problem> {
     id(bytes, field, "`opened.session_id`").map(SessionId)
 }
@@ -92,7 +91,7 @@ fn id(bytes: &[u8], field: &str, origin: &str) -> Result<u128, Problem> {
     Ok(u128::from_be_bytes(bytes))
 }
 
-/// A bound as people say it: in the largest unit that it is a whole number of.
+/// Formats a duration for error messages, in the largest unit that divides it evenly.
 fn in_words(ms: u64) -> String {
     const UNITS: &[(u64, &str)] = &[
         (366 * 86_400_000, "year"),
@@ -147,7 +146,7 @@ pub(crate) fn at_most(bytes: usize, max: usize, field: &str) -> Result<(), Probl
     Ok(())
 }
 
-/// A name that must be given: 1..255 bytes without control characters.
+/// Checks a required name: 1..255 bytes without control characters.
 ///
 /// # Errors
 /// The text is not a valid name.
@@ -166,8 +165,8 @@ pub fn name(text: &str, field: &str) -> Result<(), Problem> {
     Err(Problem::invalid_field(field, must))
 }
 
-/// A name of something to be made: the core refuses the reserved prefix too, but does not know what
-/// the field is called here.
+/// Checks the name of something to be created, and refuses the reserved prefix. The state machine refuses that prefix too, but its
+/// error cannot name the request's field.
 pub(crate) fn new_name(text: &str, field: &str) -> Result<(), Problem> {
     name(text, field)?;
     if text.starts_with(core::RESERVED_PREFIX) {
@@ -180,7 +179,7 @@ pub(crate) fn new_name(text: &str, field: &str) -> Result<(), Problem> {
     Ok(())
 }
 
-/// The namespace of a request; empty is the default one.
+/// Checks a request's namespace. Empty is allowed, and means the default namespace.
 pub(crate) fn namespace(text: &str) -> Result<(), Problem> {
     if text.is_empty() {
         Ok(())
@@ -189,7 +188,7 @@ pub(crate) fn namespace(text: &str) -> Result<(), Problem> {
     }
 }
 
-/// Namespace and queue of a request.
+/// Checks a request's namespace and queue name.
 pub(crate) fn queue(in_namespace: &str, text: &str, field: &str) -> Result<(), Problem> {
     namespace(in_namespace)?;
     name(text, field)
@@ -249,7 +248,7 @@ mod tests {
         };
         assert_eq!(check((1, 500_000_000)), Ok(1_500));
         assert_eq!(check((0, 1_000_000)), Ok(1));
-        // A rounding error like that of 0.1 + 0.2 seconds.
+        // Floating-point errors, as in 0.1 + 0.2 seconds, are rounded away.
         assert_eq!(check((0, 300_000_001)), Ok(300));
         assert_eq!(check((0, 299_999_999)), Ok(300));
         assert_eq!(check((0, 1)), Ok(1));

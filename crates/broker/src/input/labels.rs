@@ -1,4 +1,4 @@
-//! Checks labels, and what they are put on.
+//! Validates labels, and the resources that they are attached to.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +34,7 @@ impl Valid<Labels> {
 }
 
 impl Valid<Labelled> {
-    /// The subject whose labels change.
+    /// Validates the resource whose labels are to change.
     ///
     /// # Errors
     /// The subject is absent or invalid.
@@ -59,7 +59,7 @@ impl Valid<Labelled> {
     }
 }
 
-/// Checks the keys that a client removes while it sets others.
+/// Checks the label keys that an update removes. `set` has the labels that the same update sets.
 pub(crate) fn check_removed_labels(remove: &[String], set: &Labels) -> Result<(), Problem> {
     if remove.len() > LABELS_MAX {
         let must = format!("up to {LABELS_MAX} keys, it has {}", remove.len());

@@ -1,5 +1,5 @@
-//! What clients may give and hold, whatever protocol they speak. The bounds of how this crate works are beside what
-//! they bound; those that the state machine holds are in [`ticketrail_core::limits`].
+//! Limits on what clients may send and hold, for all protocols. Internal limits are defined next to the code that uses them,
+//! and the state machine's limits are in [`ticketrail_core::limits`].
 
 use std::time::Duration;
 
@@ -27,22 +27,22 @@ pub const PROPERTY_BYTES_MAX: usize = 255;
 /// The maximum size of a routing key.
 pub const ROUTING_KEY_BYTES_MAX: usize = 255;
 
-/// Queues, exchanges and bindings that are declared together, or shown as a declaration.
+/// The maximum total number of queues, exchanges and bindings in one declared or exported topology.
 pub const TOPOLOGY_PARTS_MAX: usize = 10_000;
 /// The maximum number of consumer groups in one declared topology.
 pub const TOPOLOGY_GROUPS_MAX: usize = 20_000;
-/// The budget for the bindings that are read for a declaration: all that it may have, and as many that it does not name.
+/// The budget for reading existing bindings for a topology: the most that it can declare, plus as many undeclared ones.
 pub(crate) const BINDINGS_BUDGET: usize = 2 * TOPOLOGY_PARTS_MAX;
 
 /// The maximum size of a search text.
 pub const SEARCH_TEXT_BYTES_MAX: usize = 1_024;
-/// Searches that run at once on a node. More wait for their turn.
+/// The maximum number of concurrent searches on a node. Further searches wait.
 pub const SEARCHES_MAX: usize = 4;
-/// Events of messages that a node remembers, unless their texts are long. A range of messages counts as one.
+/// How many message events a node remembers; fewer if their texts are long. An event for a range of messages counts once.
 pub const EVENTS_KEPT: usize = 1_000_000;
 /// The maximum memory for remembered events.
 pub const EVENTS_BYTES_MAX: usize = 64 << 20;
-/// Events of a message that one answer lists.
+/// The maximum number of a message's events in one answer.
 pub const LISTED_EVENTS_MAX: usize = 1_000;
 
 /// Consumers per queue that `ListConsumers` lists by default when it covers many queues.
@@ -55,27 +55,27 @@ pub const PEEK_PAGE_DEFAULT: u32 = 20;
 pub const PAGE_MAX: u32 = 1_000;
 /// Maximum size of the tag and length of an item in an answer.
 pub const FIELD_BYTES: usize = 6;
-/// Maximum size of the queues, exchanges and bindings that are declared together, or shown as a declaration. The result
-/// then fits into an answer that any client accepts.
+/// The maximum total size of the queues, exchanges and bindings in one declared or exported topology. This keeps the answer
+/// small enough for any client.
 pub const TOPOLOGY_BYTES_MAX: usize = 3 << 20;
-/// Consumers of one queue that `ListConsumers` lists at most, and by default for a queue that it names.
+/// The maximum number of consumers per queue in `ListConsumers`. Also the default if the request names a single queue.
 pub const CONSUMERS_LISTED_MAX: u32 = 1_000;
 /// Default page size of a search.
 pub const SEARCH_PAGE_DEFAULT: u32 = 50;
-/// Keys that one answer lists.
+/// The maximum number of keys in one answer.
 pub const LISTED_KEYS_MAX: u32 = 1_000;
 /// The number of keys listed if the request does not say.
 pub const LISTED_KEYS_DEFAULT: u32 = 20;
 
-/// The maximum size of an answer with messages: gRPC clients of every language refuse a larger one by default. Only a message that is
-/// larger by itself comes alone.
+/// The maximum size of an answer with messages: gRPC clients of every language refuse a larger one by default. A single message that
+/// exceeds this size is sent alone.
 pub const ANSWER_BYTES_MAX: usize = 4 << 20;
 /// The part of an answer that is reserved for everything but messages.
 pub const ANSWER_SPARE_BYTES: usize = 256;
 
 /// Maximum length of the name that a consumer gives itself.
 pub const CONSUMER_NAME_BYTES_MAX: usize = 255;
-/// Longest name that a client gives a batch.
+/// The maximum length of the `request_id` that a client gives a batch.
 pub const REQUEST_ID_BYTES_MAX: usize = 128;
 /// Longest `max_batch_wait` of a `Receive`.
 pub const RECEIVE_BATCH_WAIT_MAX: Duration = Duration::from_secs(20);
@@ -87,7 +87,7 @@ pub const PREFETCH_DEFAULT: u32 = 100;
 pub const BATCH_WAIT_MAX: Duration = Duration::from_secs(1);
 /// Messages that may be unconfirmed on one publish stream; also how many messages of an idempotent producer are remembered.
 pub const STREAM_CREDIT_MESSAGES: u32 = 1_024;
-/// Bytes that may be unconfirmed on one publish stream; one batch always may.
+/// The maximum unconfirmed bytes on one publish stream. A single batch may exceed this if nothing else is unconfirmed.
 pub const STREAM_CREDIT_BYTES: u64 = 8 << 20;
 /// Messages that a read of a stream returns by default.
 pub const READ_MESSAGES_DEFAULT: u32 = 100;
@@ -98,30 +98,30 @@ pub const READ_MESSAGES_MAX: u32 = 1_000;
 pub(crate) const FLOW_PATIENCE: Duration = Duration::from_millis(100);
 /// How often the pause notice to a client is repeated while the pause lasts.
 pub(crate) const FLOW_AGAIN: Duration = Duration::from_secs(1);
-/// Settlement frames of one stream that wait for their commit; no further frame is read until one
+/// The maximum number of uncommitted settlement frames per stream. At this limit, no further frame is read until one
 /// is answered.
 pub(crate) const SETTLEMENTS_WAITING_MAX: usize = 32;
 /// How long to wait for the last settlements of a client that has disconnected.
 pub(crate) const LAST_SETTLEMENTS_WAIT_MAX: Duration = Duration::from_secs(2);
-/// How long a consume stream of a node that stops tries to give back what it has not sent.
+/// How long a `Consume` stream tries to release its unsent messages when the node shuts down.
 pub(crate) const LEAVE_WAIT_MAX: Duration = Duration::from_secs(3);
 /// How long a consumer or publisher waits for the log, when it opens and for each settlement or change of credit.
 pub(crate) const STREAM_COMMAND_WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// Runs of deliveries that one connection may have unsettled; above any prefetch.
+/// The maximum number of unsettled runs of consecutive deliveries that a connection tracks. Larger than any prefetch.
 pub const UNSETTLED_RUNS_MAX: usize = 2 * core::PREFETCH_MAX as usize;
 /// Runs of settled deliveries that a connection remembers, so that a repeated ack is answered exactly.
 pub const SETTLED_RUNS_REMEMBERED: usize = 4_096;
-/// Leases that one settlement may name, repetitions included.
+/// The maximum number of lease ranges in one settlement, counting duplicates.
 pub const SETTLEMENT_RUNS_MAX: usize = 2 * core::PREFETCH_MAX as usize;
-/// Messages that one settlement may name, repetitions included: a run of many costs the state more than
-/// one of few.
+/// The maximum number of messages in one settlement, counting duplicates. Limiting ranges is not enough, since a long range costs the
+/// state machine more than a short one.
 pub const SETTLEMENT_MESSAGES_MAX: u64 = 2 * core::PREFETCH_MAX as u64;
-/// Deliveries that one settlement may name by their receipts.
+/// The maximum number of receipts in one settlement.
 pub const SETTLE_ITEMS_MAX: usize = 1_000;
 /// How many invalid parts of settlements get an explanation in one answer. The others are only marked as invalid.
 pub const SETTLEMENT_PROBLEMS_TOLD_MAX: usize = 100;
-/// Settlements that are taken together when they are there at once.
+/// The maximum number of already received settlements that are batched together.
 pub const SETTLEMENTS_TOGETHER_MAX: usize = 64;
 
 pub(crate) use core::USER_NAME_BYTES_MAX;
@@ -131,7 +131,7 @@ pub const PASSWORD_BYTES_MIN: usize = 8;
 pub const PASSWORD_BYTES_MAX: usize = 1_024;
 /// Passwords that a node hashes at once. Each takes 19 MiB.
 pub const PASSWORD_HASHES_MAX: usize = 2;
-/// Passwords that are hashed or wait for that on a node. More are told to come again.
+/// The maximum number of passwords being hashed or queued for hashing on a node. Further clients are told to retry.
 pub const PASSWORDS_WAITING_MAX: usize = 64;
 /// How many of the waiting passwords may come from one host.
 pub const PASSWORDS_OF_HOST_MAX: usize = 16;
@@ -141,7 +141,7 @@ pub const WRONG_PASSWORDS_FREE: u32 = 5;
 pub const WRONG_PASSWORD_PAUSE_MAX: Duration = Duration::from_secs(60);
 /// The maximum lifetime of a token that users create for themselves.
 pub const OWN_TOKEN_MS_MAX: u64 = 30 * 24 * 60 * 60 * 1_000;
-/// Items of each list in a node's report on logins.
+/// The maximum length of each list in a node's report on login activity.
 pub const ACTIVITY_ITEMS_MAX: usize = 1_000;
 
 const _: () = {

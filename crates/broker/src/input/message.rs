@@ -1,7 +1,7 @@
-//! A client's message: what it must be, and the bytes that are stored of it.
+//! Validates a client's message, and encodes it for storage.
 //!
-//! Protocols give it as a [`v1::Message`], whatever it looks like on their wire. Its bytes are those of the
-//! stored one (see `ticketrail/store/v1/message.proto`), so nothing is converted on the way in or out.
+//! Every protocol passes it as a [`v1::Message`], whatever its own wire format. That type has the same encoding as the stored
+//! message (see `ticketrail/store/v1/message.proto`), so nothing is converted on the way in or out.
 
 use bytes::Bytes;
 use ticketrail_core::command::Timing;
@@ -24,13 +24,13 @@ use super::trace::{Trace, is_trace_key};
 pub struct NewMessage {
     /// The exchange; empty is the default one.
     pub(crate) exchange: String,
-    /// On the default exchange the queue's name.
+    /// The routing key. On the default exchange it is the name of the queue.
     pub(crate) routing_key: String,
-    /// Refuse it when it reaches no queue.
+    /// Whether to refuse the message if it reaches no queue.
     pub(crate) mandatory: bool,
-    /// A higher priority is granted first; `message` has the same value.
+    /// The priority, copied from `message`. A higher priority is granted first.
     pub(crate) priority: u8,
-    /// When it is ready, and for how long; `message` says the same.
+    /// When the message becomes ready and when it expires, copied from `message`.
     pub(crate) timing: Timing,
     /// The hash of the `group_key` in `message`.
     pub(crate) key: Option<KeyHash>,
@@ -38,19 +38,18 @@ pub struct NewMessage {
     pub(crate) deduplication_id: Option<DeduplicationHash>,
     /// The encoded `store.v1.Message`.
     pub(crate) message: Bytes,
-    /// The encoded message as the client gave it, where `message` holds more.
+    /// The client's original encoded message, if trace headers were added to `message`.
     pub(crate) given: Option<Bytes>,
-    /// The message without its trace headers and empty properties, if it has either. A retry must repeat only this part. It is encoded only
-    /// for idempotent publishes.
+    /// The part of the message that must be identical in a retry: all but trace headers and empty properties. `None` if it has neither.
+    /// It is encoded only for idempotent publishes.
     pub(crate) essence: Option<v1::Message>,
 }
 
 impl NewMessage {
-    /// A client's message, checked and encoded, with the trace of its request where it has none of its own.
+    /// Validates and encodes a client's message. Adds the request's trace headers if the message has none of its own.
     ///
     /// # Errors
-    /// Something is out of its bounds. Its path begins here: `routing_key`,
-    /// `message.headers[3].key`.
+    /// A field is out of its bounds. Field paths are relative to the item, such as `routing_key` or `message.headers[3].key`.
     pub fn new(
         exchange: String,
         routing_key: String,
@@ -96,7 +95,7 @@ impl NewMessage {
         })
     }
 
-    /// The exchange that it is published to.
+    /// The exchange that the message is published to.
     #[must_use]
     pub fn exchange(&self) -> &str {
         &self.exchange
@@ -124,10 +123,10 @@ fn essence(message: &v1::Message) -> Option<v1::Message> {
     })
 }
 
-/// A stored message as a client gave it; its body is a slice of `stored`.
+/// Decodes a stored message. The body is a slice of `stored`, not a copy.
 ///
 /// # Errors
-/// It does not decode: this node's disk is damaged.
+/// The bytes do not decode, which means that this node's disk is damaged.
 pub fn read_message(stored: Bytes) -> Result<v1::Message, Problem> {
     decode_message(stored).map_err(|error| {
         tracing::error!(%error, "a stored message does not decode");
@@ -138,7 +137,7 @@ pub fn read_message(stored: Bytes) -> Result<v1::Message, Problem> {
     })
 }
 
-/// Checks a message, with paths from the message on.
+/// Validates a message. Field paths in errors are relative to the message.
 fn check(message: &v1::Message, body_bytes_max: usize) -> Result<(), Problem> {
     at_most(message.body.len(), body_bytes_max, "body")?;
     check_headers(&message.headers)?;
@@ -158,7 +157,7 @@ pub(crate) fn check_headers(headers: &[v1::Header]) -> Result<(), Problem> {
             ));
         }
         at_most(header.key.len(), limits::HEADER_KEY_BYTES_MAX, &path("key"))?;
-        // At most 64, so the comparison of all with all is cheaper than a set.
+        // With at most 64 headers, a quadratic search for duplicates is cheaper than a set.
         if headers[..place].iter().any(|other| other.key == header.key) {
             let must = format!("unique in the message, `{}` is there before", header.key);
             return Err(Problem::invalid_field(path("key"), must));

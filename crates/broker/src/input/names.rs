@@ -18,7 +18,7 @@ use crate::input::namespace::namespace_or_default;
 pub struct Namespace<'a>(pub(crate) &'a str);
 
 impl<'a> Namespace<'a> {
-    /// The field `namespace`. Empty means the default namespace.
+    /// Validates a request's `namespace` field. Empty means the default namespace.
     ///
     /// # Errors
     /// The name is invalid.
@@ -26,7 +26,7 @@ impl<'a> Namespace<'a> {
         Self::required(namespace_or_default(text), "namespace")
     }
 
-    /// A namespace that `field` must name.
+    /// Validates a namespace name that must not be empty. Errors refer to it as `field`.
     ///
     /// # Errors
     /// The name is empty or invalid.
@@ -34,7 +34,7 @@ impl<'a> Namespace<'a> {
         check::name(text, field).map(|()| Self(text))
     }
 
-    /// The field `name` of a namespace that is to be created.
+    /// Validates the `name` field of a request that creates a namespace.
     ///
     /// # Errors
     /// The name is invalid or reserved.
@@ -51,7 +51,7 @@ pub struct Name<'a> {
 }
 
 impl<'a> Name<'a> {
-    /// The fields `namespace` and `field`.
+    /// Validates a namespace and a name. Errors refer to the name as `field`.
     ///
     /// # Errors
     /// A name is invalid.
@@ -60,7 +60,7 @@ impl<'a> Name<'a> {
         check::name(name, field).map(|()| Self { namespace, name })
     }
 
-    /// The fields `namespace` and `name` of something that is to be created.
+    /// Validates the `namespace` and `name` fields of a request that creates a resource.
     ///
     /// # Errors
     /// A name is invalid or reserved.
@@ -79,7 +79,7 @@ impl<'a> Name<'a> {
 pub struct GroupRef<'a>(pub(crate) QueueRef<'a>);
 
 impl<'a> GroupRef<'a> {
-    /// The fields `namespace`, `stream` and `name`.
+    /// Validates a request's `namespace`, `stream` and `name` fields.
     ///
     /// # Errors
     /// A name is invalid.
@@ -88,7 +88,7 @@ impl<'a> GroupRef<'a> {
         check::name(group, "name").map(|()| Self(QueueRef { queue, group }))
     }
 
-    /// The same fields, for a group that is to be created.
+    /// Like [`Self::new`], for a group that is to be created.
     ///
     /// # Errors
     /// A name is invalid or reserved.
@@ -110,7 +110,7 @@ pub struct QueueRef<'a> {
 }
 
 impl<'a> QueueRef<'a> {
-    /// The fields `namespace`, `queue` and `group`. An empty `group` means the queue itself.
+    /// Validates a request's `namespace`, `queue` and `group` fields. An empty `group` means the queue itself.
     ///
     /// # Errors
     /// A name is invalid.
@@ -134,7 +134,7 @@ impl<'a> QueueRef<'a> {
         self.queue.name
     }
 
-    /// The group, if it is one.
+    /// The consumer group's name; `None` for a queue.
     #[must_use]
     pub fn group(self) -> Option<&'a str> {
         Some(self.group).filter(|group| !group.is_empty())
@@ -189,7 +189,7 @@ impl QueueName {
         split_group(&self.0).0
     }
 
-    /// The group, if it is one.
+    /// The consumer group's name; `None` for a queue.
     #[must_use]
     pub fn group(&self) -> Option<&str> {
         split_group(&self.0).1

@@ -1,4 +1,4 @@
-//! The namespace of a request that names none.
+//! The default for requests that give no namespace.
 
 use ticketrail_core::limits::DEFAULT_NAMESPACE;
 

@@ -14,7 +14,7 @@ use super::limits;
 use crate::input::message::check_headers;
 use crate::input::valid::Valid;
 
-/// Tag and length of a header's value where it is text or bytes.
+/// The size of the protobuf tag and length in front of a text or bytes header value.
 const VALUE_HEAD_BYTES: usize = 3;
 
 impl Valid<ExchangeSettings> {
@@ -42,7 +42,7 @@ impl Valid<ExchangeSettings> {
 }
 
 impl Valid<Binding> {
-    /// The field `binding`, without its labels.
+    /// Validates a request's `binding` field, ignoring its labels.
     ///
     /// # Errors
     /// The field is absent, or a part of it is invalid.
@@ -70,7 +70,7 @@ impl<'a> Valid<BindingFilter<'a>> {
     }
 }
 
-/// All types as a request names them: `DIRECT, FANOUT or TOPIC`.
+/// Lists all exchange types for an error message, such as `DIRECT, FANOUT or TOPIC`.
 fn type_names() -> String {
     let names = v1::ExchangeType::all().map(|kind| kind.word().to_uppercase());
     let mut names: Vec<_> = names.collect();
@@ -86,7 +86,7 @@ pub(crate) fn alternate_exchange(wire: String) -> Result<Option<String>, Problem
     Ok(Some(wire))
 }
 
-/// A binding, with its headers in the order of their names. Paths begin at it. Its labels are no part of it.
+/// Validates a binding, sorts its headers by name, and ignores its labels. Field paths in errors are relative to the binding.
 pub(crate) fn binding(wire: v1::Binding) -> Result<Binding, Problem> {
     if wire.exchange.is_empty() {
         let must = "given: the default exchange has no bindings, it sends each message to the queue that its key names";
@@ -163,7 +163,7 @@ fn header_matches(wire: Vec<v1::HeaderMatch>) -> Result<Vec<HeaderMatch>, Proble
     Ok(matches)
 }
 
-/// The headers of a message that is not published, as exchanges look at them.
+/// Validates the headers of a message that is only routed, not published, and converts them to the form that exchanges match on.
 pub(crate) fn headers(wire: Vec<v1::Header>) -> Result<Headers, Problem> {
     check_headers(&wire)?;
     let header = |header: v1::Header| {

@@ -1,7 +1,7 @@
-//! The text of a search, and where a message has it.
+//! Matches a search text against messages.
 //!
-//! Most messages do not match, so the first test needs no decoding. Whatever matches has one of a few *needles* among its stored bytes:
-//! the text itself, or the encoding of a header that the text names.
+//! Most messages do not match, so a first test runs on the undecoded bytes. Any matching message contains one of a few *needles*:
+//! the text itself, or the encoding of a header that the text describes.
 
 use bytes::Bytes;
 use memchr::memmem::Finder;
@@ -13,9 +13,9 @@ use ticketrail_proto::v1::header_value::Value;
 
 use super::limits::SEARCH_TEXT_BYTES_MAX;
 
-/// Bytes of an excerpt before the match, and after it.
+/// The bytes of context that an excerpt shows on each side of the match.
 const CONTEXT_BYTES: usize = 60;
-/// Bytes that are put into lower case at a time. They stay in the processor's nearest cache while the needles are sought.
+/// How many bytes are lowercased at a time: few enough to stay in the L1 cache while they are searched.
 const WINDOW_BYTES: usize = 16 << 10;
 
 /// A client's search text, checked against its limits.
@@ -23,20 +23,20 @@ const WINDOW_BYTES: usize = 16 << 10;
 pub struct SearchText {
     given: String,
     id: Option<MessageId>,
-    /// In lower case, as are the other needles.
+    /// The search text in lower case. All byte patterns are lowercased, so that matching ignores case.
     text: Finder<'static>,
-    /// The values other than text that the text spells: `4711` is also a number.
+    /// The typed header values that the text parses as. For example, `4711` is also an integer.
     values: Vec<Value>,
-    /// If it is `key=value`: the key, and all values that the rest spells.
+    /// If the text has the form `key=value`: the key, and every header value that `value` parses as.
     header: Option<(String, Vec<Value>)>,
     /// The encodings of `values` and `header`.
     encoded: Vec<Finder<'static>>,
 }
 
-/// Where a message has the text.
+/// The location of the search text in a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TextMatch {
-    /// The first part that has it.
+    /// The first part of the message that contains the text.
     pub(crate) part: v1::MatchedPart,
     /// The match, with some text around it. `…` stands for what is left out.
     pub(crate) excerpt: String,
@@ -65,7 +65,7 @@ impl SearchText {
             let bytes = v1::Header { key, value }.encode_to_vec();
             Finder::new(&bytes.to_ascii_lowercase()).into_owned()
         };
-        // An empty key has no bytes, which leaves those of the value.
+        // Protobuf omits an empty key, so encoding with one gives just the value's bytes, which match under any key.
         let mut encoded: Vec<_> = values.iter().map(|value| encode("", value)).collect();
         if let Some((key, values)) = &header {
             encoded.extend(values.iter().map(|value| encode(key, value)));
@@ -80,7 +80,7 @@ impl SearchText {
         })
     }
 
-    /// As the client gave it.
+    /// The search text as the client gave it.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.given
@@ -91,7 +91,7 @@ impl SearchText {
         self.id
     }
 
-    /// False if no message and no routing key in these stored bytes can match. `window` is memory to work in.
+    /// A quick prefilter: returns `false` if no message or routing key in these stored bytes can match. `window` is a scratch buffer.
     pub(crate) fn may_be_in(&self, stored: &[u8], window: &mut Vec<u8>) -> bool {
         let needles = || self.encoded.iter().chain([&self.text]);
         let longest = needles().map(|needle| needle.needle().len()).max();
@@ -99,7 +99,7 @@ impl SearchText {
         find_in_lower(stored, longest.unwrap_or(0), window, has_any).is_some()
     }
 
-    /// Where a message has the text, apart from its id.
+    /// Finds the search text in a message or its routing key. The message id is not checked.
     pub(crate) fn find(&self, routing_key: &str, message: &v1::Message) -> Option<TextMatch> {
         let properties = message.properties.as_ref();
         let correlation_id = properties.map_or("", |properties| &properties.correlation_id);
@@ -137,7 +137,7 @@ impl SearchText {
         let length = self.given.len();
         let find = |lower: &[u8]| self.text.find(lower);
         let at = find_in_lower(bytes, length, &mut Vec::new(), find)?;
-        // Cut between characters: each byte of one but the first is 0b10xx_xxxx.
+        // Cut only at UTF-8 character boundaries. Continuation bytes have the form `0b10xx_xxxx`.
         let is_inside = |place: usize| bytes.get(place).is_some_and(|byte| byte >> 6 == 0b10);
         let mut from = at.saturating_sub(CONTEXT_BYTES);
         while from < at && is_inside(from) {
@@ -154,7 +154,7 @@ impl SearchText {
     }
 }
 
-/// Where `find` first finds something of up to `length` bytes in the lower case of `bytes`.
+/// Runs `find` over lowercased windows of `bytes`, and returns the position of the first match. `length` is the longest possible match.
 fn find_in_lower(
     bytes: &[u8],
     length: usize,
@@ -162,7 +162,7 @@ fn find_in_lower(
     find: impl Fn(&[u8]) -> Option<usize>,
 ) -> Option<usize> {
     (0..bytes.len()).step_by(WINDOW_BYTES).find_map(|from| {
-        // Windows overlap, so each match lies within one.
+        // Windows overlap by `length`, so every match lies entirely within some window.
         let to = bytes.len().min(from + WINDOW_BYTES + length);
         window.clear();
         window.extend(bytes[from..to].iter().map(u8::to_ascii_lowercase));
@@ -170,7 +170,7 @@ fn find_in_lower(
     })
 }
 
-/// The values other than text and bytes that a text spells.
+/// The header values that a text parses as, other than text and bytes.
 fn typed_values(text: &str) -> Vec<Value> {
     let values = [
         text.parse().ok().map(Value::Integer),
@@ -203,7 +203,7 @@ mod tests {
 
     use super::*;
 
-    /// The match, after a check that the stored bytes have a needle, too.
+    /// Searches a message for the text, and asserts that the prefilter on the stored bytes lets any match through.
     fn found(text: &str, message: &v1::Message) -> Option<(v1::MatchedPart, String)> {
         let text = SearchText::new(text.to_owned()).unwrap();
         let found = text.find("eu.Paid", message)?;

@@ -10,7 +10,7 @@ use ticketrail_proto::v1;
 
 use super::check::millis;
 
-/// The delivery ids that a range names. Without a last one it names only the first.
+/// The delivery ids in a range. If `last_delivery_id` is 0, the range has only its first id.
 #[must_use]
 #[inline]
 pub fn delivery_ids_of(range: &v1::SettleRange) -> RangeInclusive<u64> {
@@ -38,7 +38,7 @@ fn kind(
     use v1::SettleKind as Wire;
     let known = Wire::try_from(kind).unwrap_or(Wire::Unspecified);
     if known == Wire::Ack && delay.is_none() && lease.is_none() {
-        // Nearly all settlements are plain acks.
+        // Fast path: nearly all settlements are plain acks.
         return Ok(SettleKind::Ack);
     }
     let delay_ms = millis(delay.as_ref(), 0..=core::DELAY_MS_MAX, "delay")?;

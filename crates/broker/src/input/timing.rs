@@ -1,4 +1,4 @@
-//! When a message is ready and how long it lasts, as its client says it.
+//! Validates the delay, the delivery time and the time to live that a client sets on a message.
 
 use ticketrail_core::WallTime;
 use ticketrail_core::command::Timing;
@@ -46,7 +46,7 @@ mod tests {
 
     const YEAR_SECONDS: i64 = (DELAY_MS_MAX / 1_000) as i64;
 
-    /// Properties with these spans and this time, each in seconds and nanoseconds.
+    /// Builds properties with this time to live, delay and delivery time, each as (seconds, nanoseconds).
     fn properties(
         ttl: Option<(i64, i32)>,
         delay: Option<(i64, i32)>,
@@ -84,7 +84,7 @@ mod tests {
             deliver_at: None,
         };
         assert_eq!(timing(Some(&longest)), Ok(expected));
-        // Never too early, and a time before 1970 is past as any other.
+        // Times are rounded up, so that a delivery is never early. A time before 1970 becomes 0.
         for (at, expected) in [((7, 1), 7_001), ((-5, 0), 0)] {
             let at = properties(None, None, Some(at));
             let found = timing(Some(&at)).map(|timing| timing.deliver_at);

@@ -7,7 +7,7 @@ use super::limits;
 
 /// The key of the header that ties a message to its trace.
 const TRACEPARENT: &str = "traceparent";
-/// The key of the header with what tracing systems add to it.
+/// The key of the header with vendor-specific trace data.
 const TRACESTATE: &str = "tracestate";
 
 /// The trace that a request belongs to. Messages without their own get it as headers.
@@ -31,13 +31,14 @@ impl Trace {
         }
     }
 
-    /// Its `traceparent`.
+    /// The trace's `traceparent` value.
     #[must_use]
     pub fn parent(&self) -> Option<&str> {
         self.parent.as_deref()
     }
 
-    /// A message with the trace as its last headers, where it has none; else `None`.
+    /// Returns a copy of the message with the trace headers appended. `None` if the trace is empty, or the message has its own
+    /// `traceparent` or no room for another header.
     pub(crate) fn added_to(&self, message: &v1::Message) -> Option<v1::Message> {
         let parent = self.parent.as_ref()?;
         let has = |key: &str| message.headers.iter().any(|header| header.key == key);
@@ -80,8 +81,8 @@ fn header(key: &str, text: &str) -> v1::Header {
     }
 }
 
-/// `00-<32 hex digits>-<16 hex digits>-<2 hex digits>`, lower case, neither id 0. A later version may
-/// have more behind it, which is not ours to pass on.
+/// Whether the text has the form `00-<32 hex digits>-<16 hex digits>-<2 hex digits>`, in lower case and with neither id zero.
+/// Later W3C versions may append more fields; such values are not passed on.
 #[must_use]
 pub fn is_traceparent(text: &str) -> bool {
     let parts: Vec<&str> = text.split('-').collect();

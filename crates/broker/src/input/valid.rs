@@ -1,4 +1,4 @@
-//! [`Valid`], the proof that a part of a request was checked. Each constructor stands beside the checks of its subject.
+//! [`Valid`], the proof that a part of a request was validated. Each constructor is defined next to the checks that it runs.
 
 use std::ops::Deref;
 
@@ -57,7 +57,7 @@ impl Valid<QueueChanges> {
         }
     }
 
-    /// Pauses or resumes deliveries.
+    /// The change that pauses or resumes a queue's deliveries.
     #[must_use]
     pub fn paused(paused: bool) -> Self {
         Self(QueueChanges {
@@ -67,7 +67,7 @@ impl Valid<QueueChanges> {
     }
 }
 
-/// The valid maximum number of items on a page.
+/// A validated page size: the maximum number of items on a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PageSize(usize);
 

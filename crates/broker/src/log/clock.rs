@@ -5,9 +5,9 @@ use std::time::Duration;
 use ticketrail_core::{LeaseTime, WallTime, limits::LEASE_STEP_MS_MAX};
 use tokio::time::Instant;
 
-/// A leader's lease clock: goes on from the last committed value with the leader's own monotonic
-/// time, and by at most one second from stamp to stamp. A process that was paused for an hour
-/// moves it by a second, so leases that are queued behind the pause are not expired by it.
+/// A leader's lease clock. It continues from the last committed value using the leader's monotonic clock, but advances by at most
+/// one second per stamp. So if the process is paused for an hour, the clock moves by only a second, and the pause does not expire
+/// the leases.
 #[derive(Debug)]
 pub(crate) struct LeaseClock {
     last_ms: u64,
@@ -15,7 +15,7 @@ pub(crate) struct LeaseClock {
 }
 
 impl LeaseClock {
-    /// A clock that stands at `committed` now.
+    /// Creates a clock that reads `committed` at the instant `now`.
     pub(crate) fn resume(committed: LeaseTime, now: Instant) -> Self {
         Self {
             last_ms: committed.0,
@@ -23,16 +23,16 @@ impl LeaseClock {
         }
     }
 
-    /// What the next stamp would say, without stamping.
+    /// Returns the time that `stamp` would return, without advancing the clock.
     pub(crate) fn read(&self, now: Instant) -> LeaseTime {
         LeaseTime(self.last_ms + self.advance_ms(now))
     }
 
-    /// The next stamp.
+    /// Advances the clock, and returns the timestamp for the next entry.
     pub(crate) fn stamp(&mut self, now: Instant) -> LeaseTime {
         let advance_ms = self.advance_ms(now);
         self.last_ms += advance_ms;
-        // Only whole milliseconds are consumed, else a busy leader's clock would stand still.
+        // Carry over the fraction of a millisecond. Otherwise the clock would never advance on a leader that stamps more often than that.
         if advance_ms == LEASE_STEP_MS_MAX {
             self.last_at = now;
         } else {
@@ -71,7 +71,7 @@ pub(crate) struct WallClock {
 }
 
 impl WallClock {
-    /// A clock that stands at `committed` now.
+    /// Creates a clock that reads `committed` at the instant `now`.
     pub(crate) fn resume(committed: WallTime, now: Instant) -> Self {
         Self {
             last_ms: committed.0,
@@ -86,8 +86,8 @@ impl WallClock {
         self.alarm
     }
 
-    /// The next stamp, from the clocks that are known (this node's own among them) of `voters`
-    /// (0: not known yet, so that no majority agrees).
+    /// Returns the timestamp for the next entry. `clocks` has the known wall clocks, including this node's.
+    /// `voters` is the number of voters; 0 means not known yet, in which case no majority agrees.
     pub(crate) fn stamp(&mut self, now: Instant, clocks: &mut [u64], voters: usize) -> WallTime {
         let elapsed = now.saturating_duration_since(self.last_at);
         let elapsed_ms = u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX);
@@ -117,7 +117,7 @@ impl WallClock {
         let target = if agreed {
             median
         } else {
-            // At most twice the elapsed time ahead, and never behind real elapsed time by choice.
+            // Without a majority, move towards the median by at most twice the elapsed time, and never backwards.
             median.clamp(
                 self.last_ms,
                 self.last_ms.saturating_add(elapsed_ms.saturating_mul(2)),
@@ -198,7 +198,7 @@ mod tests {
     fn after_clocks_were_set_back_it_goes_on_at_half_the_speed() {
         let start = Instant::now();
         let mut clock = WallClock::resume(WallTime(3_600_000), start);
-        // Also where many stamps come in each millisecond.
+        // The clock must advance at half speed even with several stamps per millisecond.
         for round in 1..=4_000 {
             let now = start + Duration::from_micros(round * 250);
             clock.stamp(now, &mut [1_000, 1_000, 1_000], 3);

@@ -3,16 +3,16 @@
 use ticketrail_core::Command;
 use tokio::sync::mpsc;
 
-/// How many items of the reserved lane go before one of the other, when both wait.
+/// How many reserved-lane items are taken before one publish-lane item, when both lanes have items waiting.
 const RESERVED_IN_A_ROW: u32 = 8;
 
-/// Which way a command goes to the log. Commands of one lane keep their order; between the two
-/// there is none, as between any calls that were not waited for.
+/// The channel through which a command goes to the log. Commands in one lane keep their order. There is no order between the lanes,
+/// just as there is none between concurrent calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Lane {
-    /// Settles, extends, credit, receives, sessions, topology.
+    /// All commands except publishes: settlements, lease extensions, credit, receives, sessions and topology.
     Reserved,
-    /// Messages to be stored.
+    /// Commands that store messages.
     Publish,
 }
 
@@ -28,7 +28,7 @@ impl Lane {
 
 pub(crate) type LaneSenders<T> = PerLane<mpsc::Sender<T>>;
 
-/// The receiving end.
+/// The receiving ends of both lanes.
 #[derive(Debug)]
 pub(crate) struct Lanes<T> {
     reserved: mpsc::Receiver<T>,
@@ -89,8 +89,8 @@ impl<T> Lanes<T> {
     }
 }
 
-/// What this node's own route hands over, and what other nodes forward: each in lanes of its own, taken
-/// in turn, so that the leader's own clients do not crowd out those of the others.
+/// The proposer's input: separate lanes for this node's own commands and for those that other nodes forward. The two are read
+/// alternately, so that the leader's clients cannot crowd out the clients of other nodes.
 #[derive(Debug)]
 pub(crate) struct Intake<T> {
     own: Lanes<T>,
@@ -135,7 +135,7 @@ impl<T> Intake<T> {
     }
 }
 
-/// One for each lane.
+/// One value of `T` for each lane.
 pub(crate) struct PerLane<T> {
     pub(super) reserved: T,
     pub(super) publish: T,

@@ -38,7 +38,7 @@ use self::suggestions::Suggestions;
 use crate::hub::Hub;
 use crate::overload::{AdmissionConfig, Budget};
 
-/// Commands that may wait for a route task.
+/// The capacity, in commands, of the queue of each task that routes commands to the leader.
 const ROUTE_COMMANDS_MAX: usize = 4_096;
 /// Batches that may wait for the proposer task, per lane.
 const PROPOSALS_MAX: usize = 64;
@@ -47,7 +47,7 @@ const FORWARDED_MAX: usize = 256;
 /// Bytes of commands that other nodes forwarded and that may wait for the proposer task, per lane.
 const FORWARDED_BYTES_MAX: u32 = 32 << 20;
 
-/// The replicated log as this node uses it: commands are submitted to it, and the state that it has led to is read.
+/// This node's interface to the replicated log, for submitting commands and reading the applied state.
 pub(crate) struct Log {
     pub(crate) hub: Arc<Hub>,
     pub(crate) replica: Replica,
@@ -56,17 +56,17 @@ pub(crate) struct Log {
     routes: LaneSenders<Outgoing>,
     /// Bytes of commands that wait on this node for their outcome.
     waiting: PerLane<Budget>,
-    /// Sends to this node's proposer, bypassing the routes.
+    /// Sends commands directly to this node's proposer, bypassing the route tasks.
     forwarder: LaneSenders<Proposal>,
     /// Bytes of commands that other nodes forwarded and that wait for the proposer.
     forwarded: PerLane<Budget>,
     suggestions: Suggestions,
-    /// The next version of the state machine waits for a member that is away.
+    /// Whether a call has timed out waiting for a newer state machine version, as when a member is down. Later calls then skip the wait.
     waited_in_vain: AtomicBool,
 }
 
 impl Log {
-    /// Gives the routes and the proposer to `spawn`, each with its name.
+    /// Creates the log, and starts its route tasks and its proposer by passing each to `spawn` with a name.
     pub(crate) fn start(
         hub: Arc<Hub>,
         replica: Replica,
@@ -79,7 +79,7 @@ impl Log {
         let (routes, outgoing) = lanes(ROUTE_COMMANDS_MAX);
         let (to_proposer, own) = lanes(PROPOSALS_MAX);
         let (forwarder, forwarded) = lanes(FORWARDED_MAX);
-        // A route of its own for each lane: publishes that wait hold nothing else up.
+        // Each lane gets its own route task, so that blocked publishes do not delay other commands.
         let (reserved, publishes) = outgoing.apart();
         for (lane, commands) in [(Lane::Reserved, reserved), (Lane::Publish, publishes)] {
             let route = Route {
@@ -120,7 +120,7 @@ impl Log {
         }
     }
 
-    /// This node.
+    /// This node's id.
     pub(crate) fn node(&self) -> NodeId {
         self.hub.owner().node
     }
@@ -156,7 +156,7 @@ impl Log {
         replica.with_state(|state| state.cluster_id().is_some())
     }
 
-    /// A linearizable read: what was confirmed before it was called is applied here.
+    /// Waits until this node has applied everything that was confirmed before this call, which makes the next read linearizable.
     ///
     /// Boxed, since every call that reads awaits it: see "The build" in docs/decisions.md.
     #[inline(never)]
@@ -168,7 +168,7 @@ impl Log {
         loop {
             match tokio::time::timeout_at(deadline, self.replica.read_index()).await {
                 Ok(Ok(())) if self.is_founded() => return Ok(()),
-                // The first moments of a new cluster, in which not even the default namespace is there.
+                // The cluster is not bootstrapped yet, so not even the default namespace exists. Wait and retry.
                 Ok(Ok(())) => self.before_again(deadline).await?,
                 Ok(Err(error)) => {
                     tracing::debug!(%error, "read index not had yet");
@@ -185,7 +185,7 @@ impl Log {
         if !lead.is_leader || lead.term != forward.term {
             return Err(LinkError::NotTaken);
         }
-        // Once committed a command must decode on every node, or it stops them all.
+        // Decode the commands before proposing them: a committed command that does not decode would stop every node.
         let decode = |command: &bytes::Bytes| stored::decode_command(command.clone()).map(Box::new);
         let decoded = forward.commands.iter().map(decode);
         let decoded = decoded.collect::<Result<Vec<_>, _>>().map_err(|error| {
@@ -225,12 +225,12 @@ impl Log {
             decoded: commands.into_iter().map(decoded).map(Box::new).collect(),
             _share: None,
         };
-        // An error: this node stops.
+        // Sending fails only if this node is shutting down.
         let _ = self.forwarder.of(Lane::Reserved).send(proposal).await;
     }
 }
 
-/// The lane of a forwarded batch; a route forwards only commands of one.
+/// The lane of a forwarded batch. All commands in a batch belong to the same lane.
 fn lane_of(commands: &[Box<StoredCommand>]) -> Lane {
     let mut lanes = commands.iter().map(|stored| Lane::of(&stored.command));
     let publish = lanes.find(|lane| *lane == Lane::Publish);

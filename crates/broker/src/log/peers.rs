@@ -1,4 +1,4 @@
-//! What this node knows of the others besides Raft: which process runs there, when it was last heard of, and what its clock says.
+//! What this node tracks about each peer outside of Raft: its current process, the time of its last message, and its wall clock.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
@@ -10,20 +10,20 @@ use tokio::time::Instant;
 
 use crate::runtime::{WallClockSource, lock};
 
-/// The leader considers a node gone after this long without a message from it; its consumers then
-/// have their grace to come back elsewhere.
+/// The leader considers a node gone after this long without a message from it. That node's consumers then
+/// have their grace period to reconnect to another node.
 pub(crate) const GONE_AFTER: Duration = Duration::from_secs(2);
-/// How long a reported wall clock counts.
+/// How long a wall clock reading from a peer stays valid.
 const CLOCK_VALID: Duration = Duration::from_secs(30);
-/// A member that has not answered the leader for this long is away.
+/// A member counts as unresponsive (see `is_away`) once it has not answered the leader for this long.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(2);
 
-/// What each message of a peer says of the process that sent it.
+/// Identifies the process that sent a peer message. Every peer message carries it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerProcess {
     /// The node.
     pub node: NodeId,
-    /// This run of its process.
+    /// Identifies the current run of the node's process.
     pub boot: BootId,
     /// The newest version of the state machine that its program knows.
     pub state_version_max: u32,
@@ -57,7 +57,7 @@ impl Peers {
         }
     }
 
-    /// A peer was heard of.
+    /// Records that a message just arrived from a peer, along with the peer's wall clock reading.
     pub(crate) fn heard(&self, process: PeerProcess, wall_ms: u64) {
         let peer = Peer {
             process,
@@ -67,8 +67,8 @@ impl Peers {
         lock(&self.heard).insert(process.node, peer);
     }
 
-    /// This node's wall clock and those of the other voters as far as known, carried on to `now`; and
-    /// how many voters there are (0: not known yet).
+    /// Returns (wall clock readings, number of voters). The readings are this node's own and the other voters' recent ones,
+    /// extrapolated to `now`. The number of voters is 0 if it is not known yet.
     pub(crate) fn wall_clocks(&self, now: Instant) -> (Vec<u64>, usize) {
         let mut clocks = vec![(self.wall)()];
         let voters = lock(&self.voters);
@@ -95,7 +95,7 @@ impl Peers {
         *lock(&self.voters) = voters;
     }
 
-    /// Time since a peer's process was heard of.
+    /// Returns a peer's boot id and the time since its last message; `None` if it has never sent one.
     pub(crate) fn silence(&self, node: NodeId) -> Option<(BootId, Duration)> {
         let heard = lock(&self.heard);
         heard
@@ -103,7 +103,7 @@ impl Peers {
             .map(|peer| (peer.process.boot, peer.heard_at.elapsed()))
     }
 
-    /// The newest version of the state machine that a peer's program knows; none while it is not heard of.
+    /// The newest state machine version that a peer supports; `None` if the peer has not sent a message recently.
     pub(crate) fn state_version_of(&self, node: NodeId) -> Option<u32> {
         let heard = lock(&self.heard);
         let peer = heard
@@ -113,13 +113,13 @@ impl Peers {
     }
 }
 
-/// The time since a member last answered its leader. `led_for`: how long that has led.
+/// The time since a member last answered the leader. If it never has, returns `led_for`, the time since the leader's election.
 pub(crate) fn silence(member: &Member, led_for: Duration) -> Duration {
     let answered = member.answered_ms_ago.map(Duration::from_millis);
     answered.unwrap_or(led_for)
 }
 
-/// Whether a member does not answer its leader. `led_for`: how long that has led.
+/// Whether a member has stopped answering the leader. `led_for` is the time since the leader's election.
 pub(crate) fn is_away(member: &Member, led_for: Duration) -> bool {
     silence(member, led_for) >= SILENCE_MAX
 }

@@ -1,15 +1,15 @@
-//! The leader's batching: what waits goes into one log entry, stamped with the leader's clocks.
+//! The leader's batching: pending commands go into one log entry, stamped with the leader's clocks.
 //!
 //! On an idle cluster the first command is proposed at once. An entry costs syncs and network messages whatever it contains. So while one
-//! is in flight, commands gather for the next, as in Nagle's algorithm.
-//! They gather for at most [`GATHER_MAX`], and commands that did not fit the last entry go at once. This keeps a slow network or disk busy.
-//! If several commands wait, the proposer yields once, so that ready tasks can add theirs. Commands that delay no delivery
-//! ([`Urgency::WithOthers`]) wait up to [`ACKS_HELD_MAX`] for another command's entry.
+//! entry is in flight, commands accumulate for the next, as in Nagle's algorithm. To keep a slow network or disk busy, they accumulate
+//! for at most [`GATHER_MAX`], and commands that did not fit the last entry are proposed at once.
+//! If several commands wait, the proposer yields once, so that ready tasks can add theirs. Commands that no delivery depends on
+//! ([`Urgency::WithOthers`]) wait up to [`ACKS_HELD_MAX`] to share another command's entry.
 //!
-//! One entry holds at most [`ENTRY_COMMANDS_MAX`] commands or [`ENTRY_BYTES_MAX`] bytes, or what a segment of
-//! the log can contain, or one larger command. All others wait while it is applied, so it holds no more work than [`ENTRY_EFFORT_MAX`].
-//! When something falls due and no traffic moves replicated time, an entry without commands (a
-//! tick) does; when nothing is pending and no request is known by its id, an idle cluster writes nothing.
+//! An entry is limited by [`ENTRY_COMMANDS_MAX`], [`ENTRY_BYTES_MAX`] and the size of a log segment; a larger command gets its own entry.
+//! Applying an entry blocks all later ones, so its estimated work is also limited, by [`ENTRY_EFFORT_MAX`].
+//! When a deadline arrives and no traffic advances replicated time, the leader proposes an empty entry (a tick).
+//! An idle cluster writes nothing once it has no pending deadlines and remembers no request ids.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -32,24 +32,24 @@ use crate::overload::Share;
 use crate::runtime::in_flight::InFlight;
 use crate::runtime::sleep_until_some;
 
-/// Most commands of one entry.
+/// The maximum number of commands in one entry.
 const ENTRY_COMMANDS_MAX: usize = 512;
-/// Most bytes of one entry, but for one command that is larger.
+/// The maximum size of an entry in bytes, unless it holds a single larger command.
 const ENTRY_BYTES_MAX: usize = 512 * 1024;
-/// Entries on their way at once.
+/// The maximum number of entries that are proposed but not yet committed.
 const IN_FLIGHT_MAX: usize = 4;
-/// How long commands gather for the next entry while one is on its way. The runtime's timers add up to 1 ms.
+/// How long commands accumulate for the next entry while another entry is in flight. The runtime's timers may add 1 ms.
 const GATHER_MAX: Duration = Duration::from_millis(1);
 /// How long the leader holds acks that are not urgent, so that they can share another command's entry. Timers add up to 1 ms. With this
 /// delay, a steady trickle of messages costs 1.1 entries each.
 pub const ACKS_HELD_MAX: Duration = Duration::from_millis(2);
 /// Once this many commands are held, they wait no longer.
 const HELD_COMMANDS_MAX: usize = 64;
-/// Ticks come no closer than this while something is due.
+/// The minimum interval between ticks (empty entries that advance replicated time), except when `TICK_BEHIND` applies.
 const TICK_MIN: Duration = Duration::from_millis(50);
-/// The tick interval while more is due than one entry handles, so that a million messages can expire in a few seconds.
+/// The tick interval while more deadlines have passed than one entry can process. It lets a million messages expire in a few seconds.
 const TICK_BEHIND: Duration = Duration::from_millis(2);
-/// While anything is pending replicated time moves at least this often.
+/// The maximum interval between ticks, which advance replicated time, while any deadline is pending.
 const TICK_MAX: Duration = Duration::from_secs(1);
 
 /// Commands to be proposed.
@@ -62,7 +62,7 @@ pub(crate) struct Proposal {
         reason = "a command is large, and passes through two channels"
     )]
     pub(crate) decoded: Vec<Box<StoredCommand>>,
-    /// The share of the bytes that may wait here, where another node forwarded it.
+    /// For a proposal forwarded by another node: its permit from this node's byte budget for waiting commands.
     pub(crate) _share: Option<Share>,
 }
 
@@ -74,13 +74,13 @@ pub(crate) struct Proposer {
     pub(crate) peers: Arc<Peers>,
 }
 
-/// What was taken and is not proposed yet, in its order.
+/// Proposals that were received but not yet put into an entry, in arrival order.
 #[derive(Default)]
 struct Held {
     proposals: VecDeque<Proposal>,
-    /// How many commands that is.
+    /// The total number of commands in `proposals`.
     commands: usize,
-    /// Since when the first of them waits; not known of what was put back, which is urgent.
+    /// When the oldest proposal began to wait. Not tracked for a proposal that was put back, since that one is urgent anyway.
     since: Option<Instant>,
 }
 
@@ -153,9 +153,9 @@ impl Proposer {
             let lead = *self.leadership.borrow_and_update();
             held.forget_before(lead.term);
             if lead.is_leader && self.hub.applied_term() == lead.term {
-                // Entries of earlier terms are applied, so the clocks' committed values are known.
+                // All entries of earlier terms are applied, so the new leader can resume the replicated clocks from their last values.
                 let goes_on = self.tenure(lead.term, &mut proposals, &mut held).await;
-                // Another node sees the clocks from now on.
+                // Clear the clock alarm: this term is over, and the next leader monitors the clocks.
                 self.hub.counts.set_clock_alarm(false);
                 if !goes_on {
                     return;
@@ -188,7 +188,7 @@ impl Proposer {
             wall: WallClock::resume(self.hub.wall_now(), now),
         };
         let mut in_flight = InFlight::new();
-        // When an entry may go although one is on its way.
+        // The earliest time at which the next entry may be proposed while another is still in flight.
         let mut gathered_at = now;
         loop {
             if held.is_of_later_than(term) {
@@ -317,8 +317,8 @@ impl Proposer {
     }
 }
 
-/// When replicated time must move if nothing else moves it: when the earliest deadline is due, and while one is pending at least
-/// every second. What was due already at the last entry that was `applied` did not fit into it.
+/// When to propose a tick (an empty entry that advances replicated time): at the earliest deadline `due`, and at least every second.
+/// `applied` is the time of the last applied entry. If `due` is not after it, that entry left work undone, so the tick comes sooner.
 fn tick_at(due: LeaseTime, applied: LeaseTime, lease: &LeaseClock, now: Instant) -> Instant {
     let left = Duration::from_millis(due.0.saturating_sub(lease.read(now).0));
     let pause = match due <= applied {
@@ -333,7 +333,7 @@ fn earlier(one: Option<Instant>, other: Option<Instant>) -> Option<Instant> {
     one.into_iter().chain(other).min()
 }
 
-/// A proposal fails only with its term, which ends the tenure by itself.
+/// Logs a failed proposal. Nothing more is needed: a proposal fails only when its term ends, and the proposer notices that anyway.
 fn note(result: Result<ticketrail_raft::Committed, ProposeError>) {
     if let Err(error) = result {
         tracing::debug!(%error, "a proposal did not come through");

@@ -1,5 +1,5 @@
-//! One task per node and lane that takes commands in the order in which calls made them and hands them to
-//! whoever leads: the proposer here, or the leader's over the link.
+//! Routes commands to the leader in submission order: to the local proposer if this node leads, otherwise over the peer link.
+//! Each node runs one routing task per lane (publishes, and all other commands).
 
 use std::sync::Arc;
 
@@ -15,11 +15,11 @@ use crate::hub::Hub;
 use crate::overload::Share;
 use crate::runtime::in_flight::InFlight;
 
-/// Most commands handed over together.
+/// The maximum number of commands in one batch for the leader.
 const BATCH_COMMANDS_MAX: usize = 512;
-/// Most bytes handed over together, but for one command that is larger.
+/// The maximum size of a batch in bytes, unless it holds a single larger command.
 const BATCH_BYTES_MAX: usize = 512 * 1024;
-/// Batches on their way to the leader.
+/// The maximum number of batches in flight to the leader.
 const IN_FLIGHT_MAX: usize = 8;
 
 /// Brings commands to the leader. Implemented by `server` over the peer connection, by the
@@ -33,15 +33,15 @@ pub trait Link: Send + Sync + 'static {
         forward: Forward,
     ) -> BoxFuture<'static, Result<(), LinkError>>;
 
-    /// Probes `leader`, for two seconds at most, and changes nothing. `Ok`: its `Broker::overdue_entries` of this node.
-    /// Else why it was not reached.
+    /// Probes `leader` for at most two seconds, without side effects. Returns how many entries this node is late in acknowledging,
+    /// according to the leader's `Broker::overdue_entries`. The error says why the leader could not be reached.
     fn reach(&self, leader: NodeId) -> BoxFuture<'static, Result<u64, String>>;
 }
 
 /// Commands for a leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Forward {
-    /// They are proposed in this term or never.
+    /// The only Raft term in which the commands may be proposed.
     pub term: u64,
     /// Encoded `store.v1.Command`s, in their order.
     pub commands: Vec<Bytes>,
@@ -52,19 +52,19 @@ pub struct Forward {
 /// How soon a command goes to the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Urgency {
-    /// It may wait a moment (`ACKS_HELD_MAX`) for an entry that is made anyway: it holds no delivery up.
+    /// No delivery depends on the command, so it may wait up to `ACKS_HELD_MAX` to share another command's entry.
     WithOthers,
-    /// At once.
+    /// The command is proposed without delay.
     Now,
 }
 
 /// Why commands did not reach the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LinkError {
-    /// They were not proposed and never will be.
+    /// The commands were not proposed and never will be.
     #[error("the commands were not taken")]
     NotTaken,
-    /// The connection broke; they may have been taken.
+    /// The connection broke; the leader may or may not have received the commands.
     #[error("the connection to the leader broke")]
     Broken,
 }
@@ -77,7 +77,7 @@ pub(crate) struct Outgoing {
     /// See [`Proposal::decoded`].
     pub(crate) decoded: Box<StoredCommand>,
     pub(crate) urgency: Urgency,
-    /// Its share of the bytes that may wait on this node.
+    /// The command's permit from this node's byte budget for waiting commands.
     pub(crate) _share: Option<Arc<Share>>,
 }
 
@@ -121,7 +121,7 @@ impl Route {
                 continue;
             }
             if leader == self.hub.owner().node {
-                // Waits while the proposer is busy: that is what bounds the queue.
+                // This send blocks while the proposer is busy, and that backpressure bounds the queue.
                 let handed = self.proposer.send(proposal);
                 tokio::pin!(handed);
                 let handed = loop {
@@ -143,7 +143,7 @@ impl Route {
                             .into_iter()
                             .for_each(|correlation| hub.refused(correlation));
                     }
-                    // The commands were or may have been taken: the log will show either them or a later term.
+                    // The leader has, or may have, received the commands. Their callers wait until the log shows them or a later term.
                 });
             }
         }
@@ -199,7 +199,7 @@ mod tests {
     use super::*;
     use crate::hub::waiters::Answer;
 
-    /// Takes everything and never answers.
+    /// A link that accepts every batch and never responds.
     #[derive(Default)]
     struct Silent(AtomicUsize);
 
@@ -214,7 +214,7 @@ mod tests {
         }
     }
 
-    /// Answers this to everything.
+    /// A link that answers every batch with the given result.
     struct Says(Result<(), LinkError>);
 
     impl Link for Says {
@@ -284,7 +284,7 @@ mod tests {
             answer
         }
 
-        /// Time moves only when everything that can run has run.
+        /// Waits until all other tasks are idle: the paused test clock advances only then.
         async fn settle(&self) {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
@@ -303,7 +303,7 @@ mod tests {
         route.running.abort();
     }
 
-    /// To propose a command again that may have been taken would do it twice.
+    /// A command that may have reached the leader must not be proposed again, or it could be applied twice.
     #[tokio::test(start_paused = true)]
     async fn only_what_was_surely_not_taken_is_given_back() {
         for (says, is_lost) in [

@@ -1,4 +1,4 @@
-//! From a command to its outcome: encode, hand to the route, wait for one's own applied entry.
+//! Submits a command: encodes it, routes it to the leader, and waits for its outcome, which comes when this node applies its entry.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,9 +31,8 @@ pub(crate) enum Attempt {
 }
 
 impl Log {
-    /// Gets a command into the log and its outcome, through any number of leaders, until
-    /// `deadline`. A command is proposed again only when it is known that it did not get in, so
-    /// it takes effect at most once.
+    /// Submits a command to the log and returns its outcome, retrying across leader changes until `deadline`.
+    /// The command takes effect at most once: it is proposed again only if it is known to be lost, or if it is idempotent.
     pub(crate) async fn submit(
         &self,
         command: &Command,
@@ -43,7 +42,7 @@ impl Log {
             .await
     }
 
-    /// Like [`Self::submit`], with the bytes of a publish and an urgency. Unless the command is rejected, the audit log gets `act`.
+    /// Like [`Self::submit`], with message bodies and an urgency. `act` is added to the audit log unless the command is rejected.
     pub(crate) async fn submit_with(
         &self,
         act: Option<&Act>,
@@ -59,10 +58,10 @@ impl Log {
         }
     }
 
-    /// Like [`Self::submit_with`], but a rejection is returned as an outcome, for a caller that words the error itself.
-    /// The act is also written to this node's own log. During an upgrade of the cluster it is written only there.
+    /// Like [`Self::submit_with`], but returns a rejection as an outcome, for a caller that builds its own error message.
+    /// The audit record `act` also goes to this node's tracing log. During a cluster upgrade it goes only there.
     ///
-    /// Boxed, since every call that writes awaits it: see "The build" in docs/decisions.md.
+    /// The future is boxed because every call that writes awaits it: see "The build" in docs/decisions.md.
     #[inline(never)]
     pub(crate) fn applied<'a>(
         &'a self,
@@ -136,7 +135,7 @@ impl Log {
         Ok(())
     }
 
-    /// Whether all nodes understand an act beside a command.
+    /// Whether the cluster's version supports attaching an audit record (an `Act`) to a command.
     pub(crate) fn keeps_acts(&self) -> bool {
         self.state_version() >= needed_version(&Command::Note)
     }
@@ -169,8 +168,8 @@ impl Log {
             act,
         });
         let waiting = async {
-            // Bounds what waits on this node, by bytes; held until the answer, and until the
-            // command has left the route's queue if nobody waits for it any more.
+            // This permit limits the bytes of commands waiting on this node. It is held until the answer arrives or,
+            // if the caller gives up, until the command leaves the route's queue.
             let share = Arc::new(self.waiting.of(lane).take(encoded.len()).await);
             let outgoing = Outgoing {
                 correlation,
@@ -205,7 +204,7 @@ impl Log {
     }
 }
 
-/// Writes an act to this node's log, where a collector finds it under the target `audit`.
+/// Writes an audit record to this node's tracing log, under the target `audit`, for log collectors.
 pub(crate) fn log_act(act: &Act) {
     let act = act.shortened();
     tracing::info!(
@@ -221,7 +220,7 @@ pub(crate) fn log_act(act: &Act) {
     );
 }
 
-/// Whether a command that was applied before, and is applied again, does nothing and answers as it did.
+/// Whether applying the command a second time changes nothing and returns the original answer.
 fn is_idempotent(command: &Command) -> bool {
     match command {
         Command::Publish(publish) => publish.producer.is_some() || publish.request.is_some(),
@@ -231,7 +230,7 @@ fn is_idempotent(command: &Command) -> bool {
     }
 }
 
-/// Takes the waiter out also when the call is dropped in the middle.
+/// Unregisters a command's waiter on drop, so that a cancelled call does not leak it.
 struct WaiterGuard<'a> {
     log: &'a Log,
     correlation: u64,
@@ -246,7 +245,7 @@ impl Drop for WaiterGuard<'_> {
 /// How long to wait before a retry.
 pub(crate) const RETRY_AFTER: Duration = Duration::from_millis(100);
 
-/// No leader took it in time; surely nothing was done.
+/// The error for a command that no leader accepted in time, and that therefore had no effect.
 pub(crate) fn not_proposed() -> Problem {
     Problem::no_leader(RETRY_AFTER)
 }
@@ -255,7 +254,7 @@ fn unknown() -> Problem {
     Problem::outcome_unknown(RETRY_AFTER)
 }
 
-/// This node stops; what it had handed on may still be done.
+/// The error for a call interrupted by this node's shutdown. A command that was already forwarded may still be applied.
 pub(crate) fn stopped() -> Problem {
     Problem::new(
         Reason::OutcomeUnknown,
@@ -264,7 +263,7 @@ pub(crate) fn stopped() -> Problem {
     .retry_after(RETRY_AFTER)
 }
 
-/// An outcome of another command's kind: a broken invariant of ours.
+/// The internal error for an outcome that does not match its command's type, which indicates a bug.
 pub(crate) fn unexpected(outcome: &Outcome) -> Problem {
     tracing::error!(?outcome, "an outcome does not fit its command");
     Problem::new(

@@ -1,6 +1,6 @@
 //! Errors for a queue, an exchange or a consumer group that does not exist. They suggest the name that may have been meant.
 //!
-//! An error names nothing that its reader may not watch. Where the reader is not known, it is taken for `anonymous`.
+//! An error mentions only names on which the user has the `watch` right. If the user is unknown, the rights of `anonymous` apply.
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use super::visibility::Visibility;
 use crate::input::namespace::namespace_or_default;
 use crate::runtime::lock;
 
-/// A lookup compares this many names from the start of the namespace, and as many from the wanted name's first letter on.
+/// The maximum names compared in each of a lookup's two scans: from the start of the namespace, and from the wanted name's first letter.
 const NAMES_MAX: usize = 1_000;
 /// How long a suggestion is cached, and how many lookups are made in that time: a producer may send a great many
 /// messages to queues that are not there.
@@ -27,7 +27,7 @@ const LOOKS_MAX: usize = 10;
 pub(crate) enum Named {
     Queue,
     Exchange,
-    /// A group is looked up by its joined name, but suggested by its own name.
+    /// A consumer group. It is looked up by the combined stream and group name, but the suggestion is the group name alone.
     Group,
 }
 
@@ -52,7 +52,7 @@ struct Found {
 }
 
 impl Suggestions {
-    /// The name that may have been meant. `look` finds it where that was not done a moment ago.
+    /// Returns the cached suggestion for `wanted`. On a cache miss it calls `look`, unless there were already `LOOKS_MAX` recent lookups.
     fn nearest(
         &self,
         viewer: Option<UserId>,
@@ -90,17 +90,17 @@ impl Suggestions {
     }
 }
 
-/// The namespace of a rejection that does not say its own. Only a permission for all namespaces matches it.
+/// A placeholder for when a rejection's namespace is unknown. Only a permission for all namespaces matches it.
 pub(crate) const ANY_NAMESPACE: &str = "*";
 
 impl Log {
-    /// Why a command was refused, in words that everybody may read.
+    /// Converts a rejection into a client error that mentions only names visible to `anonymous`.
     pub(crate) fn problem(&self, rejection: &Rejection) -> Problem {
         let visibility = self.replica.with_state(Visibility::of_anonymous);
         self.problem_in(&visibility, ANY_NAMESPACE, rejection)
     }
 
-    /// Why an item of a publish was refused, in a client's words.
+    /// Converts the rejection of one published message into a client error.
     pub(crate) fn refusal_for(
         &self,
         visibility: &Visibility,
@@ -120,7 +120,7 @@ impl Log {
         }
     }
 
-    /// Why a command of this namespace was refused, in a client's words.
+    /// Converts the rejection of a command in `namespace` into a client error.
     pub(crate) fn problem_in(
         &self,
         visibility: &Visibility,
@@ -171,7 +171,7 @@ impl Log {
         }
     }
 
-    /// Why nothing is delivered under a name: it is that of a stream, or of nothing.
+    /// The error for a name that cannot be consumed from: either it is a stream, which requires a group, or it does not exist.
     pub(crate) fn no_deliveries_for(
         &self,
         visibility: &Visibility,
@@ -183,7 +183,7 @@ impl Log {
         group_required.unwrap_or_else(|| self.not_found_for(visibility, namespace, name))
     }
 
-    /// None if there is no such stream.
+    /// The error for consuming from a stream without naming a group; `None` if there is no such stream.
     fn group_required(
         &self,
         visibility: &Visibility,
@@ -234,7 +234,7 @@ impl Log {
         let nearest = self
             .suggestions
             .nearest(viewer, what, namespace, wanted, look);
-        // It may have been found before a right was taken away.
+        // Check visibility again: the suggestion may have been cached before the user lost a right.
         nearest.filter(|name| match what {
             Named::Group => visibility.sees(namespace, &join_group(split_group(wanted).0, name)),
             Named::Queue | Named::Exchange => visibility.sees(namespace, name),
@@ -255,7 +255,7 @@ impl Log {
         let letter: String = wanted.chars().take(1).collect();
         let mut names: Vec<String> = Vec::new();
         for after in [None, Some(letter.as_str())] {
-            // Apply waits while the state is held, so the names are compared afterwards.
+            // Only copy the names here, and compare them later: no entry can be applied while the state is locked.
             self.replica.with_state(|state| match what {
                 Named::Queue => {
                     let found = visibility
@@ -288,7 +288,7 @@ impl Log {
     }
 }
 
-/// Some rejections name what the command did not: a queue behind an exchange, or other exchanges on the way.
+/// Redacts the names in a rejection that the user may not see, such as a queue behind an exchange, or other exchanges on the route.
 fn without_hidden_names(
     visibility: &Visibility,
     namespace: &str,

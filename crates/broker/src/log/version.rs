@@ -15,16 +15,16 @@ use super::submit::not_proposed;
 use crate::input::message::NewMessage;
 use crate::needed_version::{Needs, of_command, of_message, of_settlement};
 
-/// How long a command waits for its version where no member is known to hold that back: a cluster whose last node was just
-/// upgraded has it in a moment.
+/// How long a command waits for the state machine version that it needs, if no member is known to block the upgrade.
+/// A short wait is enough: the version rises soon after the last node is upgraded.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 impl Log {
-    /// Returns once all replicas understand the command. Waits a moment if the needed version may be about to come.
+    /// Returns once all replicas understand the command. Waits briefly if the cluster may be about to reach the needed version.
     ///
     /// # Errors
-    /// `NOT_YET`: the cluster is being upgraded. `NO_LEADER`: this node knows of no cluster in time.
+    /// `NOT_YET`: the cluster is being upgraded. `NO_LEADER`: this node has not applied the cluster's first entry by `deadline`.
     pub(crate) async fn await_version(
         &self,
         command: &Command,
@@ -45,36 +45,36 @@ impl Log {
             if current > 0 {
                 let until = *until.get_or_insert_with(|| wait_until(now, deadline));
                 if now >= until {
-                    // Only the leader hears that a member is away: the others learn it here, once.
+                    // Remember the timeout, so that later commands do not wait. Only the leader can see directly that a member is down.
                     self.waited_in_vain.store(true, Ordering::Relaxed);
                 }
                 if self.waited_in_vain.load(Ordering::Relaxed) || self.is_held_back(version) {
                     return needs.check(current);
                 }
             } else if now >= deadline {
-                // The first entry of a cluster brings a version with it, and nothing is done before.
+                // Version 0 means that the cluster's first entry is not applied yet, and no command can run before it.
                 return Err(not_proposed());
             }
             tokio::time::sleep_until(deadline.min(now + LOOK_EVERY)).await;
         }
     }
 
-    /// Refuses a command of a stream, which does not wait, unless all replicas understand it.
+    /// Refuses a command from a streaming call unless all replicas understand it. Does not wait for an upgrade.
     pub(crate) fn check_command(&self, command: &Command) -> Result<(), Problem> {
         self.check_version(of_command(command))
     }
 
-    /// Refuses a message of a stream unless all replicas understand it.
+    /// Refuses a message from a streaming call unless all replicas understand it.
     pub(crate) fn check_message(&self, message: &NewMessage) -> Result<(), Problem> {
         self.check_version(of_message(message))
     }
 
-    /// Refuses a settlement of a stream unless all replicas understand it.
+    /// Refuses a settlement from a streaming call unless all replicas understand it.
     pub(crate) fn check_settlement(&self, kind: SettleKind) -> Result<(), Problem> {
         self.check_version(of_settlement(kind))
     }
 
-    /// Called for each message of a stream; most need no particular version.
+    /// Checks `needs` against the cluster's version. Runs for every streamed message, so the usual case of no requirement is a fast path.
     fn check_version(&self, needs: Needs) -> Result<(), Problem> {
         match needs.required == Needs::NOTHING.required {
             true => Ok(()),
@@ -82,8 +82,8 @@ impl Log {
         }
     }
 
-    /// The version of the state machine; 0 before the first entry of a cluster. The hub hears of it with each entry, and only before
-    /// the first one after a start the state must be asked.
+    /// The version of the state machine; 0 before the cluster's first entry. The hub caches it with each applied entry,
+    /// so the state itself is read only between startup and the first such entry.
     pub(crate) fn state_version(&self) -> u32 {
         match self.hub.state_version() {
             0 => self.replica.with_state(State::version),
@@ -91,7 +91,7 @@ impl Log {
         }
     }
 
-    /// Whether a new version waits for a member: its program is older, or it is away, which only the leader hears.
+    /// Whether another member blocks the upgrade to `version`: it runs an older program, or is unresponsive (known only on the leader).
     fn is_held_back(&self, version: u32) -> bool {
         let leads = self.leadership.borrow().is_leader;
         let led_for = self.led_for();
@@ -106,7 +106,7 @@ impl Log {
     }
 }
 
-/// Until when a command waits for its version: most of the time is for the command itself.
+/// When a command stops waiting for the version that it needs. Leaves most of the time before `deadline` for running the command.
 fn wait_until(now: Instant, deadline: Instant) -> Instant {
     let left = deadline.saturating_duration_since(now);
     now + WAIT_MAX.min(left / 4)

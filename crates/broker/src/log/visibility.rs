@@ -9,12 +9,12 @@ use ticketrail_core::{
 
 use crate::input::namespace::namespace_or_default;
 
-/// Stands for a name or a text that its reader may not see.
+/// The placeholder for a name or text that the user may not see.
 pub(crate) const NOT_SHOWN: &str = "(not shown)";
 
-/// A user's rights at one moment. It takes no lock, so it may be asked while the state is held.
+/// A snapshot of a user's rights. Its methods take no lock, so they may be called while the state is locked.
 ///
-/// A `name` is that of a queue or an exchange, or the joined name of a group.
+/// A `name` argument is the name of a queue or an exchange, or a group's combined stream and group name.
 #[derive(Clone, Debug)]
 pub(crate) struct Visibility(Arc<UserRow>);
 
@@ -23,7 +23,7 @@ impl Visibility {
         Self(user)
     }
 
-    /// What everybody may see, since it takes no login.
+    /// The visibility of the user `anonymous`: what anybody can see without logging in.
     pub(crate) fn of_anonymous(state: &State) -> Self {
         let row = state.user_by_id(UserId::ANONYMOUS).cloned();
         Self(row.unwrap_or_else(|| Arc::new(UserRow::anonymous())))
@@ -58,12 +58,12 @@ impl Visibility {
             .may_everywhere(Right::Watch, namespace_or_default(namespace))
     }
 
-    /// A binding reveals the names of both its ends.
+    /// Whether the user may see a binding. That requires seeing both its source and its destination, since it reveals their names.
     pub(crate) fn sees_binding(&self, namespace: &str, binding: &Binding) -> bool {
         self.sees(namespace, &binding.exchange) && self.sees(namespace, name_of(&binding.to))
     }
 
-    /// The name, or [`NOT_SHOWN`].
+    /// Returns `name` if the user may see it, otherwise [`NOT_SHOWN`].
     pub(crate) fn shown(&self, namespace: &str, name: &str) -> String {
         match self.sees(namespace, name) {
             true => name.to_owned(),
@@ -71,7 +71,7 @@ impl Visibility {
         }
     }
 
-    /// Those of [`State::queues`] that the user sees. The others take no time, however many they are.
+    /// Like [`State::queues`], but only those visible to the user. Hidden queues are skipped without being scanned.
     pub(crate) fn queues<'a>(
         &'a self,
         state: &'a State,
@@ -84,7 +84,7 @@ impl Visibility {
         self.walk(namespace, after, one, from, |view| view.name)
     }
 
-    /// Only the names of the visible queues, which costs much less.
+    /// The names of the queues visible to the user. Much cheaper than [`Self::queues`].
     pub(crate) fn queue_names<'a>(
         &'a self,
         state: &'a State,
@@ -120,7 +120,7 @@ impl Visibility {
         if stream.is_some() || self.sees_all(namespace) {
             return Box::new(state.groups(namespace, stream, after).filter(is_seen));
         }
-        // Stream by stream, so that the groups of other users take no time.
+        // Iterate over the visible streams only, to avoid scanning the groups of other users' streams.
         let begun = after.map(|after| split_group(after).0);
         let rest = begun.into_iter();
         let rest = rest.flat_map(move |stream| state.groups(namespace, Some(stream), after));
@@ -129,7 +129,8 @@ impl Visibility {
         Box::new(rest.chain(later).filter(is_seen))
     }
 
-    /// Goes through a list that is sorted by name, pattern by pattern. `one` finds a name, and `from` gives what follows one.
+    /// Iterates over the items of a name-sorted list that match the user's `watch` patterns.
+    /// `one` looks up an item by name, and `from` iterates over the items after a name.
     fn walk<'a, T: 'a, I: Iterator<Item = T> + 'a>(
         &'a self,
         namespace: &'a str,
@@ -159,14 +160,14 @@ pub(crate) fn name_of(to: &Destination) -> &str {
     }
 }
 
-/// The names that a pattern matches: its stem alone, or all that begin with it.
+/// The range of names that a pattern matches: exactly `stem`, or every name with that prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Span<'a> {
     stem: &'a str,
     is_exact: bool,
 }
 
-/// Spans that match the same names as the patterns, ascending, and each name once.
+/// Converts patterns into sorted, non-overlapping spans that match the same names.
 fn spans<'a>(patterns: impl Iterator<Item = &'a str>) -> Vec<Span<'a>> {
     let span = |pattern: &'a str| Span {
         stem: pattern.strip_suffix('*').unwrap_or(pattern),

@@ -1,5 +1,5 @@
-//! From which version on each command, and each of its fields, is known. A field that stands here as `_` is as old as its command,
-//! unless a comment says why older nodes may overlook it.
+//! The state machine version that introduced each command and each of its fields. A field matched as `_` is as old as its command,
+//! unless a comment explains why older nodes may safely ignore it.
 
 use prost::Message as _;
 use ticketrail_core::command::*;
@@ -27,7 +27,7 @@ const A_KEY: Needs = since(KEYS, "`message.properties.group_key`");
 const AN_ID: Needs = since(DEDUPLICATION, "`message.properties.deduplication_id`");
 const WITH_LABELS: Needs = since(LABELS, "`labels`");
 
-/// A table: one command a line.
+/// The state machine versions that a command needs. Formatted as a table, with one command per line.
 #[rustfmt::skip]
 pub(crate) fn of_command(command: &Command) -> Needs {
     match command {
@@ -35,7 +35,7 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         | Command::SetVersion(SetVersion { version: _ })
         | Command::CreateNamespace(CreateNamespace { namespace: _ })
         | Command::DeleteNamespace(DeleteNamespace { namespace: _ })
-        // `consuming/attachment/` sets `in_order` from version 2 on.
+        // `in_order` needs no check here: `consuming/attachment/` sets it only from version 2 on.
         | Command::DetachConsumer(DetachConsumer { session: _, owner: _, release: _, in_order: _ })
         | Command::NodeBooted(NodeBooted { node: _, boot: _ })
         | Command::SessionsLost(SessionsLost { node: _, boot: _ })
@@ -52,9 +52,9 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         Command::Note => since(USERS, "the audit log"),
 
         Command::DeleteQueue(DeleteQueue { namespace: _, queue, if_empty: _ })
-        // Version 1 leaves parked messages where they are.
+        // `include_parked` needs no check: version 1 ignores it, and leaves parked messages in place.
         | Command::PurgeQueue(PurgeQueue { namespace: _, queue, include_delayed: _, include_parked: _, rest: _ }) => of_name(queue),
-        // Version 1 does not remember the `client`. No version looks at the `consumer_name`.
+        // Older nodes may ignore `client`, which version 1 does not store, and `consumer_name`, which no version reads.
         Command::Receive(Receive { namespace: _, queue, max_messages: _, lease_ms: _, attempt: _, client: _, consumer_name: _, key_prefetch }) => of_name(queue).and(KEY_PREFETCH.when(*key_prefetch != 1)),
 
         Command::CreateQueue(CreateQueue { namespace: _, queue: _, settings }) => of_settings(settings),
@@ -70,7 +70,7 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         Command::CreateLabelled(CreateLabelled { creation, labels: _ }) => WITH_LABELS.and(of_command(&creation.clone().into())),
         Command::UpdateLabels(UpdateLabels { namespace: _, subject, set: _, remove: _ }) => of_labelled(subject),
 
-        // Before version 3 all producers are those of `anonymous`, so `may_take_over` changes nothing.
+        // `may_take_over` needs no check: before version 3 all producers belong to `anonymous`, so it has no effect.
         Command::OpenProducer(OpenProducer { namespace: _, name: _, fresh_id: _, expected, user, may_take_over: _ }) => each(*expected, kinds::producer_past).and(of_user(*user)),
         Command::DeleteProducer(DeleteProducer { namespace: _, name: _ }) => since(LASTING_NAMES, "the end of a producer's name"),
         Command::Publish(publish) => of_publish(publish),
@@ -79,7 +79,7 @@ pub(crate) fn of_command(command: &Command) -> Needs {
 
         Command::AttachConsumer(attach) => of_consumer(attach),
         Command::SetPrefetch(SetPrefetch { session: _, owner: _, prefetch: _, prefetch_bytes }) => PREFETCH_BYTES.when(prefetch_bytes.is_some()),
-        // `consuming/settle.rs` names the `session` from version 2 on. Before version 3 the state overlooks the `reasons`.
+        // Two fields need no check: `consuming/settle.rs` sets `session` only from version 2 on, and versions before 3 ignore `reasons`.
         Command::Settle(Settle { session: _, ranges, reasons: _ }) => each(ranges, of_range),
         Command::EndLeases(EndLeases { namespace: _, queue, holder }) => of_name(queue).and(ENDING_LEASES).and(each(holder, kinds::holder)),
 
@@ -91,7 +91,7 @@ pub(crate) fn of_command(command: &Command) -> Needs {
     }
 }
 
-/// Where a command names a queue, it may name a consumer group.
+/// The version that a command's queue name needs: the name may refer to a consumer group, which older versions lack.
 fn of_name(queue: &str) -> Needs {
     A_GROUP.when(split_group(queue).1.is_some())
 }
@@ -117,7 +117,7 @@ fn of_publish(publish: &Publish) -> Needs {
 }
 
 fn of_producer(producer: &ProducerSequence) -> Needs {
-    // Version 1 does not look at `former_digests`.
+    // `former_digests` needs no check: version 1 ignores it.
     let ProducerSequence {
         id: _,
         epoch: _,
@@ -144,7 +144,7 @@ fn of_permission(permission: &Permission) -> Needs {
 }
 
 fn of_secret(secret: &NewSecret) -> Needs {
-    // The state keeps any `kind`.
+    // `kind` needs no version check: the state machine stores any kind of secret without interpreting it.
     let NewSecret {
         id: _,
         kind: _,
@@ -168,14 +168,14 @@ fn of_run(run: &PublishRun) -> Needs {
     of_way(exchange, *priority, timing)
 }
 
-/// What a publish of this message alone would need.
+/// The state machine versions needed to publish this one message.
 pub(crate) fn of_message(message: &NewMessage) -> Needs {
     of_way(&message.exchange, message.priority, &message.timing)
         .and(A_KEY.when(message.key.is_some()))
         .and(AN_ID.when(message.deduplication_id.is_some()))
 }
 
-/// Where a message goes, and when.
+/// The state machine versions that a message's exchange, priority and timing need.
 fn of_way(exchange: &str, priority: u8, timing: &Timing) -> Needs {
     let Timing {
         ttl_ms,
@@ -195,7 +195,7 @@ fn of_way(exchange: &str, priority: u8, timing: &Timing) -> Needs {
 }
 
 fn of_consumer(attach: &AttachConsumer) -> Needs {
-    // Version 1 does not remember the `client`. No version looks at the `consumer_name`.
+    // Older nodes may ignore `client`, which version 1 does not store, and `consumer_name`, which no version reads.
     let AttachConsumer {
         namespace: _,
         queue,
@@ -220,7 +220,7 @@ fn of_consumer(attach: &AttachConsumer) -> Needs {
 }
 
 fn of_range(range: &SettleRange) -> Needs {
-    // Before version 3 the state overlooks the `reason`.
+    // `reason` needs no check: versions before 3 ignore it.
     let SettleRange {
         queue: _,
         first_offset: _,
@@ -303,7 +303,8 @@ fn of_place(place: &MessageAt) -> Needs {
     A_JOB
 }
 
-/// The leader reads a filter, though the state machine does not. A leader that overlooked a condition would delete too many letters.
+/// The version that a stored message filter needs. The state machine does not read filters, but the leader does,
+/// and an older leader that ignored a condition would delete too many dead letters.
 fn of_filter(stored: &[u8]) -> Needs {
     let filter = v1::MessageFilter::decode(stored).unwrap_or_default();
     let reasons = each(filter.reasons(), kinds::death_reason);

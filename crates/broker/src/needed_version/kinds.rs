@@ -1,5 +1,5 @@
-//! From which version on each kind of a list is known. A new kind gets an arm of its own, with a version that no release has and a
-//! name that tells it from the others: ``since(HASH_EXCHANGES, "`settings.type` HASH")``.
+//! The state machine version that introduced each enum variant. Give a new variant its own match arm, with an unreleased version and a
+//! name that identifies it in errors: ``since(HASH_EXCHANGES, "`settings.type` HASH")``.
 
 use ticketrail_core::command::{Holder, JobChange, ProducerPast, SettleKind};
 use ticketrail_core::version::{

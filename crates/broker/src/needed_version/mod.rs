@@ -1,11 +1,11 @@
-//! Commands that a cluster does not understand while it is upgraded.
+//! Determines the state machine version that a command needs, so that rolling upgrades are safe.
 //!
-//! A program that does not know a command stops at it, and one that does not know a part of it decides otherwise than the others. So
-//! what came with a version of the state machine is proposed only once the log has raised the state to that version, and
-//! refused by its name before. This folder only says which version a command needs; `log/version.rs` waits for it.
+//! A node stops on an unknown command, and diverges from the other nodes if it ignores an unknown field. So a new feature is proposed
+//! only after the log has raised the state to the version that introduced it. Until then it is refused, with an error that names it.
+//! This module only computes the needed version; `log/version.rs` waits for it.
 //!
-//! `commands` and `kinds` name every field and every kind, without `..` or a wildcard, and `settings` reads the core's table. So the compiler
-//! asks for the version of whatever is added. The test `versions` of `tests/tests/model.rs` holds the answer against the schema of each release.
+//! `commands` and `kinds` match every field and variant without `..` or a wildcard, and `settings` reads the core's table. So nothing new
+//! compiles until it has a version. The test `versions` in `tests/tests/model.rs` checks the results against each release's schema.
 #![deny(
     clippy::wildcard_enum_match_arm,
     clippy::match_wildcard_for_single_variants

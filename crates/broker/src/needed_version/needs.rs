@@ -1,4 +1,4 @@
-//! What the parts of a command need together.
+//! Combines the version requirements of a command's parts.
 
 use ticketrail_core::version::RELEASE_0_1_0;
 use ticketrail_proto::error::Problem;
@@ -8,14 +8,14 @@ use ticketrail_proto::error::Problem;
 pub(crate) struct Needs {
     /// The command is refused before this version.
     pub(crate) required: u32,
-    /// The part that requires it, in a client's words.
+    /// The feature that needs the `required` version, as error messages name it.
     pub(super) what: &'static str,
     /// The command waits a moment for this version, which is at least the required one.
     pub(crate) preferred: u32,
 }
 
 impl Needs {
-    /// Every release understands it.
+    /// No version requirement: for a command or field that every release understands.
     pub(crate) const NOTHING: Self = since(RELEASE_0_1_0, "");
 
     /// The command may be proposed before `version`, and then means what it did in the previous release.
@@ -26,7 +26,7 @@ impl Needs {
         }
     }
 
-    /// Combines two needs. If both require the same version, the first part is named.
+    /// Combines two requirements, keeping the higher versions. On a tie, errors name the feature of `self`.
     pub(super) fn and(self, other: Self) -> Self {
         let newer = match other.required > self.required {
             true => other,
@@ -38,12 +38,12 @@ impl Needs {
         }
     }
 
-    /// Needs nothing unless the part is used.
+    /// Returns this requirement if `is_used`, and no requirement otherwise.
     pub(super) fn when(self, is_used: bool) -> Self {
         if is_used { self } else { Self::NOTHING }
     }
 
-    /// Refuses by name what a cluster of this version does not understand.
+    /// Fails, naming the unsupported feature, if the cluster's `version` is below the required one.
     pub(crate) fn check(self, version: u32) -> Result<(), Problem> {
         match self.required <= version {
             true => Ok(()),
@@ -52,7 +52,7 @@ impl Needs {
     }
 }
 
-/// A part that is known from `version` on, and refused before by the name `what`.
+/// The requirement for a feature introduced in `version`. On an older cluster, the error names the feature as `what`.
 pub(super) const fn since(version: u32, what: &'static str) -> Needs {
     Needs {
         required: version,
@@ -61,7 +61,7 @@ pub(super) const fn since(version: u32, what: &'static str) -> Needs {
     }
 }
 
-/// What all of these need: the items of a list, or what may be left out.
+/// The combined version requirement of all items in `parts`, which is a list or an `Option`.
 pub(super) fn each<T>(parts: impl IntoIterator<Item = T>, needs: impl Fn(T) -> Needs) -> Needs {
     parts
         .into_iter()

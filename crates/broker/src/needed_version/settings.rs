@@ -1,4 +1,4 @@
-//! From which version on each setting of a queue is known.
+//! The state machine version that introduced each queue setting.
 
 use ticketrail_core::settings::Setting;
 use ticketrail_core::version::CAREFUL_DELIVERY;
@@ -7,7 +7,7 @@ use ticketrail_core::{QueueChanges, QueueSettings, RetryBackoff};
 use super::kinds;
 use super::needs::{Needs, each, since};
 
-/// Of several settings of one version, a refusal names the first in this list, or else the first in the core's table.
+/// If several settings need the same version, the error names the one that comes first in this list, or else in the core's table.
 const NAMED_FIRST: &[Setting] = &[
     Setting::IdleExpiry,
     Setting::SingleActiveConsumer,
@@ -29,7 +29,7 @@ pub(super) fn of_settings(settings: &QueueSettings) -> Needs {
         .and(Needs::prefers(CAREFUL_DELIVERY).when(is_open))
 }
 
-/// A change needs what its new values need.
+/// The state machine versions that a queue update needs, judged only by the values that it sets.
 pub(super) fn of_changes(changes: &QueueChanges) -> Needs {
     let known_to_all = QueueSettings {
         max_deliveries: Some(0),
@@ -46,7 +46,7 @@ pub(super) fn of_changes(changes: &QueueChanges) -> Needs {
 fn of_setting(settings: &QueueSettings, setting: Setting) -> Needs {
     let row = setting.descriptor();
     match setting {
-        // A part or a variant of these may be newer than the setting.
+        // Check these settings by value: a field or variant may be newer than the setting itself.
         Setting::RetryBackoff => each(&settings.retry_backoff, of_backoff),
         Setting::DeadLetter => each(&settings.dead_letter, kinds::dead_letter_target),
         Setting::OnReject => kinds::on_reject(settings.on_reject),

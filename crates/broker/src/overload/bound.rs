@@ -1,10 +1,10 @@
-//! The bounds that refuse, by name, and how often each did.
+//! The limits at which a node refuses requests, and a refusal counter for each.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 macro_rules! bounds {
     ($($(#[$doc:meta])* $name:ident = $word:literal, $what:literal, $setting:literal;)*) => {
-        /// A bound of this node that refuses what goes beyond it.
+        /// A resource limit of this node. Requests that would exceed it are refused.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Bound {
             $($(#[$doc])* $name,)*
@@ -20,7 +20,7 @@ macro_rules! bounds {
                 match self { $(Bound::$name => $word,)* }
             }
 
-            /// What there is too much, or too little, of; completes "this node is over its bound of".
+            /// Describes the limited resource, to complete the sentence "this node is over its bound of ...".
             #[must_use]
             pub const fn what(self) -> &'static str {
                 match self { $(Bound::$name => $what,)* }
@@ -42,11 +42,11 @@ bounds! {
     ConnectionBytes = "connection_bytes", "bytes of publishes under way on one connection", "limits.connection_bytes_max";
     /// Bytes of all other requests under way on this node.
     ReservedBytes = "reserved_bytes", "bytes of requests under way", "limits.reserved_bytes_max";
-    /// Bytes of messages in answers that their clients have not taken yet: a part of the memory.
+    /// Bytes of messages in responses that clients have not read yet. Limited to a fraction of the memory limit.
     AnswerBytes = "answer_bytes", "bytes of messages in answers that are not read", "limits.memory_bytes_max";
-    /// Memory, here or on a node that the entry would go to.
+    /// Memory use, on this node or on any node that replicates the log.
     Memory = "memory", "memory", "limits.memory_bytes_max";
-    /// Free space on the disk, here or on a node that the entry would go to.
+    /// Free disk space, on this node or on any node that replicates the log.
     Disk = "disk", "disk space", "limits.disk_free_bytes_min";
     /// Committed entries that are not applied here yet.
     ApplyLag = "apply_lag", "committed entries that are not applied yet", "limits.apply_lag_entries_max";

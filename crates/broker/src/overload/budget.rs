@@ -1,4 +1,4 @@
-//! A budget of bytes or slots: taken when something comes, given back by dropping what was taken.
+//! A budget of bytes or slots. A request takes a [`Share`] of it, and returns the share by dropping it.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -26,7 +26,7 @@ pub struct Budget {
     rate: Arc<Mutex<Rate>>,
 }
 
-/// How fast a budget is given back.
+/// Tracks the rate at which shares are returned to a budget.
 #[derive(Debug)]
 struct Rate {
     at: Instant,
@@ -175,7 +175,7 @@ mod tests {
         drop(budget.take(1_000_000).await);
         let _held = budget.take(500_000).await;
         tokio::time::advance(Duration::from_secs(1)).await;
-        // A million in a second, half a million to go.
+        // A million units were returned in one second and half a million are still held, so expect about 500 ms.
         let wait = budget.retry_after();
         assert!(wait >= Duration::from_millis(450) && wait <= Duration::from_millis(550));
         tokio::time::advance(Duration::from_secs(1)).await;

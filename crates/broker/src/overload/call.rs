@@ -23,28 +23,28 @@ pub enum CallKind {
     Publish,
     /// May store messages, and is answered once. Only its request says whether it does.
     Transact,
-    /// Stores messages for as long as its client goes on.
+    /// Stores messages for as long as the client keeps the stream open.
     PublishStream,
-    /// Hands out messages and takes their settlements for as long as its client goes on.
+    /// Delivers messages and accepts their settlements for as long as the client keeps the stream open.
     Consume,
     /// Hands out messages and is answered once.
     Receive,
     /// Settles messages.
     Settle,
-    /// Declares, changes or removes what is no message: queues, producers, members.
+    /// Declares, changes or removes resources other than messages: queues, producers, members.
     Topology,
-    /// Looks at something.
+    /// Reads without changing anything.
     Read,
 }
 
 impl CallKind {
-    /// Where the budget is used up its messages wait, unread, instead of being refused.
+    /// Whether this kind of call waits, leaving its input unread, when the budget is exhausted. Other kinds are refused.
     const fn waits(self) -> bool {
         matches!(self, Self::PublishStream | Self::Consume)
     }
 }
 
-/// What one message of a call takes of the budgets until it is answered; dropping it gives it back.
+/// The budget permits that one request message holds until it is answered. Dropping this releases them.
 #[derive(Debug)]
 pub struct MessageShare {
     _node: Share,
@@ -172,7 +172,7 @@ mod tests {
             assert_eq!(found, used, "{kind:?}");
             assert!(share.is_some());
         }
-        // A quarter of the bytes of publishes is for calls alone.
+        // Streams can take at most three quarters of the publish budget; the rest is reserved for unary calls.
         let _streams = take(CallKind::PublishStream, 300).unwrap().unwrap();
         let _others = take(CallKind::Consume, 400).unwrap().unwrap();
         for kind in [CallKind::PublishStream, CallKind::Consume] {

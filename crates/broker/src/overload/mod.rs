@@ -1,13 +1,12 @@
-//! Overload: who is let in, and who is told to come back later.
+//! Admission control: decides which requests are accepted, and which must be retried later.
 //!
-//! There are two lanes. *Publishes* are what makes a node grow, so they are what is refused: by
-//! bytes under way, and for as long as memory, disk or apply are short, here or on a node that the
-//! entries go to. *Everything else* (settles, extends, credit, receives, topology) has a budget of
-//! its own, because it is what makes a node shrink again; it is never refused for a watermark. What a call
-//! may use follows from its [`CallKind`].
+//! There are two lanes. *Publishes* consume resources, so they are refused when too many bytes are in flight, when applying lags,
+//! and while this node or another replica is low on memory or disk. *Everything else* (settles, extends, credit, receives, topology)
+//! helps to free resources, so it has its own budget and is never refused because of a watermark. A call's [`CallKind`] determines
+//! which budgets it uses.
 //!
-//! Start at [`Admission`]. A budget is counted when a request's length arrives, before its bytes are buffered, and given
-//! back by dropping the [`Share`]: no path can forget it.
+//! Start at [`Admission`]. A request is charged to its budget as soon as its length arrives, before its bytes are buffered.
+//! Dropping the [`Share`] releases the bytes, so no code path can leak them.
 
 mod bound;
 mod budget;
@@ -33,9 +32,9 @@ pub use pressure::Blocked;
 use pressure::{Pressure, Watermark};
 pub use publish_budget::{BudgetSource, PublishBudget};
 
-/// Answers with messages may use the memory limit divided by this, until their clients have taken them.
+/// The memory limit divided by this is the budget for messages in responses that clients have not read yet.
 const ANSWERS_PART: u64 = 8;
-/// A watermark is cleared at this percentage of the level that triggers it.
+/// The memory watermark is cleared below this percentage of the level that triggers it.
 const LEFT_AT_PERCENT: u64 = 90;
 /// How often to check whether apply lags, and whether the reports of other nodes are too old.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -52,7 +51,7 @@ pub struct AdmissionConfig {
     pub connection_bytes_max: u32,
     /// Bytes of all other requests under way.
     pub reserved_bytes_max: u32,
-    /// Body of the largest message that is taken, and may be alone in an answer.
+    /// The maximum size of a message body. A response must have room for one message of this size.
     pub body_bytes_max: usize,
     /// Resident memory.
     pub memory_bytes_max: u64,
@@ -68,12 +67,12 @@ pub struct AdmissionConfig {
     pub consumers_max: u32,
     /// Calls that wait for messages.
     pub long_polls_max: u32,
-    /// A fixed rate for backlogs on the disk while anything is published. Without one they are delivered in bursts.
+    /// A fixed rate for delivering backlogs from disk while clients are publishing. With `None`, backlogs are delivered in bursts.
     pub backlog_bytes_per_second: Option<u64>,
 }
 
 impl Default for AdmissionConfig {
-    /// For a small machine.
+    /// Limits that suit a small machine.
     fn default() -> Self {
         Self {
             publish_bytes_max: 64 << 20,
@@ -95,11 +94,11 @@ impl Default for AdmissionConfig {
 /// How near this node is to a bound, in the bound's own unit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Level {
-    /// What is taken now; for memory, disk and apply as last measured.
+    /// The current usage. For memory, disk and apply lag, this is the last measurement.
     pub used: u64,
-    /// The bound. For the disk what may be taken of it.
+    /// The limit. For the disk, this is its size minus the space that must stay free.
     pub max: u64,
-    /// A watermark is reached, and not left yet: the nodes refuse publishes for it.
+    /// Whether the bound's watermark has been reached and not yet cleared, so that publishes are refused.
     pub short: bool,
 }
 
@@ -121,7 +120,7 @@ pub struct Admission {
     pressure: Pressure,
     marks: Mutex<Marks>,
     refusals: RefusalCounts,
-    /// What this node is called when it is short of something.
+    /// How overload errors refer to this node.
     name: String,
 }
 
@@ -135,7 +134,7 @@ struct Marks {
     disk_free_bytes: u64,
     disk_bytes: u64,
     lag_entries: u64,
-    /// The streams that keep the most, in words, while a disk is short. Empty if there are none.
+    /// A description of the largest streams, for errors while disk space is low. Empty if there are no streams.
     largest_streams: String,
 }
 
@@ -169,7 +168,7 @@ impl Admission {
         }
     }
 
-    /// Sets the node that is named when something is short here.
+    /// Sets the id by which overload errors refer to this node.
     #[must_use]
     pub fn of_node(self, node: NodeId) -> Self {
         let name = format!("node {node}");
@@ -182,10 +181,10 @@ impl Admission {
         &self.config
     }
 
-    /// Whether publishes are taken now.
+    /// Checks that publishes are currently accepted.
     ///
     /// # Errors
-    /// `OVERLOADED`, with what is short.
+    /// `OVERLOADED`, naming the exhausted resource.
     pub fn check_publish(&self) -> Result<(), Problem> {
         match self.pressure.blocked() {
             None => Ok(()),
@@ -196,7 +195,7 @@ impl Admission {
         }
     }
 
-    /// Why publishes are refused, and each change of it.
+    /// Subscribes to the reason why publishes are refused; the value is `None` while they are accepted.
     #[must_use]
     pub fn blocked(&self) -> watch::Receiver<Option<Blocked>> {
         self.pressure.subscribe()
@@ -217,16 +216,16 @@ impl Admission {
             .ok_or_else(|| self.refuse(bound, slots.retry_after()))
     }
 
-    /// A share for the messages of an answer, to be taken before they are read, and held until the client has them.
+    /// Reserves memory for the messages of a response. Call this before reading them, and hold the share until the client has them.
     ///
     /// # Errors
-    /// `OVERLOADED`: other answers take all there is until `deadline`.
+    /// `OVERLOADED`: other responses kept the budget exhausted until `deadline`.
     pub async fn answer(&self, deadline: Instant) -> Result<Share, Problem> {
         self.answer_of(&self.answers, deadline).await
     }
 
-    /// A caller that may have to wait for the disk takes this before [`Self::answer`], and holds it meanwhile. So a hanging disk
-    /// leaves half of the budget to answers from memory.
+    /// Reserves an extra share for a response that may wait for the disk. Take it before [`Self::answer`], and hold it during the read.
+    /// That way a stalled disk leaves half of the response budget for responses served from memory.
     ///
     /// # Errors
     /// As [`Self::answer`].
@@ -261,7 +260,7 @@ impl Admission {
         self.refusals.count(bound);
     }
 
-    /// The memory of this process was measured.
+    /// Records this process's resident memory, and updates the memory watermark.
     pub fn memory_measured(&self, resident_bytes: u64) {
         let mut marks = lock(&self.marks);
         marks.memory_bytes = resident_bytes;
@@ -270,8 +269,8 @@ impl Admission {
         self.pressure.set(Bound::Memory, short);
     }
 
-    /// Records a measurement of the disk: `free` counts what can be written to, unused log segments included. Returns
-    /// whether it is short.
+    /// Records a disk measurement, and returns whether space is low. `free` is all writable space, including unused log segments;
+    /// `whole` is the size of the disk.
     pub fn disk_measured(&self, free: u64, whole: u64) -> bool {
         let floor = self.disk_floor(whole);
         let mut marks = lock(&self.marks);
@@ -288,7 +287,7 @@ impl Admission {
         short
     }
 
-    /// How often the disk was short, and then had space again.
+    /// How many times this node has recovered from low disk space.
     #[must_use]
     pub fn disk_recoveries(&self) -> u64 {
         lock(&self.marks).disk_recoveries
@@ -301,7 +300,7 @@ impl Admission {
         self.config.disk_free_bytes_min.max(percent)
     }
 
-    /// Records the shortages that a node reported. `short` is the node that has the first of them.
+    /// Records the shortages that `node` reported, as a bit set. `short` is the node with the top-ranked shortage (memory before disk).
     pub fn heard(&self, node: NodeId, pressure: u32, short: Option<NodeId>) {
         self.pressure.heard(node, pressure, short);
     }
@@ -312,7 +311,8 @@ impl Admission {
         self.pressure.own()
     }
 
-    /// What a leader reports to the others: the shortages of all nodes, and the node with the first of them, unless it is this one.
+    /// Returns what a leader reports to its followers: (the shortage bits of all nodes, the node with the top-ranked shortage).
+    /// Memory ranks before disk. The node is `None` if it is this one.
     #[must_use]
     pub fn pressure_of_all(&self) -> (u32, Option<NodeId>) {
         self.pressure.of_all()
@@ -324,7 +324,7 @@ impl Admission {
         left_at(self.disk_floor(whole))
     }
 
-    /// How near this node is to a bound; none where it is not counted for the whole node here.
+    /// This node's current usage of a bound; `None` for the two connection bounds, which are tracked elsewhere.
     #[must_use]
     pub fn level(&self, bound: Bound) -> Option<Level> {
         let taken = |budget: &Budget| (budget.used(), u64::from(budget.max()));
@@ -352,7 +352,7 @@ impl Admission {
         Some(Level { used, max, short })
     }
 
-    /// Records the largest streams. Refusals for a short disk name them.
+    /// Records a description of the largest streams, for the errors about low disk space.
     pub(crate) fn streams_measured(&self, largest: String) {
         lock(&self.marks).largest_streams = largest;
     }
@@ -419,12 +419,12 @@ impl Admission {
     }
 }
 
-/// A disk shortage ends a quarter above the level where it begins, so that it does not flap.
+/// The free space at which a disk shortage ends: 25 % above the `floor` at which it begins, to avoid flapping.
 fn left_at(floor: u64) -> u64 {
     floor + floor / 4
 }
 
-/// The longer a shortage has lasted, the longer it is expected to go on.
+/// The retry delay to suggest for a shortage that has lasted for `since`: the longer the shortage, the longer the delay.
 fn retry_after(since: Duration) -> Duration {
     (since / 4).clamp(RETRY_MIN, RETRY_MAX)
 }
@@ -466,7 +466,7 @@ mod tests {
             admission.disk_measured(free, 1_000);
             admission.check_publish().is_ok()
         };
-        // A fifth of the disk is more than the bytes.
+        // The percentage limit (20 % of 1,000 bytes) applies, since it is above the absolute limit of 100 bytes.
         assert!(taken(200));
         assert!(!taken(199));
         assert!(!taken(249));

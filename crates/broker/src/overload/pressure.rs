@@ -1,4 +1,4 @@
-//! Watermarks: what is short on this node, and on the others.
+//! Tracks resource shortages (memory, disk, apply lag) on this node, and those that other nodes report.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -14,9 +14,9 @@ use crate::runtime::lock;
 /// How long another node's report stays valid.
 const TOLD_VALID: Duration = Duration::from_secs(2);
 
-/// What nodes tell each other, as bits of `pressure` in the peer messages.
+/// The shortages that nodes report to each other, each with its bit in the `pressure` field of peer messages.
 const TOLD: [(Bound, u32); 2] = [(Bound::Memory, 1), (Bound::Disk, 2)];
-/// What concerns this node alone.
+/// The shortages that are not reported to other nodes, each with its bit.
 const OWN: [(Bound, u32); 1] = [(Bound::ApplyLag, 1 << 16)];
 
 fn bit(bound: Bound) -> u32 {
@@ -34,11 +34,11 @@ fn first(bits: u32) -> Option<Bound> {
 /// Why publishes are refused, and since when.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Blocked {
-    /// What is short.
+    /// The exhausted resource.
     pub bound: Bound,
-    /// It is short on this node, not only on another.
+    /// Whether this node itself has the shortage.
     pub here: bool,
-    /// The other node that is short of it; none where it is this one, or release 0.1.0 leads, which does not say.
+    /// The other node that has the shortage. `None` if this node has it, or if the leader runs release 0.1.0, which does not name the node.
     pub elsewhere: Option<NodeId>,
     /// When the refusals began.
     pub since: Instant,
@@ -48,7 +48,7 @@ pub struct Blocked {
 #[derive(Clone, Copy, Debug)]
 struct PeerShortages {
     bits: u32,
-    /// The node that has the first of these shortages.
+    /// The node with the top-ranked shortage in `bits` (memory before disk).
     short: Option<NodeId>,
     at: Instant,
 }
@@ -67,7 +67,7 @@ struct Known {
 }
 
 impl Known {
-    /// The shortages of other nodes, and the node that has the first of them.
+    /// Merges the unexpired reports of other nodes into (shortage bits, the node with the top-ranked shortage). Memory ranks before disk.
     fn told(&self, now: Instant) -> (u32, Option<NodeId>) {
         let fresh = |told: &&PeerShortages| now.saturating_duration_since(told.at) < TOLD_VALID;
         let told = || self.told.values().filter(fresh);
@@ -94,13 +94,13 @@ impl Pressure {
         });
     }
 
-    /// Whether this node is short of it.
+    /// Whether this node has reached the watermark of `bound`.
     pub(super) fn is_short(&self, bound: Bound) -> bool {
         let known = lock(&self.known);
         known.own & bit(bound) != 0
     }
 
-    /// Records the shortages that a node reported. `short` is the node that has the first of them.
+    /// Records the shortages that `node` reported, as a bit set. `short` is the node with the top-ranked shortage (memory before disk).
     pub(super) fn heard(&self, node: NodeId, bits: u32, short: Option<NodeId>) {
         // Fast path: most peer messages report no shortage, and none was recorded before.
         let mut known = lock(&self.known);
@@ -123,7 +123,8 @@ impl Pressure {
         known.own & told_bits()
     }
 
-    /// What a leader reports: its own and the reported shortages, and the node with the first of them, unless it is this one.
+    /// Returns what a leader reports to its followers: (the shortage bits of all nodes, the node with the top-ranked shortage).
+    /// Memory ranks before disk. The node is `None` if it is this one.
     pub(super) fn of_all(&self) -> (u32, Option<NodeId>) {
         let known = lock(&self.known);
         let (told, short) = known.told(Instant::now());
@@ -191,7 +192,7 @@ fn told_bits() -> u32 {
     TOLD.iter().fold(0, |bits, (_, bit)| bits | bit)
 }
 
-/// A mark with hysteresis: reached at `high`, left below `low`.
+/// A threshold with hysteresis: it triggers at `high`, and clears below `low`.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Watermark {
     pub(super) high: u64,
@@ -208,7 +209,7 @@ impl Watermark {
         }
     }
 
-    /// Whether it is reached, with this value.
+    /// Updates the watermark with a new measurement, and returns whether it is now triggered.
     pub(super) fn look(&mut self, value: u64) -> bool {
         self.reached = match self.reached {
             true => value >= self.low,

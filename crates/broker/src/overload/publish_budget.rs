@@ -1,8 +1,7 @@
-//! The bytes of publishes, in two parts, so that calls and streams both get their share.
+//! The byte budget for publishes, split in two so that streams cannot starve unary calls.
 //!
-//! Streams wait for their share in the order in which they came, so while one waits nothing is free for a
-//! call, which does not wait. Therefore a part is for calls alone; they may use the rest, too,
-//! while no stream waits for it.
+//! Streams queue for budget in arrival order, while unary calls never wait. With a single budget, one waiting stream would make every
+//! unary call fail. So one part is reserved for unary calls, which may also use the shared part while no stream is waiting for it.
 
 use std::time::Duration;
 
@@ -21,7 +20,7 @@ pub struct PublishBudget {
 /// Where the bytes of a request are taken from.
 #[derive(Clone, Debug)]
 pub struct BudgetSource {
-    /// Tried first.
+    /// A reserved budget, which is tried before `common`.
     own: Option<Budget>,
     common: Budget,
 }
@@ -72,7 +71,7 @@ impl PublishBudget {
 }
 
 impl From<Budget> for BudgetSource {
-    /// All of it is common.
+    /// Creates a source with only a shared budget and no reserved one.
     fn from(common: Budget) -> Self {
         Self { own: None, common }
     }
@@ -110,7 +109,7 @@ mod tests {
         let of_stream = streams.try_take(75).unwrap();
         let mut waiting = Box::pin(streams.take(10));
         assert!(waiting.as_mut().now_or_never().is_none());
-        // Whatever streams do, a quarter is there for calls, and comes back to them alone.
+        // Whatever streams do, unary calls can take their reserved quarter, and streams do not get it when it is released.
         for _ in 0..3 {
             let of_calls = [calls.try_take(15).unwrap(), calls.try_take(10).unwrap()];
             assert!(calls.try_take(1).is_none());
@@ -121,7 +120,7 @@ mod tests {
         drop(of_stream);
         let of_stream = waiting.now_or_never().unwrap();
         assert_eq!(budget.used(), 10);
-        // Where no stream waits, calls have the rest as well, and a stream never has theirs.
+        // While no stream waits, unary calls can use the shared part too. A stream can never use the reserved part.
         let of_calls = [25, 65].map(|amount| calls.try_take(amount).unwrap());
         assert!(calls.try_take(1).is_none());
         drop(of_calls);

@@ -1,8 +1,8 @@
-//! Publishing on a stream: pipelined, each message on its own, confirmed in order.
+//! Publishing on a stream: frames are pipelined, each message succeeds or fails individually, and confirms come in order.
 //!
-//! Frames go to the log in the order in which they were sent. When a leader dies some frames are
-//! known to be lost while later ones may have got in or been refused for the gap; then nothing new
-//! is sent until all are known, and what is missing is sent again in order.
+//! Frames go to the log in the order in which they were sent. When a leader dies, some frames may be lost, while later ones are either
+//! committed or refused because of the sequence gap. The pipeline then proposes nothing new until every frame's outcome is known,
+//! and resends the missing frames in order.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -25,10 +25,10 @@ use crate::log::route::Urgency;
 use crate::log::submit::Attempt;
 use crate::runtime::in_flight::InFlight;
 
-/// How long one attempt may stay without an outcome.
+/// How long one attempt to commit a frame waits for its outcome.
 const ATTEMPT_MAX: Duration = Duration::from_secs(30);
-/// The timeout of an attempt whose frame can be resent without harm. If the connection to a leader broke
-/// and it goes on leading, nothing else shows that a frame did not arrive, and all later frames wait behind it.
+/// The shorter timeout for a frame that is safe to resend. If the connection to the leader breaks without a change of leader,
+/// only this timeout reveals that the frame was lost, and all later frames are blocked until then.
 const ATTEMPT_IDEMPOTENT_MAX: Duration = Duration::from_secs(5);
 
 /// The frames of one publisher on their way to the log. There is no task: frames advance while [`Self::next`] is awaited. If the pipeline
@@ -50,7 +50,7 @@ pub struct Pipeline {
     pause: Option<BoxFuture<'static, ()>>,
 }
 
-/// A frame on its way.
+/// A frame that was submitted and is not confirmed yet.
 struct Sent {
     first_sequence: u64,
     count: u32,
@@ -99,21 +99,21 @@ impl Pipeline {
         })
     }
 
-    /// Returns a message if all nodes understand it. A stream does not wait for that: later messages would overtake.
+    /// Returns `message` if all nodes support its features. Does not wait for an upgrade, because later messages would overtake it.
     ///
     /// # Errors
-    /// `NOT_YET`: the cluster is being upgraded. It is to be delivered at a time that is too far away.
+    /// `NOT_YET`: the cluster is being upgraded. Also fails if the message's `deliver_at` is too far in the future.
     pub fn understood(&self, message: NewMessage) -> Result<NewMessage, Problem> {
         self.broker.broker().check_deliver_at(&message)?;
         self.log.check_message(&message).map(|()| message)
     }
 
-    /// Resolves when the user may publish nothing in the namespace any more. What was sent before is still confirmed by [`Self::next`].
+    /// Resolves when the user loses all publish rights in the namespace. [`Self::next`] still confirms the messages sent earlier.
     pub fn revoked(&self) -> impl Future<Output = Problem> + Send + use<> {
         targets::all_lost(self.broker.caller().clone(), self.namespace.clone())
     }
 
-    /// Puts messages behind those that were sent. The caller has checked the right to publish them, and the credit.
+    /// Appends a frame of messages to the pipeline. The caller must have checked the publish right and the stream's credit.
     pub fn send(&mut self, first_sequence: u64, messages: Vec<NewMessage>) {
         let count = u32::try_from(messages.len()).unwrap_or(u32::MAX);
         let caller = self.broker.caller();
@@ -239,8 +239,8 @@ impl Pipeline {
             return None;
         };
         let gap = refused_for_gap(result);
-        // Entries may overtake each other while a leader gains its lease: where all before
-        // this frame got in, the gap that it was refused for is closed by now.
+        // Frames can be reordered while a new leader acquires its lease. If this frame was refused for a sequence gap,
+        // but all earlier frames have since been committed, the gap is closed, so resend the frame once.
         if gap && !sent.closed_gap && self.next_sequence == Some(sent.first_sequence) {
             sent.closed_gap = true;
             sent.state = FrameState::Lost;

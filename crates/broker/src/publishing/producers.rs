@@ -1,4 +1,4 @@
-//! Idempotent producers are opened, listed and deleted. A name belongs to the user who opened it last.
+//! Opening, listing and deleting idempotent producers. A producer name belongs to the user who opened it last.
 
 use ticketrail_core::command::{DeleteProducer, OpenProducer, ProducerPast};
 use ticketrail_core::view::NamedProducer;
@@ -17,11 +17,11 @@ use crate::input::namespace::namespace_or_default;
 use crate::log::submit::unexpected;
 
 impl AuthorizedBroker {
-    /// Opens a new producer, or a named one, which fences its previous holder. Also returns its last sequence.
+    /// Opens a new or a named producer, and returns it with its last sequence. Opening a named producer fences its previous holder.
     ///
     /// # Errors
-    /// The caller may publish nothing in the namespace; bad name; no such namespace; too many; the name is not as `expected`; it is another
-    /// user's, and the caller may not operate everything in the namespace.
+    /// The caller has no publish right in the namespace; bad name; no such namespace; too many producers; the name is new or known contrary
+    /// to `expected`; the name belongs to another user, and the caller lacks `operate` on the whole namespace.
     pub async fn open_producer(
         &self,
         request: v1::OpenProducerRequest,
@@ -61,10 +61,10 @@ impl AuthorizedBroker {
         })
     }
 
-    /// Hands the named producers behind `after` to `take`: the caller's own, or all if the caller may watch everything in the namespace.
+    /// Passes the producers whose names sort after `after` to `take`. Other users' producers need `watch` on the whole namespace.
     ///
     /// # Errors
-    /// The caller may watch nothing in the namespace; no such namespace; no leader in time.
+    /// The caller has no `watch` right in the namespace; no such namespace; no leader in time.
     pub async fn named_producers<T>(
         &self,
         Namespace(namespace): Namespace<'_>,
@@ -115,8 +115,8 @@ impl AuthorizedBroker {
         self.write_audited(act, command, deadline, done).await
     }
 
-    /// Whether the caller publishes under this name. A caller who may open it learns if it is missing: no command is proposed, which could
-    /// meet a producer that another user opens meanwhile.
+    /// Whether the caller owns the producer `name`. If it does not exist, a caller who may publish gets "not found" right here,
+    /// because proposing the deletion could remove a producer that another user opens in the meantime.
     async fn owns_producer(
         &self,
         namespace: &str,
@@ -144,7 +144,7 @@ impl AuthorizedBroker {
     }
 }
 
-/// What is expected of a producer's name.
+/// Parses the request's `expected` field, which says whether the producer name must be new or already known.
 fn expectation(expected: i32, has_name: bool) -> Result<Option<ProducerPast>, Problem> {
     use v1::ProducerExpectation as Wire;
     let field = "expected";

@@ -96,7 +96,7 @@ impl<'a> PublishBatch<'a> {
 pub(crate) enum KnownBy<'a> {
     /// A producer, and the sequence of the first message.
     Sequence(Producer, u64),
-    /// A name that its client gave it.
+    /// A request id chosen by the client.
     Request(&'a str),
 }
 
@@ -122,9 +122,9 @@ impl<'a> KnownBy<'a> {
     }
 }
 
-/// How long a batch waits for the one before it, where its producer sent both at once.
+/// How long a batch that arrived out of order waits for its producer's preceding batch.
 const TURN_WAIT_MAX: Duration = Duration::from_secs(1);
-/// The interval between checks whether a batch's turn has come: at first, and later.
+/// The (initial, maximum) interval at which an out-of-order batch checks whether the batches before it are stored.
 const TURN_LOOKS: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(50));
 
 /// What became of a publish.
@@ -134,17 +134,17 @@ pub struct Published {
     pub position: Position,
     /// Accepted items, ascending.
     pub accepted: Vec<AcceptedRange>,
-    /// Refused items, ascending. An all-or-nothing publish has either these or the others.
+    /// Refused items, in ascending order. For an all-or-nothing publish, either this or `accepted` is empty.
     pub refused: Vec<RefusedItem>,
 }
 
 impl AuthorizedBroker {
-    /// Stores a batch whole or not at all. With a sequence or request id it may be repeated on any node. A batch that overtook another
-    /// waits for that.
+    /// Stores a batch atomically. With a sequence or request id, the call may be retried on any node.
+    /// A batch that overtook its producer's preceding batch waits for that batch.
     ///
     /// # Errors
-    /// The caller may not publish one of the messages; overloaded; no such namespace; a time that is too far away; no leader in time;
-    /// outcome unknown. A refused item is not an error but in [`Published::refused`].
+    /// The caller may not publish one of the messages; overloaded; no such namespace; a `deliver_at` too far ahead; no leader in time;
+    /// outcome unknown. A refused item is not an error: it is listed in [`Published::refused`].
     pub async fn publish(
         &self,
         batch: PublishBatch<'_>,
@@ -168,7 +168,7 @@ impl AuthorizedBroker {
             let published = published(position, outcome)?;
             let is_again = match known_by {
                 Some(KnownBy::Sequence(producer, first)) if published.is_ahead_of(first) => {
-                    // The wait counts from the refusal, which an election may have delayed: that is when batches overtake each other.
+                    // Time the wait from the first refusal, not from the call: batches get reordered by elections, which also delay them.
                     let until = Instant::now() + TURN_WAIT_MAX;
                     let until = *turn_by.get_or_insert(deadline.min(until));
                     let turn = self.broker().await_turn(producer, first);
@@ -184,7 +184,7 @@ impl AuthorizedBroker {
 }
 
 impl Broker {
-    /// Refuses a batch while publishes are not admitted, or for the time of one of its messages.
+    /// Refuses a batch if admission control is blocking publishes, or if a message's `deliver_at` is too far ahead.
     pub(super) fn check_batch(&self, messages: &[NewMessage]) -> Result<(), Problem> {
         self.admission().check_publish()?;
         for (place, message) in messages.iter().enumerate() {
@@ -205,8 +205,8 @@ impl Broker {
         }
     }
 
-    /// Resolves when a producer's messages before `first_sequence` are stored, as far as this node knows. It looks now and then, and not at
-    /// each entry: a thousand batches may wait behind one that is refused.
+    /// Resolves once this node sees that a producer's messages before `first_sequence` are stored. It polls on a timer rather than waking
+    /// at every log entry, because a thousand batches may be waiting behind a refused one.
     async fn await_turn(&self, producer: Producer, first_sequence: u64) {
         let mut pause = TURN_LOOKS.0;
         loop {
@@ -231,7 +231,7 @@ impl Published {
     }
 }
 
-/// What is special about a publish, beside its messages.
+/// The options of a publish command.
 pub(crate) struct Publishing<'a> {
     /// How a retry is recognised, and the user who owns that producer or request id.
     pub(crate) known_by: Option<(KnownBy<'a>, &'a Caller)>,
@@ -243,7 +243,7 @@ pub(crate) struct Publishing<'a> {
     pub(crate) state_version: u32,
 }
 
-/// The command of some messages, and their bytes.
+/// Builds the publish command for `messages`, and returns it with the messages' encoded bytes.
 pub(crate) fn command(
     namespace: &str,
     publishing: Publishing<'_>,
@@ -324,7 +324,7 @@ pub(super) fn publish_of(
     (publish, bodies)
 }
 
-/// One value for each message; no list at all if none of them has one.
+/// Maps each message with `of`. Returns an empty list if all results are `None`.
 fn of_each<T>(messages: &[NewMessage], of: impl Fn(&NewMessage) -> Option<T>) -> Vec<Option<T>> {
     match messages.iter().any(|message| of(message).is_some()) {
         true => messages.iter().map(of).collect(),
@@ -332,8 +332,8 @@ fn of_each<T>(messages: &[NewMessage], of: impl Fn(&NewMessage) -> Option<T>) ->
     }
 }
 
-/// A producer's claim. Older versions digest the whole message, and a retry may span an upgrade, or reach a node that has not
-/// heard of it yet. So where the two rules differ, the claim has the digests of both.
+/// Builds the sequence and message digests by which a producer's retry is recognised. Older versions hash the whole message, newer ones
+/// only its essential parts. Where the two differ, both are included: a retry may span an upgrade, or reach a node still unaware of it.
 fn claim(
     producer: Producer,
     user: UserId,
@@ -360,7 +360,7 @@ fn claim(
     }
 }
 
-/// Hashes a request id and its messages for the log. Ids are separate for each user. Without a login, the hash is that of earlier releases.
+/// Hashes a request id and its messages for the log. Ids are scoped per user; anonymous ids are hashed as in earlier releases.
 pub(super) fn publish_request(
     user_key: Option<u128>,
     namespace: &str,
@@ -400,11 +400,11 @@ fn essential_digest(message: &NewMessage) -> u64 {
     }
 }
 
-/// The digest of a message with these bytes. It is stored, so it never changes. Priority and times are in the bytes.
+/// Hashes a message's destination and `bytes`, which include its priority and times. Digests are stored, so never change the formula.
 fn digest(message: &NewMessage, bytes: &Bytes) -> u64 {
     let mut hash = Xxh3::new();
     if !message.exchange.is_empty() {
-        // No key has this length, so the hashed bytes of a message for the default exchange never begin like this.
+        // No routing key is `u64::MAX` long, so this marker cannot collide with the length prefix hashed for the default exchange.
         hash.update(&u64::MAX.to_le_bytes());
         hash.update(&(message.exchange.len() as u64).to_le_bytes());
         hash.update(message.exchange.as_bytes());
@@ -416,7 +416,7 @@ fn digest(message: &NewMessage, bytes: &Bytes) -> u64 {
     hash.digest()
 }
 
-/// The answer to a publish.
+/// Converts the outcome of a publish command into the result of the call.
 pub(crate) fn published(position: Position, outcome: Outcome) -> Result<Published, Problem> {
     match outcome {
         Outcome::Published { accepted, refused } => Ok(Published {

@@ -1,4 +1,4 @@
-//! The right to publish. A message needs it on its exchange, and without one on the queue that its key names.
+//! Checks the publish right. A message needs that right on its exchange or, if it has no exchange, on the queue named by its routing key.
 
 use std::time::Duration;
 
@@ -12,10 +12,10 @@ use crate::input::batch::BatchPart;
 use crate::input::message::NewMessage;
 use crate::input::namespace::namespace_or_default;
 
-/// How often a stream rechecks its right though nothing has changed, so that it stays in the list of clients without a login.
+/// How often a stream rechecks an unchanged right. Each check keeps an anonymous client in the node's list of clients without a login.
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
-/// The name on which a message needs its right. It is empty for a message that is stored nowhere and only uses up a producer's sequence.
+/// The exchange or queue on which a message needs the publish right. Empty for a message that is not stored and only consumes a sequence.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Target<'a> {
     name: &'a str,
@@ -32,7 +32,7 @@ impl<'a> Target<'a> {
         Self { name, is_exchange }
     }
 
-    /// Whether the message needs no right on this name: it goes nowhere, or is a reply. The name of a reply queue cannot be guessed.
+    /// Whether this target needs no publish right of its own: it is empty, or it is a reply queue, whose name cannot be guessed.
     fn is_free(self, caller: &Caller, namespace: &str) -> bool {
         match self.name {
             _ if self.is_exchange => false,
@@ -59,14 +59,14 @@ impl<'a> Target<'a> {
             .require(Right::Publish, Resource::name(namespace, self.name))
             .await
         {
-            // The check made this node catch up, which may have brought another right that suffices.
+            // `require` made this node catch up with the log, so a newly granted right may now satisfy `is_free`.
             Err(_) if self.is_free(caller, namespace) => Ok(()),
             required => required,
         }
     }
 }
 
-/// Refuses a batch for the first message that the caller may not publish. It asks once for neighbours with the same target.
+/// Fails at the first message that the caller may not publish. Consecutive messages with the same target are checked once.
 pub(super) async fn require_all(
     caller: &Caller,
     namespace: &str,
@@ -99,11 +99,11 @@ pub(super) async fn all_lost(caller: Caller, namespace: String) -> Problem {
     }
 }
 
-/// The rights of one stream. It remembers the last target that was allowed, until rights change.
+/// Checks publish rights for one stream, and caches the last allowed target until rights change.
 pub(super) struct StreamRights {
     caller: Caller,
     namespace: String,
-    /// The buffer is kept, so that another target allocates nothing.
+    /// The name of the cached target. The buffer is reused, to avoid an allocation when the target changes.
     name: String,
     /// Whether `name` is an exchange; `None`: nothing is remembered.
     is_exchange: Option<bool>,
@@ -123,7 +123,7 @@ impl StreamRights {
         }
     }
 
-    /// Splits each message that the caller may not publish off into a wrong part of its own.
+    /// Replaces each message that the caller may not publish with its own `BatchPart::Wrong`.
     pub(super) async fn split_off_refused(
         &mut self,
         parts: Vec<BatchPart>,
@@ -135,7 +135,7 @@ impl StreamRights {
         let Some(refused) = self.first_refused(&parts) else {
             return Ok(parts);
         };
-        // This node catches up once for a frame, so that a right that was just given works here.
+        // Before refusing, catch up with the log (once per frame), in case the right was granted just now.
         match Box::pin(refused.require(&self.caller, &self.namespace)).await {
             Err(problem) if problem.reason() == Reason::NoLeader => return Err(problem),
             Ok(()) | Err(_) => {}
@@ -168,12 +168,12 @@ impl StreamRights {
         self.is_exchange == Some(target.is_exchange) && self.name == target.name
     }
 
-    /// Remembers a target if it is allowed. A refusal is not noted yet.
+    /// Returns whether `target` is allowed, and caches it if so. Does not record a refusal.
     fn learn(&mut self, target: Target<'_>) -> bool {
         let (caller, namespace) = (&self.caller, self.namespace.as_str());
         let may = target.is_free(caller, namespace)
             || caller.may(Right::Publish, Resource::name(namespace, target.name));
-        // The check notes a use without a login.
+        // Call `check` even though `may` is true, because it also records anonymous use.
         let is_allowed = may && target.check(caller, namespace).is_ok();
         if is_allowed {
             target.name.clone_into(&mut self.name);

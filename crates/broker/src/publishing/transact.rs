@@ -29,19 +29,19 @@ use crate::log::submit::unexpected;
 #[cfg_attr(test, derive(Default))]
 pub struct Transaction<'a> {
     namespace: &'a str,
-    /// The client's name for it, by which it is known again; empty: none.
+    /// The client-chosen id by which a retry is recognised; empty if there is none.
     request_id: &'a str,
-    /// A range of one lease for each settlement. None of them extends its lease, and no message is named twice.
+    /// One single-lease range per settlement. No settlement is a lease extension, and no message appears twice.
     settlements: Vec<SettleRange>,
     reasons: FailureReasons,
     messages: Vec<NewMessage>,
 }
 
 impl<'a> Transaction<'a> {
-    /// Checks the fields of a [`v1::TransactRequest`] of the user of `broker`.
+    /// Validates the fields of a [`v1::TransactRequest`] for the user of `broker`.
     ///
     /// # Errors
-    /// The first field, receipt or message that is invalid. A user who can settle nothing in the namespace is told that instead.
+    /// The first invalid field, receipt or message. A user with no right to settle in the namespace gets a permission error instead.
     pub async fn new(
         broker: &AuthorizedBroker,
         namespace: &'a str,
@@ -115,7 +115,7 @@ fn leases(
         }
         ranges.push(range);
     }
-    // The state machine refuses a receipt of another namespace, too, but does not say which one it is.
+    // Check namespaces here for a better error: the state machine also refuses a foreign receipt, but does not say which one.
     broker.check_namespace(namespace, &ranges, "settlements")?;
     Ok(ranges)
 }
@@ -123,16 +123,16 @@ fn leases(
 /// What became of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transacted {
-    /// Its position, and its messages: all of them accepted, or those that are wrong refused.
+    /// The commit position and the result for the messages: either all are accepted, or the offending ones are listed as refused.
     pub published: Published,
-    /// The settlements that are wrong; `range` is the index of each.
+    /// The refused settlements. Each one's `range` field is its index in the request.
     pub refused_settlements: Vec<SettleException>,
-    /// Its request id was committed before, and nothing changed this time.
+    /// Whether a transaction with this request id was already committed, so that this call changed nothing.
     pub duplicate: bool,
 }
 
 impl Transacted {
-    /// Whether nothing was done, because something in it is wrong.
+    /// Whether the transaction had no effect because one of its settlements or messages was refused.
     #[must_use]
     pub fn is_refused(&self) -> bool {
         !self.refused_settlements.is_empty() || !self.published.refused.is_empty()
@@ -140,12 +140,12 @@ impl Transacted {
 }
 
 impl AuthorizedBroker {
-    /// Settles leases and stores messages, whole or not at all. With a request id it may be repeated on any node.
+    /// Settles leases and stores messages atomically. With a request id, the call may be retried on any node.
     ///
     /// # Errors
-    /// The caller may not consume where it settles, or not publish one of its messages; overloaded, if it has messages; no such namespace;
-    /// a time that is too far away; another transaction had its id; no leader in time;
-    /// outcome unknown. A wrong settlement or message is not an error: see [`Transacted::is_refused`].
+    /// The caller may not consume from a queue that it settles in, or may not publish one of the messages; overloaded (only with messages);
+    /// no such namespace; a `deliver_at` too far ahead; a different transaction used the request id; no leader in time; outcome unknown.
+    /// A refused settlement or message is not an error: see [`Transacted::is_refused`].
     pub async fn transact(
         &self,
         transaction: Transaction<'_>,
@@ -155,7 +155,7 @@ impl AuthorizedBroker {
         self.require_leases(&transaction.settlements, deadline)
             .await?;
         targets::require_all(self.caller(), namespace, &transaction.messages).await?;
-        // Settlements alone free space, so they go on while publishes are refused.
+        // A transaction with only settlements frees space, so it is allowed even while publishes are refused.
         if !transaction.messages.is_empty() {
             self.broker().check_batch(&transaction.messages)?;
         }
@@ -199,7 +199,7 @@ impl AuthorizedBroker {
         })
     }
 
-    /// Why a transaction in this namespace was refused, item by item, in a client's words; none if it took effect.
+    /// Builds the client error for a refused transaction, listing each refused item; `None` if the transaction took effect.
     #[must_use]
     pub fn transaction_refusal(&self, namespace: &str, transacted: &Transacted) -> Option<Problem> {
         transacted.is_refused().then(|| {
@@ -212,7 +212,7 @@ impl AuthorizedBroker {
         })
     }
 
-    /// Words a rejection for a transaction, since the usual errors about request ids speak of publishes.
+    /// Converts a transaction's rejection into an error. Errors about request ids get their own text, as the default one says "publish".
     fn transaction_rejected(&self, rejection: &Rejection) -> Problem {
         match rejection {
             Rejection::RequestReused => Problem::transaction_id_reused(),
@@ -229,7 +229,7 @@ fn not_settled(status: SettleStatus) -> Problem {
     match status {
         SettleStatus::LeaseLost => Problem::lease_lost(),
         SettleStatus::AlreadySettled => Problem::already_settled(),
-        // The state machine calls no settlement of a transaction invalid.
+        // `Invalid` cannot occur: the state machine never returns it for a settlement in a transaction.
         SettleStatus::NotFound | SettleStatus::Invalid => Problem::settled_message_not_found(),
     }
 }

@@ -33,11 +33,11 @@ pub trait Host: Send + Sync {
 /// How much a protocol has buffered for a client and not written yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Buffered {
-    /// Nothing. Only then a consumer gets deliveries.
+    /// The output buffer is empty. A consumer gets deliveries only in this state.
     Nothing,
-    /// Something, with room for more answers.
+    /// The output buffer holds data, and has room for more responses.
     Some,
-    /// As much as it may. No input is read.
+    /// The output buffer is full, so no more input is read.
     Full,
 }
 
@@ -52,12 +52,12 @@ pub enum Step<E, W, R> {
     Read(R),
 }
 
-/// The outside causes that end a consumer or publisher. They are created once, because each wait takes a lock when it starts and when it
-/// ends. None may be polled again after it has resolved.
+/// Futures for the external events that end a consumer or publisher. They are created once and reused, because starting and ending a
+/// wait both take a lock. None of them may be polled again after it has resolved.
 pub(crate) struct Signals {
     pub(crate) interrupted: WhenWoken<BoxFuture<'static, Problem>>,
     pub(crate) draining: WhenWoken<BoxFuture<'static, ()>>,
-    /// The user has lost the right.
+    /// Resolves when the user loses the right to consume or publish.
     pub(crate) revoked: WhenWoken<BoxFuture<'static, Problem>>,
 }
 

@@ -1,12 +1,12 @@
-//! Work that ends in any order.
+//! A set of concurrent futures that may complete in any order.
 
 use std::future::{Future, pending};
 
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt};
 
-/// Futures in progress: a `FuturesUnordered` with one extra future that never ends. Without that, the set wakes its task again for
-/// each future that begins while it holds no other, which costs as much as the work itself.
+/// A `FuturesUnordered` that always holds one extra, never-ready future. Without it, every future started in an empty set would cause
+/// a redundant wake-up of the task, which costs as much as the work itself.
 pub(crate) struct InFlight<T>(FuturesUnordered<BoxFuture<'static, T>>);
 
 impl<T: 'static> InFlight<T> {
@@ -14,7 +14,7 @@ impl<T: 'static> InFlight<T> {
         Self(FuturesUnordered::from_iter([Box::pin(pending()) as _]))
     }
 
-    /// Adds one, which begins when the next result is waited for.
+    /// Adds a future. It starts running when [`Self::next`] is awaited.
     pub(crate) fn push(&self, work: impl Future<Output = T> + Send + 'static) {
         self.0.push(Box::pin(work));
     }

@@ -16,8 +16,8 @@ pub type WallClockSource = Arc<dyn Fn() -> u64 + Send + Sync>;
 /// Draws 128 random bits.
 pub type Entropy = Arc<dyn Fn() -> u128 + Send + Sync>;
 
-/// Wraps every task that a broker spawns. A real process needs no wrapper (`BrokerConfig::plain`); the
-/// simulator ties the tasks of a node to its life by it.
+/// Wraps every task that a broker spawns. The simulator uses it to tie a node's tasks to that node's lifetime;
+/// a real process needs no wrapper (`BrokerConfig::plain`).
 pub type Enclose = Arc<dyn Fn(BoxFuture<'static, ()>) -> BoxFuture<'static, ()> + Send + Sync>;
 
 /// The instant halfway to `deadline`. A step that ends by then leaves time for the rest of its call.

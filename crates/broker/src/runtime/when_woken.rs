@@ -1,6 +1,6 @@
-//! A future that is polled only when it has asked for it.
+//! A wrapper that polls a future only after the future's own waker has fired.
 //!
-//! A stream's loop polls all that it waits for at each frame, also the node's stop. Polling that takes locks which all streams share.
+//! On every frame, a stream's loop polls all its futures. Some of them, such as the shutdown signal, take locks shared by all streams.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ pub struct WhenWoken<F> {
     signal: Arc<Signal>,
 }
 
-/// The waker of the future: it notes the call, and passes it on to the task.
+/// The waker given to the inner future: it sets `is_woken`, then wakes the task.
 struct Signal {
     is_woken: AtomicBool,
     task: AtomicWaker,
@@ -47,7 +47,7 @@ impl<F: Future> Future for WhenWoken<F> {
         let waker = Waker::from(Arc::clone(&self.signal));
         let polled = self.future.as_mut().poll(&mut Context::from_waker(&waker));
         if polled.is_ready() {
-            // Some futures may be polled again after their end.
+            // Let the next poll through too: some futures may be polled again after they complete.
             self.signal.is_woken.store(true, Ordering::Release);
         }
         polled

@@ -13,20 +13,20 @@ use crate::runtime::{Enclose, Entropy, WallClockSource};
 pub struct BrokerConfig {
     /// This node.
     pub node: NodeId,
-    /// This run of its process: random, new at each start.
+    /// Identifies this run of the node's process. Chosen at random at each start.
     pub boot: BootId,
     /// The disk that this node's id is bound to.
     pub disk: DiskId,
-    /// The cluster, for the first entry of a new one.
+    /// The cluster id, which is written into the first log entry of a new cluster.
     pub cluster_id: u128,
-    /// The newest version of the state machine that this program says it knows: [`ticketrail_core::STATE_VERSION`], in a
-    /// simulator perhaps an older one.
+    /// The newest state machine version that this node advertises. Normally [`ticketrail_core::STATE_VERSION`];
+    /// the simulator may set an older one.
     pub state_version: u32,
     /// The number of voters known at the start; 0 if unknown.
     pub voters: usize,
-    /// The token of the user `admin`, if a new cluster is to begin closed.
+    /// The token hash of the user `admin`, if a new cluster is to require logins from the start.
     pub first_admin: Option<TokenHash>,
-    /// The bounds of what is let in.
+    /// The limits of admission control.
     pub admission: AdmissionConfig,
     /// This node's wall clock.
     pub wall_clock: WallClockSource,

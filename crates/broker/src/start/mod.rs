@@ -40,11 +40,11 @@ use crate::streams::largest;
 pub struct StartError(pub String);
 
 impl Broker {
-    /// Starts the replica by `start_replica`, which gets the sink for applied entries, and the
-    /// tasks around it. Must be called inside a tokio runtime.
+    /// Starts the replica and the broker's tasks. `start_replica` is called with the sink for applied entries.
+    /// Must be called inside a tokio runtime.
     ///
     /// # Errors
-    /// What `start_replica` says.
+    /// Any error from `start_replica`.
     pub async fn start<F, E>(
         config: BrokerConfig,
         link: Arc<dyn Link>,
@@ -148,8 +148,8 @@ impl Broker {
     }
 }
 
-/// Runs a task of the broker. One that panics takes the node with it: a leader without its proposer
-/// would keep the others from electing one that works.
+/// Runs a broker task, and stops the node if the task panics. Otherwise a leader whose proposer had died
+/// would keep the other nodes from electing a working leader.
 async fn guarded(
     name: &'static str,
     task: BoxFuture<'static, ()>,

@@ -8,7 +8,7 @@ use ticketrail_raft::{AppliedEntry, AppliedSink, Replaced};
 use crate::access::directory::Directory;
 use crate::hub::Hub;
 
-/// The directory comes first: when a call on a user is answered, this node enforces it.
+/// Passes applied entries to the user directory before the hub, so that a change to a user is enforced by the time it is confirmed.
 pub(super) struct Sinks {
     pub(super) directory: Arc<Directory>,
     pub(super) hub: Arc<Hub>,

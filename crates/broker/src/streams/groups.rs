@@ -1,4 +1,4 @@
-//! Consumer groups are created, moved and counted.
+//! Creating, seeking and counting consumer groups.
 
 use ticketrail_core::command::{CreateGroup, SeekGroup};
 use ticketrail_core::{
@@ -19,24 +19,24 @@ use crate::log::visibility::Visibility;
 /// What a seek did, or would do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SeekResult {
-    /// Where the group goes on.
+    /// The group's position after the seek.
     pub offset: Offset,
-    /// The time of the message there; none at the end of the stream.
+    /// The time of the message at `offset`; `None` at the end of the stream.
     pub time: Option<WallTime>,
-    /// Where it would have gone on otherwise.
+    /// The group's position before the seek.
     pub previous: Offset,
-    /// Messages that it was done with, and gets again.
+    /// The number of already processed messages that the group will receive again.
     pub replayed: u64,
-    /// Messages that it was not done with, and does not get.
+    /// The number of unprocessed messages that the group skips.
     pub skipped: u64,
 }
 
 impl AuthorizedBroker {
-    /// Creates a group, or finds one with settings that fit. Returns whether it was created. `start` is ignored for an existing one, so a
-    /// program may go on declaring it when that position is cut. That needs only `watch`.
+    /// Creates a group unless it exists with compatible settings, and returns whether it was created. Declaring an existing group needs only
+    /// `watch` and ignores `start`, so the call keeps working after retention has removed that position.
     ///
     /// # Errors
-    /// No such namespace or stream; a bad name or setting; `start` is out of range; there with other settings; too many.
+    /// No such namespace or stream; a bad name or setting; `start` is out of range; the group exists with other settings; too many groups.
     pub async fn create_group(
         &self,
         group: GroupRef<'_>,
@@ -61,8 +61,8 @@ impl AuthorizedBroker {
         let create =
             || self.look_and_create(namespace, stream, group, start, settings.clone(), deadline);
         match create().await {
-            // Another call may have created or changed the group after the lookup. Retry, since the state machine's error would call it a
-            // queue.
+            // Another call may have created or changed the group since the lookup. Retry instead of returning the state machine's error,
+            // which would describe the group as a queue.
             Err(problem) if problem.reason() == Reason::AlreadyExists => create().await,
             answer => answer,
         }
@@ -97,11 +97,11 @@ impl AuthorizedBroker {
             let found =
                 Fit::of(&settings, &there).map_err(|names| Problem::group_exists(&names))?;
             settings.clone_from(&fit.insert(found).settings);
-            // Declaring a group counts as a use. That must be written only if the group expires when unused.
+            // Redeclaring a group resets its idle timer, so a command is needed only if the group has an idle expiry.
             if settings.idle_expiry_ms.is_none() {
                 return Ok(None);
             }
-            // If the group goes meanwhile, it must not be made anew at a position that nobody asked for.
+            // If `start` is invalid, use an impossible offset: a group deleted meanwhile must not be recreated at an arbitrary position.
             Ok(Some(
                 start.unwrap_or(StreamPosition::Offset(Offset(u64::MAX))),
             ))
@@ -138,10 +138,10 @@ impl AuthorizedBroker {
             .await
     }
 
-    /// Moves a group. With `validate_only` it reports what that would do, and writes nothing.
+    /// Moves a group to the position `to`. With `validate_only`, only reports what the seek would do, and writes nothing.
     ///
     /// # Errors
-    /// No such namespace, stream or group; `to` is out of range; no leader in time; outcome unknown (a repetition moves it again).
+    /// No such namespace, stream or group; `to` is out of range; no leader in time; outcome unknown (a retry moves the group again).
     pub async fn seek_group(
         &self,
         group: GroupRef<'_>,
@@ -203,8 +203,8 @@ impl AuthorizedBroker {
         Ok(Committed { position, value })
     }
 
-    /// The number of a stream's groups; 0 if there is no such queue, and for what this node knows as a work queue, which costs no wait.
-    /// Also 0 for a stream that the caller may not watch.
+    /// The number of consumer groups of a stream. Returns 0 if the stream does not exist or the caller may not watch it.
+    /// If the local state shows a work queue of that name, returns 0 without waiting for the leader.
     ///
     /// # Errors
     /// No leader in time.

@@ -1,5 +1,5 @@
-//! Which streams fill a disk. No consumer makes a stream smaller, so whoever is refused for a short disk is told whose retention to lower.
-//! Every publisher reads these words, so they name only what `anonymous` may watch. The node's log names all.
+//! Finds the largest streams. Consuming does not shrink a stream, so low-disk errors name the streams whose retention should be lowered.
+//! Any publisher may get such an error, so it names only streams that `anonymous` may watch. The node's own log also names hidden ones.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -14,18 +14,18 @@ use crate::overload::{Admission, Blocked, Bound};
 
 /// The maximum number of streams that are named.
 const NAMED_MAX: usize = 3;
-/// Further streams are named only within this size: clients accept few kilobytes of headers, and a refusal is in them twice.
+/// The size beyond which an error names no more streams. Clients accept only a few kilobytes of headers, which contain the error twice.
 const WORDS_BYTES_MAX: usize = 400;
-/// Queues that are looked at while the state is held, and the pause in which apply has its turn.
+/// How many queues are scanned per lock of the state, and the pause between scans that lets entries be applied.
 const LOOK_QUEUES: usize = 1_000;
 const BETWEEN_LOOKS: Duration = Duration::from_millis(1);
 /// How often streams are measured while a disk is short.
 const MEASURE_EVERY: Duration = Duration::from_secs(2);
 
-/// A stream with its bytes, namespace and name. The largest comes first.
+/// A stream as (bytes, namespace, name). `Reverse` sorts the largest stream first.
 type StreamSize = (Reverse<u64>, String, String);
 
-/// Keeps the admission informed while a disk of the cluster is short.
+/// Periodically reports the largest streams to `admission` while any node is low on disk space.
 pub(crate) async fn watch(admission: Arc<Admission>, replica: Replica) {
     let mut blocked = admission.blocked();
     let is_disk =
@@ -64,7 +64,7 @@ async fn largest(replica: &Replica) -> Vec<StreamSize> {
     }
 }
 
-/// Adds the streams among the next queues after an id. Returns the id of the last queue if there may be more.
+/// Scans up to `LOOK_QUEUES` queues after `after`, adding non-empty streams to `found`. Returns the id to resume after, or `None` when done.
 fn look(state: &State, after: Option<QueueId>, found: &mut Vec<StreamSize>) -> Option<QueueId> {
     for (seen, view) in (1..).zip(state.queues_in_order(after)) {
         if let Some(stream) = view.stream.filter(|stream| stream.bytes > 0) {

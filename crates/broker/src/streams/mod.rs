@@ -1,8 +1,8 @@
-//! Streams: their consumer groups are created and moved in `groups`, and `read` looks at their messages without a group. `position` turns
-//! what a client says of a position into an offset. `largest` names the streams that fill a disk.
+//! Streams: `groups` creates and seeks their consumer groups, `read` reads their messages without a group, `position` resolves
+//! a client's position to an offset, and `largest` finds the streams that fill a disk.
 //!
-//! In all else a group is a queue whose name joins those of its stream and itself ([`ticketrail_core::join_group`]). So the calls of other
-//! folders work on groups as they are. Protocols never see that name: they use [`crate::QueueRef`] and [`crate::QueueName`].
+//! Otherwise a group is just a queue whose name combines the stream and group names ([`ticketrail_core::join_group`]), so the calls in other
+//! folders work on groups unchanged. Protocols never see the combined name: they use [`crate::QueueRef`] and [`crate::QueueName`].
 
 pub(crate) mod groups;
 pub(crate) mod largest;

@@ -1,4 +1,4 @@
-//! A position in a stream as a client says it. The log knows no times: the node that takes the call finds the offset.
+//! Stream positions as clients specify them. A command cannot carry a time as a position, so the serving node resolves it to an offset.
 
 use ticketrail_core::{Offset, QueueId, State, StreamPosition, StreamView, WallTime};
 use ticketrail_proto::error::Problem;
@@ -9,7 +9,7 @@ use crate::broker::authorized::AuthorizedBroker;
 use crate::input::check;
 use crate::input::namespace::namespace_or_default;
 
-/// How far a time may be ahead, since a client's clock is not the cluster's. A later time is a mistake, such as a wrong zone.
+/// How far in the future a start time may be, to allow for clock skew. Anything later is a mistake, such as a wrong time zone.
 const AHEAD_MS_MAX: u64 = 60_000;
 
 /// A position in a stream, as a client specifies it.
@@ -32,7 +32,7 @@ pub(crate) struct Stream<'a> {
 }
 
 impl<'a> Stream<'a> {
-    /// None if there is no such queue, or it is a work queue.
+    /// Looks up a stream by name; `None` if it does not exist or is a work queue.
     pub(crate) fn named(state: &'a State, namespace: &str, name: &str) -> Option<Self> {
         let view = state.queue(namespace, name)?;
         let kept = view.stream?;
@@ -45,7 +45,7 @@ impl<'a> Stream<'a> {
         })
     }
 
-    /// The offset that a position has now. `now` is the time of day.
+    /// Resolves `position` to an offset in the stream's current contents. `now` is the wall clock time.
     pub(crate) fn offset(self, position: StartPosition, now: WallTime) -> Result<Offset, Problem> {
         let (first, end) = (self.kept.first_offset, self.kept.end_offset);
         let what = match position {
@@ -69,7 +69,7 @@ impl<'a> Stream<'a> {
         Err(Problem::position_out_of_range(&what, first.0, end.0))
     }
 
-    /// Resolves a position for a command. The ends of the stream may move until it is applied, so they stay symbolic.
+    /// Resolves a position for a command. `Earliest` and `Latest` stay symbolic, since they may move before the command is applied.
     pub(crate) fn position(
         self,
         position: StartPosition,
@@ -89,10 +89,10 @@ fn is_ahead(time: WallTime, now: WallTime) -> bool {
 }
 
 impl StartPosition {
-    /// A position in a stream, which must be given in `field`.
+    /// Parses a required stream position. `field` is its name in error messages.
     ///
     /// # Errors
-    /// It is missing or invalid.
+    /// The position is missing or invalid.
     pub fn new(wire: Option<v1::StreamPosition>, field: &str) -> Result<Self, Problem> {
         let not_true = |name| {
             let must = "true, or another kind of position set instead";
@@ -114,7 +114,7 @@ impl StartPosition {
         }
     }
 
-    /// Its position in a stream that is about to be created.
+    /// Resolves this position for a stream that is about to be created, and so is empty.
     pub(crate) fn in_new_stream(self, now: WallTime) -> Result<StreamPosition, Problem> {
         let what = match self {
             Self::At(StreamPosition::Offset(at)) if at > Offset(0) => {
@@ -129,7 +129,7 @@ impl StartPosition {
 }
 
 impl AuthorizedBroker {
-    /// Looks at a stream as this node has it.
+    /// Runs a closure on a stream in this node's local state.
     pub(crate) fn with_stream<T>(
         &self,
         namespace: &str,

@@ -78,21 +78,21 @@ pub struct StreamPage {
     pub messages: Vec<PeekedMessage>,
     /// The offset at which the next read begins.
     pub next_offset: Offset,
-    /// The oldest message that the stream kept when they were chosen.
+    /// The offset of the stream's oldest retained message at the time of the read.
     pub first_offset: Offset,
-    /// Its end at that moment.
+    /// The stream's end offset at the time of the read.
     pub end_offset: Offset,
-    /// To be held until the client has the messages.
+    /// The page's permit from the response memory budget. Hold it until the client has received the messages.
     pub share: Option<Share>,
 }
 
 impl AuthorizedBroker {
-    /// Reads messages of a stream. It sees all that was confirmed before the call. At the end of the stream it waits up to `wait`, but
-    /// not once this node stops.
+    /// Reads messages from a stream, seeing everything confirmed before the call. At the end of the stream, waits up to `wait`
+    /// for new messages, unless this node is stopping.
     ///
     /// # Errors
-    /// The caller may not peek, or no longer. No such namespace or stream, or another incarnation; `start` is out of range; no leader in time; overloaded by other answers, or
-    /// by a disk that does not read in time.
+    /// The caller lacks or has lost the `peek` right; no such namespace or stream, or the stream has another incarnation; `start` is out of
+    /// range; no leader in time; overloaded by other responses or by a slow disk.
     pub async fn read_stream(
         &self,
         request: ReadStream<'_>,
@@ -191,7 +191,7 @@ impl AuthorizedBroker {
         }
     }
 
-    /// Reads messages onto a page, within the budgets of answers and at the pace of backlogs.
+    /// Reads messages into `page`, subject to the response memory budgets and to the rate limit for backlogs.
     async fn fill(
         &self,
         page: &mut StreamPage,
@@ -227,8 +227,8 @@ impl AuthorizedBroker {
         Ok(())
     }
 
-    /// Adds messages until one does not fit, is cut, or cannot be read; the next call then reports that message's error. Returns their size
-    /// in an answer, and whether any came from the disk.
+    /// Adds messages to `page` until one does not fit, was removed by retention, or is unreadable (the next call reports that error).
+    /// Returns (the response size in bytes, whether any message came from disk).
     async fn read_bodies(
         &self,
         page: &mut StreamPage,
@@ -268,7 +268,7 @@ impl AuthorizedBroker {
         Ok((bytes, browser.is_cold()))
     }
 
-    /// Some of the messages that follow those of a page; none if the next one is cut.
+    /// Peeks at up to `most` messages that follow `page`. Returns none if retention has removed the next message.
     fn look_ahead(&self, page: &StreamPage, most: usize) -> Vec<Peeked> {
         let (from, only) = (page.next_offset, Some(MessageState::Kept));
         let mut found = self

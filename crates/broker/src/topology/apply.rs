@@ -1,4 +1,4 @@
-//! Makes a namespace as declared: looks at what is there, plans, tries the plan, and only then does it.
+//! Makes a namespace match a declared topology: reads its current state, plans the changes, dry-runs them, and only then applies them.
 
 use futures::future::try_join_all;
 use futures::{StreamExt, TryStreamExt};
@@ -25,10 +25,10 @@ use crate::input::valid::Valid;
 use crate::log::submit::RETRY_AFTER;
 use crate::log::visibility::Visibility;
 
-/// Changes that are on their way to the log together.
+/// The maximum number of changes submitted to the log concurrently.
 const TOGETHER_MAX: usize = 64;
 
-/// Maximum deleted queues and exchanges that the log names when a topology is applied.
+/// The maximum number of deleted queues and exchanges listed by name in the log line for an applied topology.
 const DELETED_NAMED_MAX: usize = 100;
 
 /// How a declaration is applied.
@@ -41,13 +41,13 @@ pub struct ApplyOptions {
 }
 
 impl AuthorizedBroker {
-    /// Makes a namespace as declared, and returns the changes in order. Everything is checked before anything is done,
-    /// including the rights for each change. What the caller may not watch is neither reported nor deleted.
+    /// Makes a namespace match `declared`, and returns the changes in order. Everything, including the rights for each change, is checked
+    /// before anything is changed. Resources that the caller may not watch are neither reported nor deleted.
     ///
     /// # Errors
-    /// A field of the declaration is wrong, or what it leads to is missing (nothing was done); what the single changes may be
-    /// refused for, with the declaration's path as `field`: what comes before it is done (`made` says how much of it at least), and
-    /// asking again does the rest.
+    /// A field of the declaration is invalid or refers to something missing; nothing was changed then.
+    /// Or an individual change fails, and `field` is its path in the declaration. Earlier changes stay applied (at least `made` of them),
+    /// and a retry applies the rest.
     pub async fn apply_topology(
         &self,
         Namespace(namespace): Namespace<'_>,
@@ -61,7 +61,7 @@ impl AuthorizedBroker {
             let mut line = self.removal_log(did, namespace, "");
             let changes = line.outcome(applying).await?;
             if let Some(names) = deleted(&changes) {
-                // Applying a topology deletes only empty queues.
+                // Log 0 removed messages: applying a topology deletes only empty queues.
                 self.removal_log(did, namespace, &names).done(Some(0));
             }
             changes
@@ -138,7 +138,7 @@ impl AuthorizedBroker {
                 settings.idle_expiry_ms.is_some() && known.queues.contains_key(name)
             })
             .map(|(name, settings)| {
-                // The queue may have just expired. This would then recreate it, so it needs its labels.
+                // Include the labels: if the queue has just expired, this command recreates it.
                 let labels = declared.labels.get(&Subject::Queue(name.clone()));
                 let creation = Creation::Queue(CreateQueue {
                     namespace: namespace.to_owned(),
@@ -205,7 +205,7 @@ impl AuthorizedBroker {
             let act = self.act_of_part("ApplyTopology", command);
             match self.write_whole(namespace, act, command, deadline).await {
                 Ok(_) => {}
-                // Somebody else deleted it.
+                // Not an error: somebody else has already deleted the resource.
                 Err(problem) if planned.deletes() && is_gone(problem.reason()) => {}
                 Err(problem) if planned.declared_at.is_empty() => return Err(problem),
                 Err(problem) => return Err(problem.with("field", &planned.declared_at)),
@@ -231,11 +231,11 @@ fn check_answer(changes: &[PlannedChange]) -> Result<(), Problem> {
     Err(Problem::new(Reason::TopologyTooLarge, message))
 }
 
-/// Turns a problem with one of the changes sent `together` into one for the whole call, which has `made` this many changes.
+/// Turns one change's error into the whole call's. `made` changes succeeded before, and `together` is the size of the failed change's batch.
 fn in_part(problem: Problem, made: usize, together: usize) -> Problem {
     let is_alone = made == 0 && together == 1;
     let problem = match problem.reason() {
-        // This reason means that nothing was done, which is true of this change only.
+        // `NoLeader` promises that nothing was done, but other changes of this call may have been applied.
         Reason::NoLeader if !is_alone => Problem::new(
             Reason::OutcomeUnknown,
             "the cluster has no leader at the moment, and a part of the changes may be made; repeat this to make the rest",
@@ -257,7 +257,8 @@ fn is_gone(reason: Reason) -> bool {
 }
 
 impl PlannedChange {
-    /// Neighbours that do not need each other go together: queues, groups and bindings, but not exchanges, which may lead to each other.
+    /// Whether two adjacent changes can be submitted concurrently: the same operation on two queues, two groups or two bindings.
+    /// Exchanges never can, since one may refer to another.
     fn goes_with(&self, other: &Self) -> bool {
         let is_group = |name| split_group(name).1.is_some();
         let are_of_a_kind = match (&self.change.subject, &other.change.subject) {
@@ -269,12 +270,12 @@ impl PlannedChange {
     }
 }
 
-/// What these changes deleted, in words; none where they deleted nothing.
+/// Describes what `changes` deleted, for the log; `None` if they deleted nothing.
 fn deleted(changes: &[TopologyChange]) -> Option<String> {
     let (mut names, mut others, mut bindings) = (Vec::new(), 0, 0);
     for change in changes.iter().filter(|one| one.kind == ChangeKind::Delete) {
         match &change.subject {
-            // Only its labels change.
+            // A topology never deletes its namespace; it can only change the namespace's labels.
             Subject::Namespace => {}
             Subject::Binding(_) => bindings += 1,
             _ if names.len() == DELETED_NAMED_MAX => others += 1,

@@ -1,4 +1,4 @@
-//! What changes when a namespace becomes as declared.
+//! The changes that make a namespace match a declared topology.
 
 use ticketrail_core::{Binding, HeaderMatch, Labelled};
 use ticketrail_proto::v1::{ChangeKind, SettingChange};
@@ -10,18 +10,18 @@ const CHANGE_BYTES: usize = 32;
 /// The maximum overhead of each header and setting of a change.
 const PART_BYTES: usize = 12;
 
-/// One change.
+/// One creation, update or deletion that results from applying a topology.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TopologyChange {
     pub(crate) kind: ChangeKind,
     pub(crate) subject: Subject,
     /// For an update: what differs.
     pub(crate) settings: Vec<SettingChange>,
-    /// For a queue that would be deleted: how many messages it has, which must be 0 for that.
+    /// For a queue to be deleted: its message count. The deletion is allowed only if this is 0.
     pub(crate) messages: u64,
 }
 
-/// A part of a topology. A consumer group is a queue with the joined name.
+/// A resource in a topology. A consumer group is represented as a queue, under its combined stream and group name.
 pub(crate) type Subject = Labelled;
 
 impl TopologyChange {

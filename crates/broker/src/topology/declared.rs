@@ -23,7 +23,7 @@ use crate::streams::position::StartPosition;
 pub struct DeclaredTopology {
     /// The queues by name, with their settings. Whether a queue is paused is not declared.
     pub queues: Vec<(String, QueueSettings)>,
-    /// The consumer groups of those streams among them that have any, by the name of the stream.
+    /// The consumer groups, by stream name. Streams without groups have no entry.
     pub groups: BTreeMap<String, Vec<DeclaredGroup>>,
     /// The exchanges by name, with their settings.
     pub exchanges: Vec<(String, ExchangeSettings)>,
@@ -36,9 +36,9 @@ pub struct DeclaredTopology {
 /// A consumer group of a stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeclaredGroup {
-    /// Its own name.
+    /// The group's name, without the stream's.
     pub name: String,
-    /// Where it begins if it is created. One that exists is not moved.
+    /// The start position for a newly created group. An existing group keeps its position.
     pub start: StartPosition,
     /// Its settings.
     pub settings: QueueSettings,
@@ -62,7 +62,7 @@ impl DeclaredTopology {
         self.groups.get(stream).map_or(&[], Vec::as_slice)
     }
 
-    /// The namespace and each of its parts, with its place in the list of its kind.
+    /// Iterates over the namespace and its queues, exchanges and bindings, as (index within its own list, subject).
     pub(super) fn subjects(&self) -> impl Iterator<Item = (usize, Subject)> {
         let (queues, exchanges) = (self.queues.iter(), self.exchanges.iter());
         let queues = queues.map(|(name, _)| Subject::Queue(name.clone()));
@@ -130,7 +130,7 @@ impl DeclaredTopology {
         self
     }
 
-    /// Leaves out exclusive queues and what leads to them: nobody declares them.
+    /// Removes exclusive queues and the bindings to them, which are never part of a declaration.
     fn without_exclusive(mut self, state: &State, namespace: &str) -> Self {
         let is_exclusive = |name: &str| is_exclusive(state, namespace, name);
         self.queues.retain(|(name, _)| !is_exclusive(name));
@@ -180,8 +180,8 @@ fn is_exclusive(state: &State, namespace: &str, queue: &str) -> bool {
     queue.is_some_and(|queue| queue.exclusive)
 }
 
-/// Whether a namespace has no more parts than may be declared. Exclusive queues and what leads to them do not count,
-/// but only as many of them are examined as bindings are read.
+/// Whether a namespace has at most `TOPOLOGY_PARTS_MAX` visible queues, exchanges and bindings, not counting exclusive queues and their
+/// bindings. Scans at most `BINDINGS_BUDGET` queues and as many bindings.
 fn has_few_parts(state: &State, visibility: &Visibility, namespace: &str) -> bool {
     let mut left = TOPOLOGY_PARTS_MAX;
     let mut take = |count: usize| {
@@ -215,11 +215,11 @@ pub(super) fn settings_of(exchange: ExchangeView<'_>) -> ExchangeSettings {
 }
 
 impl AuthorizedBroker {
-    /// All queues, exchanges and bindings of a namespace that the caller may watch, with their labels, but for queues
-    /// that consumers have for themselves.
+    /// Exports all queues, exchanges and bindings of a namespace that the caller may watch, with their labels.
+    /// Exclusive queues are left out.
     ///
     /// # Errors
-    /// No such namespace; too many for one answer; no leader in time.
+    /// No such namespace; too many resources for one response; no leader in time.
     pub async fn export_topology(
         &self,
         Namespace(namespace): Namespace<'_>,

@@ -14,7 +14,7 @@ use crate::broker::tuning::Fit;
 use crate::input::namespace::namespace_or_default;
 use crate::log::visibility::{Visibility, name_of};
 
-/// What is declared, with the name and the labels by which it is looked for.
+/// A resource being declared, with the name and labels used to look for an existing one.
 struct Declaration {
     creation: Creation,
     namespace: String,
@@ -24,17 +24,17 @@ struct Declaration {
 
 /// A declared resource that already exists with matching settings.
 struct Existing {
-    /// What a command would answer.
+    /// The outcome that the create command would return for this resource.
     outcome: Outcome,
     has_labels: bool,
 }
 
 impl AuthorizedBroker {
-    /// Creates a namespace, queue, exchange or binding unless it exists, and sets these labels in the same command. Returns whether it
-    /// was created. For a namespace that is unknown, so the result is always false.
+    /// Creates a namespace, queue, exchange or binding unless it exists, and sets `labels` in the same command. Returns whether it was
+    /// created; always `false` for a namespace, whose outcome does not say.
     ///
     /// # Errors
-    /// Those of the call that makes it without labels; the labels are too large with those that it has, or for the cluster.
+    /// Those of creating the resource without labels; the new and existing labels exceed the size limit of the resource or the cluster.
     pub(super) async fn declare(
         &self,
         creation: Creation,
@@ -59,7 +59,7 @@ impl AuthorizedBroker {
         let declare =
             || self.look_and_declare(Declaration::of(creation.clone(), labels.clone()), deadline);
         match declare().await {
-            // This node may not have known the queue yet, or an operator has changed it between the look and the command.
+            // Retry once: this node may not have known the queue yet, or an operator changed it between the lookup and the command.
             Err(problem) if problem.reason() == Reason::AlreadyExists => declare().await,
             answer => answer,
         }
@@ -104,7 +104,8 @@ impl AuthorizedBroker {
             .await
     }
 
-    /// A caller who may not watch the subject must not learn whether it exists, so the refusal names both rights.
+    /// The permission error for a declaration. If the caller may not watch the subject, the error names both the right to create it
+    /// and `watch`, so as not to reveal whether the subject exists.
     fn refusal_to_declare(&self, problem: Problem, namespace: &str, subject: &Labelled) -> Problem {
         let visibility = self.visibility();
         let sees = match subject {
@@ -118,7 +119,7 @@ impl AuthorizedBroker {
         }
     }
 
-    /// Refuses a caller who may not watch something; both its ends, if it is a binding.
+    /// Requires the `watch` right on a resource; for a binding, on both its source and its destination.
     pub(super) async fn require_watch(
         &self,
         namespace: &str,
@@ -137,7 +138,8 @@ impl AuthorizedBroker {
         }
     }
 
-    /// Looks the resource up in the cluster's current state. Skips the wait if it seems new, has no labels, and the caller may create it.
+    /// Looks for the declared resource with a linearizable read. Skips that read if the resource is not in the local state,
+    /// no labels are declared, and the caller may create it.
     async fn look_for(
         &self,
         wanted: &mut Declaration,
@@ -183,7 +185,7 @@ impl Declaration {
             Creation::Exchange(c) => (&mut c.namespace, Labelled::Exchange(c.exchange.clone())),
             Creation::Binding(c) => (&mut c.namespace, Labelled::Binding(c.binding.clone())),
         };
-        // A namespace that is to be made needs a name.
+        // An empty namespace means the default one, except when the namespace itself is being created.
         if subject != Labelled::Namespace {
             *namespace = namespace_or_default(namespace).to_owned();
         }
@@ -213,7 +215,8 @@ impl Declaration {
         })
     }
 
-    /// Declaring a queue that expires when unused is a use, which the log must record. A namespace always answers with a position.
+    /// Whether a command must be written even though the resource exists: to reset a queue's idle timer, or because the response
+    /// for a namespace always includes a commit position.
     fn is_written_again(&self) -> bool {
         match &self.creation {
             Creation::Namespace(_) => true,

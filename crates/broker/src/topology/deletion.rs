@@ -1,4 +1,4 @@
-//! Deletions that take several commands, between which others have their turn.
+//! Large deletions, which are split into several commands so that other commands can run in between.
 
 use ticketrail_core::{Act, Command, Outcome};
 use ticketrail_proto::error::{Problem, Reason};
@@ -22,8 +22,8 @@ impl AuthorizedBroker {
             .await
     }
 
-    /// Repeats a command for as long as it deletes only a part. Returns the totals, with the position of the last command. The act goes
-    /// with the first command, so that nothing is deleted without an audit entry.
+    /// Repeats a delete command until nothing is left. Returns the totals, with the position of the last command. The audit record `act`
+    /// is attached to the first command, so that nothing is deleted without one.
     pub(super) async fn write_whole(
         &self,
         namespace: &str,
@@ -71,7 +71,7 @@ impl AuthorizedBroker {
     }
 }
 
-/// Rewrites a problem with a later part, so that the client does not assume that nothing was done.
+/// Rewrites an error that occurs midway through a deletion, so that the client does not assume that nothing was deleted.
 fn in_part(problem: Problem, gone: DeletedQueue) -> Problem {
     match problem.reason() {
         Reason::NoLeader | Reason::OutcomeUnknown => {

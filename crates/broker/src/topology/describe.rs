@@ -1,6 +1,6 @@
 //! Namespaces, queues, groups and exchanges as clients see them.
 //!
-//! Ages count up to `now`, the time of day: replicated time stands still while nothing is written.
+//! Ages are computed from the wall clock time `now`, because replicated time does not advance while nothing is written.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use super::pages::Found;
 use crate::input::names::QueueName;
 use crate::log::visibility::Visibility;
 
-/// A user with any right in a namespace sees its quota and usage, which decide whether their next queue or message fits.
+/// Describes a namespace. Any user with a right in it sees its quota and usage, since these decide whether their next queue or message fits.
 pub(super) fn namespace(state: &State, name: &str) -> Found<v1::Namespace> {
     let (quota, used) = state.quota(name).unzip();
     let namespace = v1::Namespace {
@@ -176,7 +176,7 @@ fn active_consumer(state: &State, view: QueueView<'_>) -> Option<v1::ActiveConsu
     })
 }
 
-/// The reason of a failure may quote the message, so it needs `peek`.
+/// Describes a queue's first failing message. Failure reasons may quote the message, so they are shown only with the `peek` right.
 fn first_failing(visibility: &Visibility, view: QueueView<'_>) -> Option<v1::FailingMessage> {
     let first = view.first_failing?;
     let mut failures = public::failures(first.failures());

@@ -18,13 +18,13 @@ use super::changes::Subject;
 use super::known::Known;
 use super::planned_change::PlannedChange;
 
-/// The maximum number of refused changes that are reported: each one compares all names.
+/// The maximum number of refused changes to report. Each report is costly: it scans all names for a suggestion.
 const TOLD_MAX: usize = 20;
 
-/// Tries what is created and changed.
+/// Dry-runs the plan's creations and updates on a scratch state machine.
 ///
 /// # Errors
-/// The changes that are refused, by their fields.
+/// Lists the refused changes, each under its field path in the declaration.
 pub(super) fn check(namespace: &str, known: &Known, plan: &[PlannedChange]) -> Result<(), Problem> {
     let mut commands = what_is_there(namespace, known);
     let there = commands.len();
@@ -58,7 +58,7 @@ pub(super) fn check(namespace: &str, known: &Known, plan: &[PlannedChange]) -> R
         let Outcome::Rejected(rejection) = outcome else {
             continue;
         };
-        // A change that depends on a refused change may itself be correct.
+        // Do not report a change that failed only because it depends on an earlier refused change.
         let may_be_right = needs(rejection).is_some_and(|name| missing.contains(&name));
         missing.extend(made_by(planned));
         if !may_be_right {
@@ -72,7 +72,7 @@ pub(super) fn check(namespace: &str, known: &Known, plan: &[PlannedChange]) -> R
     problems.check()
 }
 
-/// The streams of the trial have no messages. The plan has judged positions by the real ones.
+/// Adapts a group's start position to the dry run, whose streams are empty. The plan has already checked it against the real stream.
 fn without_messages(command: &Command) -> Command {
     let mut command = command.clone();
     if let Command::CreateGroup(create) = &mut command {
@@ -81,7 +81,7 @@ fn without_messages(command: &Command) -> Command {
     command
 }
 
-/// Whether it is a queue, and its name.
+/// A queue or exchange, as (`true` for a queue, name).
 type Name<'a> = (bool, &'a str);
 
 /// What a change makes, if that is a queue or an exchange.
@@ -163,7 +163,7 @@ fn what_is_there(namespace: &str, known: &Known) -> Vec<Command> {
     commands
 }
 
-/// Why a change is refused, with the field of the declaration.
+/// Converts a change's rejection into an error that names the offending field of the declaration.
 fn refused(
     planned: &PlannedChange,
     rejection: &Rejection,

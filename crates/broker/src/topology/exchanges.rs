@@ -1,4 +1,4 @@
-//! Exchanges and bindings: what is declared, changed, removed and listed.
+//! The calls that create, update, delete and list exchanges and bindings.
 
 use ticketrail_core::command::{
     CreateBinding, CreateExchange, Creation, DeleteBinding, DeleteExchange, UpdateExchange,
@@ -20,19 +20,19 @@ use crate::input::routing;
 use crate::input::valid::{PageSize, Valid};
 use crate::log::visibility::Visibility;
 
-/// A binding costs 1 unit of the budget, plus 1 per this many bytes of its headers, which may have 64 KiB.
+/// In a scan budget, a binding costs 1 unit, plus 1 for every this many bytes of its headers (which can reach 64 KiB).
 const BUDGET_UNIT_BYTES: usize = 1_024;
-/// The budget for bindings that a list passes over while the state is held, because its caller may not see them.
+/// The budget for skipping bindings hidden from the caller, per lock of the state, while listing.
 const PASSED_BUDGET: usize = 2_000;
 
-/// A binding as a list has it.
+/// An item in a list of bindings, as (paging cursor, binding, labels).
 type Listed = (BindingCursor, Binding, Labels);
 
 impl AuthorizedBroker {
     /// Creates an exchange, and returns whether it is new. Writes nothing if it exists with the same settings.
     ///
     /// # Errors
-    /// Bad name; no such namespace or alternate exchange; there with other settings; too many.
+    /// Bad name; no such namespace or alternate exchange; the exchange exists with other settings; too many exchanges.
     pub async fn create_exchange(
         &self,
         exchange: Name<'_>,
@@ -49,10 +49,10 @@ impl AuthorizedBroker {
         self.declare(creation, labels, deadline).await
     }
 
-    /// Gives an exchange another alternate exchange, or none.
+    /// Sets or clears an exchange's alternate exchange.
     ///
     /// # Errors
-    /// Not found, the alternate one included; messages could go round in a circle.
+    /// The exchange or its new alternate does not exist; the change would create a routing cycle.
     pub async fn update_exchange(
         &self,
         exchange: Name<'_>,
@@ -93,10 +93,10 @@ impl AuthorizedBroker {
         Ok(committed.map(|deleted| deleted.bindings))
     }
 
-    /// Adds a binding, and returns whether it is new, and all its labels. Writes nothing if it exists.
+    /// Adds a binding, and returns whether it is new, along with all its labels. Writes nothing if it exists.
     ///
     /// # Errors
-    /// One of its ends is not there; it does not fit the type of the exchange; messages could go round in a circle; too many.
+    /// Its source or destination does not exist; it does not suit the exchange's type; it would create a routing cycle; too many bindings.
     pub async fn create_binding(
         &self,
         Namespace(namespace): Namespace<'_>,
@@ -131,7 +131,7 @@ impl AuthorizedBroker {
             binding,
         });
         let deleted = self.perform(namespace, &command, deadline, done).await;
-        // A right on one end is enough, and must not tell whether the other one exists.
+        // A right on one end of the binding is enough to delete it, so the error must not reveal whether the other end exists.
         deleted.map_err(|problem| match problem.reason() {
             Reason::QueueNotFound | Reason::ExchangeNotFound if is_hidden => {
                 Problem::from(&Rejection::BindingNotFound)
@@ -140,11 +140,11 @@ impl AuthorizedBroker {
         })
     }
 
-    /// Lists bindings with their labels in creation order: a page plus one, or fewer if they exceed the size of an answer. Only bindings of
-    /// which the caller may watch both ends are listed.
+    /// Lists bindings with their labels in creation order. Returns up to one more than the page size, or fewer if the response would be too
+    /// large. A binding is listed only if the caller may watch both its source and its destination.
     ///
     /// # Errors
-    /// No such namespace, nor what the filter names; no leader in time.
+    /// No such namespace; the queue or exchange in `filter` does not exist; no leader in time.
     pub async fn list_bindings(
         &self,
         Namespace(namespace): Namespace<'_>,
@@ -164,7 +164,7 @@ impl AuthorizedBroker {
         let checked = self.read_namespace(namespace, deadline, check).await?;
         checked.map_err(|rejection| self.problem_in(namespace, &rejection))?;
         let (visibility, mut listed, mut from) = (self.visibility(), Vec::new(), from);
-        // At least as many bytes as an answer has.
+        // Allow enough budget for `limit` bindings plus a full response's worth of header bytes.
         let mut budget = limit + ANSWER_BYTES_MAX / BUDGET_UNIT_BYTES;
         loop {
             let look = |state: &State| {
@@ -203,7 +203,7 @@ pub(crate) fn fits_budget(budget: &mut usize, binding: &Binding) -> bool {
     fits
 }
 
-/// The bindings of an exchange that lead to one place, oldest first.
+/// The bindings from one exchange to one destination, oldest first.
 pub(crate) fn bindings_between<'a>(
     state: &'a State,
     namespace: &'a str,

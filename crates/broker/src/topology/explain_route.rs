@@ -1,4 +1,4 @@
-//! The way that a message would go; for one that would reach no queue, also the binding that comes nearest.
+//! Explains how a message would be routed. If it would reach no queue, also finds the binding that comes closest to matching.
 
 use std::collections::BTreeSet;
 use std::iter;
@@ -21,7 +21,7 @@ use crate::input::{check, routing};
 use crate::log::suggestions::Named;
 use crate::log::visibility::{Visibility, name_of};
 
-/// The budget for bindings that are looked at for one message. Apply waits while they are copied, and not while they are compared.
+/// The budget for the bindings examined per message. Copying them out of the state blocks applying entries; comparing them does not.
 const CANDIDATES_MAX: usize = 10_000;
 
 /// The route of a message.
@@ -29,14 +29,14 @@ const CANDIDATES_MAX: usize = 10_000;
 pub struct ExplainedRoute {
     /// The route itself.
     pub route: RouteExplanation,
-    /// Where no queue gets it: the binding that comes nearest, if one is like it. On the default exchange that stands for the queue
-    /// which may have been meant.
+    /// If no queue would get the message: the binding closest to matching, if any is similar. For the default exchange, this is the
+    /// implicit binding of the queue that may have been meant.
     pub nearest: Option<Binding>,
 }
 
 impl AuthorizedBroker {
-    /// Returns the route that a message with this key and these headers would take. It names only what the caller may watch. Its counts
-    /// include the rest, so that nobody takes a message for unroutable that is not.
+    /// Returns the route that a message with this key and these headers would take. The route names only resources that the caller may
+    /// watch, but its counts include hidden ones, so that a routable message never looks unroutable.
     ///
     /// # Errors
     /// No such namespace or exchange; no leader in time.
@@ -93,7 +93,7 @@ fn keep_seen(route: &mut RouteExplanation, visibility: &Visibility, namespace: &
     route.queues.retain(|queue| sees(queue));
 }
 
-/// How the default exchange sends messages to a queue.
+/// The implicit binding from the default exchange to `queue`.
 fn by_default(queue: String) -> Binding {
     Binding {
         exchange: String::new(),

@@ -1,4 +1,4 @@
-//! The consumer groups of a declaration. One that exists keeps its position, whatever start is declared.
+//! Plans the consumer groups of a declared topology. An existing group keeps its position, regardless of the declared start.
 
 use ticketrail_core::command::{CreateGroup, UpdateQueue};
 use ticketrail_core::{Command, join_group};
@@ -11,7 +11,7 @@ use super::plan::{check_once, queue_at};
 use super::planned_change::PlannedChange;
 use super::setting_changes;
 
-/// Each declared group, with its path and its stream.
+/// Iterates over the declared groups, as (field path, stream name, group).
 pub(super) fn each_group(
     declared: &DeclaredTopology,
 ) -> impl Iterator<Item = (String, &str, &DeclaredGroup)> {
@@ -22,7 +22,7 @@ pub(super) fn each_group(
     })
 }
 
-/// The changes that create and update groups. They follow those of their streams.
+/// Plans the changes that create and update groups. These must be applied after the changes to the groups' streams.
 pub(super) fn group_changes(
     namespace: &str,
     declared: &DeclaredTopology,

@@ -20,9 +20,9 @@ use crate::streams::position::Stream;
 #[derive(Debug, Default)]
 pub(super) struct Known {
     pub(super) queues: BTreeMap<String, KnownQueue>,
-    /// Consumer groups, by their joined names.
+    /// Consumer groups, keyed by the combined stream and group name.
     pub(super) groups: BTreeMap<String, KnownQueue>,
-    /// Where each declared group that is not there would begin, by its joined name.
+    /// The start position of each declared group that does not exist yet, keyed by the combined stream and group name.
     pub(super) starts: BTreeMap<String, Result<StreamPosition, Problem>>,
     pub(super) exchanges: BTreeMap<String, ExchangeSettings>,
     pub(super) bindings: Vec<Binding>,
@@ -35,7 +35,7 @@ pub(super) struct KnownQueue {
     pub(super) settings: QueueSettings,
     /// The number of its messages, in any state.
     pub(super) messages: u64,
-    /// Their bytes.
+    /// The total size of the queue's messages in bytes.
     pub(super) bytes: u64,
     /// The queue was made for one consumer: nobody declares it, and it ends with that consumer.
     pub(super) exclusive: bool,
@@ -62,7 +62,7 @@ impl Known {
         })
     }
 
-    /// Adds the declared groups that are there, and the starts of the others. `now` is the time of day.
+    /// Records the declared groups that exist, and resolves the start positions of the missing ones. `now` is the wall clock time.
     pub(super) fn add_groups(
         &mut self,
         state: &State,
@@ -119,7 +119,7 @@ impl Known {
         known
     }
 
-    /// Drops what the caller may not see, so that no error names it. A cycle through a hidden part is found when the change is made.
+    /// Drops resources hidden from the caller, so that no error names them. A routing cycle through one is still caught at apply time.
     pub(super) fn seen_by(mut self, visibility: &Visibility, namespace: &str) -> Self {
         self.queues
             .retain(|name, _| visibility.sees(namespace, name));
@@ -130,7 +130,7 @@ impl Known {
         self
     }
 
-    /// Looks at exchanges, at those that they have as alternate ones, and at those that lead to them.
+    /// Adds the exchanges in `open` and then, transitively and within `budget`, their alternates and the exchanges that route to them.
     fn follow(&mut self, state: &State, namespace: &str, mut open: Vec<String>, mut budget: usize) {
         while let Some(name) = open.pop() {
             if self.exchanges.contains_key(&name) {
@@ -154,7 +154,7 @@ impl Known {
         }
     }
 
-    /// Whether it is a queue that one consumer has for itself.
+    /// Whether `to` is an exclusive queue, which belongs to a single consumer.
     pub(super) fn is_exclusive(&self, to: &Destination) -> bool {
         match to {
             Destination::Queue(name) => self.queues.get(name).is_some_and(|queue| queue.exclusive),

@@ -1,4 +1,4 @@
-//! Labels: changed key by key. `declaring` gives them when something is declared.
+//! Sets and removes individual labels. Labels that come with a declaration are handled in `declaring`.
 
 use ticketrail_core::command::UpdateLabels;
 use ticketrail_core::{Command, Labelled, Labels};
@@ -15,7 +15,7 @@ impl AuthorizedBroker {
     /// Sets and removes labels, and returns all resulting labels. With nothing to set or remove it writes nothing.
     ///
     /// # Errors
-    /// The subject is not there; the labels are too large with those that stay, or for the cluster; the cluster is being upgraded.
+    /// The subject does not exist; the resulting labels exceed the size limit of the subject or the cluster; the cluster is being upgraded.
     pub async fn update_labels(
         &self,
         Namespace(namespace): Namespace<'_>,
@@ -34,7 +34,7 @@ impl AuthorizedBroker {
         });
         let position = if only_reads {
             self.require_watch(namespace, &subject).await?;
-            // Clients find out by this whether all nodes know labels.
+            // Check the version even for a read: clients send an empty update to find out whether all nodes support labels.
             self.log().await_version(&command, deadline).await?;
             self.log().read_barrier(deadline).await?;
             None

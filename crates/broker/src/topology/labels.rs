@@ -1,4 +1,4 @@
-//! The labels of a declaration: those that it names are set. Others stay, since they may be somebody else's.
+//! Plans the labels of a declared topology. Declared labels are set; other labels are kept, since somebody else may own them.
 
 use std::collections::BTreeMap;
 

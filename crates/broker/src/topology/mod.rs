@@ -1,10 +1,10 @@
 //! Namespaces, queues, exchanges, bindings and their labels.
 //!
-//! `namespaces`, `queues`, `exchanges` and `labelling` have the calls that change one thing; all create it by `declaring`.
-//! `apply` makes a whole namespace as a file declares it: it reads
-//! what is there (`known`), lists the changes (`plan`, `groups`), judges the caller's `rights`, tries them (`dry_run`), and then makes them.
-//! `reading` has the calls that show them, with `describe` and `pages`.
-//! `explain_route` tells where a message would go.
+//! `namespaces`, `queues`, `exchanges` and `labelling` have the calls that change a single resource. Creation goes through `declaring`.
+//! `apply` makes a whole namespace match a topology file: it reads the existing resources (`known`), lists the changes (`plan`, `groups`),
+//! checks the caller's `rights`, tests the changes (`dry_run`), and then applies them.
+//! `reading` has the read-only calls, which use `describe` and `pages`.
+//! `explain_route` shows where a message would go.
 //!
 //! Start at `queues`, or at `apply`.
 

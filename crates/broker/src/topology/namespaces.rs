@@ -1,4 +1,4 @@
-//! Namespaces are created, given a quota, and deleted. All that is for administrators.
+//! The calls that create and delete namespaces and set their quotas. Only administrators may use them.
 
 use ticketrail_core::command::{CreateNamespace, Creation, DeleteNamespace, SetQuota};
 use ticketrail_core::{Command, Labels};
@@ -22,7 +22,7 @@ impl AuthorizedBroker {
         Valid(labels): Valid<Labels>,
         deadline: Instant,
     ) -> Result<Committed<(v1::Namespace, bool)>, Problem> {
-        // The outcome of the command does not say this.
+        // Check first whether the namespace exists: the command's outcome does not say whether it was created.
         let existed = self
             .broker()
             .read(deadline, |state| state.has_namespace(namespace))
@@ -34,7 +34,7 @@ impl AuthorizedBroker {
         Ok(committed.map(|_| (self.known_namespace(namespace), !existed)))
     }
 
-    /// Sets the limits of a namespace. One that is not given stays, and 0 removes one.
+    /// Sets the limits of a namespace. An omitted limit is left unchanged, and a value of 0 removes the limit.
     ///
     /// # Errors
     /// No such namespace; the cluster is being upgraded.

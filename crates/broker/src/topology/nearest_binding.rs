@@ -17,7 +17,7 @@ type Word = Vec<char>;
 /// The headers of a message by their lowercase names. Of several with the same name, the first is kept.
 type ByName<'a> = BTreeMap<String, &'a (String, Vec<u8>)>;
 
-/// The nearest of some bindings, which come with the types of their exchanges; the first one among equals.
+/// Returns the binding that comes closest to matching a message, or the first on a tie. Each candidate is paired with its exchange's type.
 pub(crate) fn nearest_binding(
     bindings: Vec<(ExchangeType, Binding)>,
     routing_key: &str,
@@ -58,7 +58,7 @@ pub(crate) fn nearest_binding(
     nearest.map(|(_, binding)| binding)
 }
 
-/// Ignores case.
+/// Converts `text` to lowercase characters, for case-insensitive comparison.
 fn word_of(text: &str) -> Word {
     text.to_lowercase().chars().collect()
 }
@@ -78,7 +78,8 @@ fn pattern_differs(pattern: &[Word], key: &[Word]) -> Option<usize> {
     let mut row: Vec<usize> = (0..=key.len()).collect();
     let mut letters = 0;
     for word in pattern {
-        // The cost if the key lacks this word. It never makes words with nothing in common look alike.
+        // `left_out` is the cost if the key lacks this word; it is high enough that unrelated words never look similar.
+        // `more` is the cost of each extra word of the key after this one.
         let (left_out, more) = match word[..] {
             ['#'] => (0, 0),
             ['*'] => (1, 1),
@@ -100,7 +101,8 @@ fn pattern_differs(pattern: &[Word], key: &[Word]) -> Option<usize> {
     (differs <= little(letters)).then_some(differs)
 }
 
-/// How many headers a message lacks; one that has another value counts less. None where it has none of them.
+/// The distance between a rule's headers and a message's: a missing header costs 2, and a different value or letter case costs 1.
+/// `None` if the message has none of the rule's headers.
 fn headers_differ(rule: &BindingRule, headers: &ByName<'_>) -> Option<usize> {
     const MISSING: usize = 2;
     let lacks = |wanted: &HeaderMatch| match headers.get(&wanted.name.to_lowercase()) {

@@ -9,7 +9,7 @@ use ticketrail_proto::{public, v1};
 use crate::input::limits::{ANSWER_BYTES_MAX, FIELD_BYTES};
 use crate::input::valid::PageSize;
 
-/// Bytes that a page needs beside its items: a token with the longest name.
+/// Bytes reserved in a page for everything but its items: enough for a page token with the longest possible name.
 const BESIDE_ITEMS_BYTES: usize = 512;
 
 /// A part of a list that is sorted by name. It fits into an answer.
@@ -44,7 +44,7 @@ impl Item for v1::Exchange {
     }
 }
 
-/// An item as it is read from the state. Its labels are copied into it later, when nobody waits for the state.
+/// An item read from the state, with its labels. The labels are copied into the item later, after the state lock is released.
 pub(super) struct Found<T>(pub(super) T, pub(super) Labels);
 
 impl<T: Item> Found<T> {

@@ -1,5 +1,5 @@
-//! What must be done so that a namespace is as declared, in an order in which each change finds what it needs: queues, groups, exchanges with
-//! their alternate ones before them, bindings, labels; what is deleted comes last.
+//! Plans the changes that make a namespace match a declaration. They come in dependency order: queues, groups, exchanges (each after its
+//! alternate exchange), bindings, labels, and finally deletions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,12 +21,12 @@ use super::planned_change::PlannedChange;
 use super::setting_changes;
 use super::undeclared::delete_others;
 
-/// The changes from what is there to what is declared.
+/// Plans the changes that turn the existing topology into the declared one.
 ///
 /// # Errors
-/// All that is wrong: something is declared twice; a queue would have to hold less than it does; the type of an exchange differs;
-/// alternate exchanges go round in a circle. With
-/// `deletes_others`, for which all that is there must be known: something that would be deleted is needed.
+/// Reports all problems together: something is declared twice; a queue's new limit is below its current contents; the type of an exchange
+/// differs; alternate exchanges form a cycle. With `deletes_others`, which requires `known` to cover the whole namespace:
+/// a declared resource depends on one that would be deleted.
 pub(super) fn plan(
     namespace: &str,
     declared: &DeclaredTopology,
@@ -142,7 +142,7 @@ fn queue_changes(
             problems.add(Problem::invalid_field(format!("{at}.settings.kind"), must));
             continue;
         }
-        // A stream cuts what is over a lower limit.
+        // Check work queues only: a stream simply drops the messages that exceed a lowered limit.
         if settings.kind == QueueKind::Work {
             check_limits(there, settings, &at, problems);
         }
@@ -248,7 +248,7 @@ pub(super) fn order_by_alternates(
         places.get(alternate).copied()
     };
     let mut order = Vec::with_capacity(exchanges.len());
-    // Each visited exchange, with the exchange at which that walk began.
+    // Maps the index of each visited exchange to the index at which the walk that reached it began.
     let mut seen: BTreeMap<usize, usize> = BTreeMap::new();
     for first in 0..exchanges.len() {
         let mut way = Vec::new();

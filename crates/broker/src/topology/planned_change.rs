@@ -12,7 +12,7 @@ pub(super) struct PlannedChange {
     pub(super) command: Command,
     /// A second command, if labels change as well as settings.
     pub(super) then: Option<Command>,
-    /// The path of what is declared; empty for what is deleted.
+    /// The resource's field path in the declaration; empty for a deletion.
     pub(super) declared_at: String,
 }
 

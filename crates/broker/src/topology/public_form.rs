@@ -1,4 +1,4 @@
-//! A topology and its changes in the messages of the public protos.
+//! Converts a topology and its changes to and from the public protobuf messages.
 
 use prost::Message as _;
 use ticketrail_core::{Labels, QueueKind, QueueSettings};
@@ -16,10 +16,10 @@ use crate::streams::position::StartPosition;
 use crate::topology::declared::{DeclaredGroup, DeclaredTopology};
 
 impl Valid<DeclaredTopology> {
-    /// A declared topology.
+    /// Parses and validates a declared topology.
     ///
     /// # Errors
-    /// All that is wrong with it. Field paths begin with `topology`.
+    /// Reports all invalid fields together. Field paths begin with `topology`.
     pub fn topology(wire: Option<v1::Topology>) -> Result<Self, Problem> {
         let wire = wire.ok_or_else(|| Problem::invalid_field("topology", "given"))?;
         let (max, bytes) = (TOPOLOGY_BYTES_MAX, wire.encoded_len());
@@ -82,7 +82,7 @@ impl Valid<DeclaredTopology> {
     }
 }
 
-/// The groups of the queue at this path, which has these settings.
+/// Parses and validates the consumer groups declared for one queue, whose settings are `queue`.
 fn groups(
     wire: &[v1::DeclaredGroup],
     queue: &QueueSettings,
@@ -121,10 +121,10 @@ fn group_to_proto(group: &DeclaredGroup) -> v1::DeclaredGroup {
 }
 
 impl DeclaredTopology {
-    /// The topology as [`Valid::topology`] takes it.
+    /// Converts the topology to its public protobuf form, which [`Valid::topology`] parses.
     ///
     /// # Errors
-    /// It is too large for an answer.
+    /// The topology is too large for a response.
     pub fn to_public(&self) -> Result<v1::Topology, Problem> {
         let max = TOPOLOGY_BYTES_MAX;
         // Check the size before copying the labels: they may be many times larger than an answer can be.

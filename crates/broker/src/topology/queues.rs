@@ -1,4 +1,4 @@
-//! Queues are created, changed, purged and deleted.
+//! The calls that create, update, purge and delete queues.
 
 use ticketrail_core::command::{
     CreateQueue, Creation, DeleteQueue, PurgeQueue, PurgeRest, UpdateQueue,
@@ -22,20 +22,20 @@ use crate::log::submit::unexpected;
 /// A queue after a declaration or change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct QueueInfo {
-    /// Its incarnation.
+    /// The id of this incarnation of the queue. A queue recreated under the same name gets a new id.
     pub id: QueueId,
     /// Its revision.
     pub revision: u64,
-    /// Made by this call.
+    /// Whether this call created the queue.
     pub created: bool,
 }
 
 /// What was deleted along with a queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DeletedQueue {
-    /// Messages in it.
+    /// The number of messages that were in the queue.
     pub messages: u64,
-    /// Bindings to it.
+    /// The number of bindings that led to the queue.
     pub bindings: u64,
 }
 
@@ -43,7 +43,7 @@ impl AuthorizedBroker {
     /// Creates a queue, unless it exists with matching settings.
     ///
     /// # Errors
-    /// Bad name or setting; no such namespace; there with other settings; too many.
+    /// Bad name or setting; no such namespace; the queue exists with other settings; too many queues.
     pub async fn create_queue(
         &self,
         queue: Name<'_>,
@@ -119,7 +119,7 @@ impl AuthorizedBroker {
                 return Err(Problem::from(&Rejection::RevisionMismatch { current }));
             }
             let Valid(changes) = change(&settings)?;
-            // An unchanged dead-letter target needs no right, whoever set it.
+            // Leave an unchanged dead-letter target out of the rights check, no matter who set it.
             let mut judged = changes.clone();
             judged.dead_letter.take_if(|to| *to == settings.dead_letter);
             let judged = update(namespace, queue, judged, None);
@@ -134,12 +134,12 @@ impl AuthorizedBroker {
         }
     }
 
-    /// Removes a queue, and the bindings to it. One that holds many is emptied first, so that the
-    /// command that removes it is short.
+    /// Deletes a queue and the bindings to it. A queue with many messages is purged first, so that the delete command
+    /// itself is quick to apply.
     ///
     /// # Errors
-    /// Not found; not empty (where `if_empty`). Whatever the error, a part of the messages may be gone
-    /// (not where `if_empty`), and a part of many bindings.
+    /// Not found; not empty (with `if_empty`). After any error, some messages may already be gone (never with `if_empty`),
+    /// and so may some bindings, if the queue had many.
     pub async fn delete_queue(
         &self,
         queue: QueueRef<'_>,
@@ -163,8 +163,8 @@ impl AuthorizedBroker {
         Ok(committed)
     }
 
-    /// Purges a queue that has more messages than one command removes, except those in flight. Returns how many were removed.
-    /// It decides by this node's state; if that is stale, only time is lost. The first command takes the act.
+    /// Purges a queue, except for in-flight messages, if it has more than one command can remove. Returns the number removed.
+    /// The size check uses the local state; a stale result only costs time. The first purge command takes the audit record from `act`.
     pub(super) async fn empty_queue(
         &self,
         namespace: &str,
@@ -210,7 +210,7 @@ impl AuthorizedBroker {
         Ok(committed)
     }
 
-    /// Repeats a purge with what the last one left over, until that is nothing. The act goes with the first command.
+    /// Repeats a purge command until nothing is left to remove. The audit record `act` is attached to the first command.
     async fn purge(
         &self,
         namespace: &str,

@@ -1,6 +1,7 @@
-//! The calls that show namespaces, queues, groups and exchanges, as far as the caller may watch them.
+//! The calls that read namespaces, queues, groups and exchanges, limited to those that the caller may watch.
 //!
-//! They are linearizable, except for the `known_` ones. Those read this node's state at once, which has every change that it has answered.
+//! The reads are linearizable, except for the `known_*` methods. These read the local state without waiting, and so are only guaranteed
+//! to see the changes that this node has confirmed.
 
 use ticketrail_core::{QueueView, Right, State};
 use ticketrail_proto::error::Problem;
@@ -61,7 +62,7 @@ impl AuthorizedBroker {
         Ok(found.await?.whole())
     }
 
-    /// A queue or a stream, without its consumers.
+    /// Reads a queue or a stream, without its consumers, from this node's local state.
     ///
     /// # Errors
     /// It does not exist, or the caller may not watch it.
@@ -126,7 +127,7 @@ impl AuthorizedBroker {
         found.await
     }
 
-    /// A consumer group.
+    /// Reads a consumer group from this node's local state.
     ///
     /// # Errors
     /// It does not exist, or the caller may not watch it.
@@ -184,7 +185,7 @@ impl AuthorizedBroker {
         self.known_exchange(name)
     }
 
-    /// An exchange.
+    /// Reads an exchange from this node's local state.
     ///
     /// # Errors
     /// It does not exist, or the caller may not watch it.

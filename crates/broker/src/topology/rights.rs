@@ -1,4 +1,4 @@
-//! The rights for a declared topology. All of them are judged before anything is changed.
+//! The permission checks for applying a topology. All of them run before anything is changed.
 
 use ticketrail_core::{Right, join_group};
 use ticketrail_proto::error::Problem;
@@ -11,7 +11,7 @@ use crate::broker::authorized::AuthorizedBroker;
 use crate::broker::required_rights::RequiredRights;
 
 impl AuthorizedBroker {
-    /// Refuses to declare a part that the caller may not watch, as if it had to be created: the caller must not learn whether it exists.
+    /// Refuses a declared resource that the caller may not watch. The error is the one for creating it, so as not to reveal whether it exists.
     pub(super) async fn require_visible(
         &self,
         namespace: &str,
@@ -51,7 +51,7 @@ impl AuthorizedBroker {
         Ok(())
     }
 
-    /// Refuses a plan unless the caller may make each of its changes by a call of its own.
+    /// Refuses a plan unless the caller has the rights that each change would need as a separate call.
     pub(super) async fn require_for_plan(&self, plan: &[PlannedChange]) -> Result<(), Problem> {
         for planned in plan {
             for command in planned.commands() {
@@ -62,7 +62,7 @@ impl AuthorizedBroker {
         Ok(())
     }
 
-    /// `at` is the path of the part in the declaration; empty for what is deleted.
+    /// Requires `rights`, and adds `at` to the error. `at` is the resource's field path in the declaration; empty for a deletion.
     async fn require_at(&self, at: &str, rights: &RequiredRights) -> Result<(), Problem> {
         match self.require_all(rights).await {
             Err(problem) if !at.is_empty() => Err(problem.with("field", at)),

@@ -1,4 +1,4 @@
-//! Settings in words that a person reads.
+//! Human-readable descriptions of settings and their changes.
 
 use ticketrail_core::settings::{Form, Setting};
 use ticketrail_core::{
@@ -43,14 +43,14 @@ pub(super) fn queue_changes(
     for &setting in differs.iter().filter(|one| **one != Setting::Paused) {
         changes.insert(setting, wanted);
     }
-    // A change of mode also sets the window. Otherwise a window equal to the default would remain in a mode that allows none.
+    // When the deduplication mode changes, set the window too. Otherwise a window equal to the default could survive in a mode that forbids one.
     if changes.contains(Setting::Deduplication) {
         changes.insert(Setting::DeduplicationWindow, wanted);
     }
     (changes, in_words(differs, there, wanted))
 }
 
-/// The settings of a queue that are not as declared, from the declared values to those in force.
+/// Lists the settings in which a queue differs from its declaration, each as a change from the declared value to the current one.
 pub(super) fn tuned_settings(
     declared: &QueueSettings,
     there: &QueueSettings,
@@ -73,7 +73,7 @@ fn in_words(
     changes.collect()
 }
 
-/// The value of a setting. None for whether a queue is paused, which is not declared.
+/// Formats the value of a setting. Returns `None` for the paused flag, which is not part of a declaration.
 fn queue_setting(setting: Setting, settings: &QueueSettings) -> Option<String> {
     let number = settings.number(setting);
     Some(match setting {
@@ -131,7 +131,7 @@ fn dead_letter(target: &DeadLetter) -> String {
     }
 }
 
-/// The alternate exchange of an exchange, which is all of it that changes.
+/// Describes a change of the alternate exchange, which is the only setting of an exchange that can change.
 pub(super) fn alternate_change(there: Option<&str>, wanted: Option<&str>) -> SettingChange {
     let words = |name: Option<&str>| name.unwrap_or(NONE).to_owned();
     SettingChange {
@@ -154,12 +154,12 @@ pub(super) fn label_change(key: &str, there: Option<&str>, wanted: &str) -> Sett
     }
 }
 
-/// A type as it is written in a request.
+/// The name of an exchange type as it is written in requests.
 pub(super) fn exchange_type(kind: ExchangeType) -> String {
     public::exchange_type(kind).word().to_uppercase()
 }
 
-/// The shortest exact form: `1h30m`, `250ms`, `0s`.
+/// Formats a duration in its shortest exact form: `1h30m`, `250ms`, `0s`.
 fn duration(mut ms: u64) -> String {
     let mut text = String::new();
     for (name, length) in UNITS {
@@ -174,7 +174,7 @@ fn duration(mut ms: u64) -> String {
     }
 }
 
-/// In the largest unit that is exact: `64MiB`, `1000B`.
+/// Formats a size in the largest unit that divides it exactly: `64MiB`, `1000B`.
 fn bytes(bytes: u64) -> String {
     let mut units = BYTES.into_iter();
     let unit = units.find(|(_, size)| bytes.is_multiple_of(*size));
@@ -275,7 +275,7 @@ mod tests {
             ..QueueSettings::default()
         };
         let max_deliveries = |there, wanted| queue_changes(&there, &wanted).0.max_deliveries;
-        // Never without a target, and 10 with one.
+        // `max_deliveries` defaults to 0 (unlimited) without a dead-letter target, and to 10 with one.
         let never = max_deliveries(queue(None, None), queue(Some(0), Some("dead")));
         assert_eq!(never, Some(Some(0)));
         let ten = max_deliveries(queue(None, Some("dead")), queue(Some(10), None));

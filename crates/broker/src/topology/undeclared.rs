@@ -13,11 +13,11 @@ use super::known::Known;
 use super::plan::{Key, binding_at, exchange_at, key, order_by_alternates, queue_at};
 use super::planned_change::PlannedChange;
 
-/// The changes that delete all that is known and not declared: bindings, exchanges, groups, queues, with messages or without. What is declared
-/// must not lead to these. An exclusive queue stays, and so do its bindings from exchanges that stay.
+/// Plans the deletion of all known but undeclared bindings, exchanges, groups and queues, empty or not. No declared resource may refer to
+/// one of them. Exclusive queues are kept, along with their bindings from exchanges that are kept.
 ///
 /// # Errors
-/// Alternate exchanges go round in a circle.
+/// Alternate exchanges form a cycle.
 pub(super) fn delete_others(
     namespace: &str,
     declared: &DeclaredTopology,
@@ -110,10 +110,10 @@ pub(super) fn check_empty(plan: &[PlannedChange]) -> Result<(), Problem> {
     Err(problem.with("queue", queue).with("messages", messages))
 }
 
-/// Names of what stays.
+/// The names of the queues, groups and exchanges that will not be deleted.
 struct Staying<'a> {
     queues: BTreeSet<&'a str>,
-    /// Joined names.
+    /// Each group's combined stream and group name.
     groups: BTreeSet<String>,
     exchanges: BTreeSet<&'a str>,
 }
@@ -149,7 +149,7 @@ impl<'a> Staying<'a> {
             };
             let exchange = &target.exchange;
             let field = || format!("{at}.settings.dead_letter");
-            // A target that does not exist yet is not deleted either.
+            // Check only dead-letter targets that exist: the plan cannot delete a missing one.
             match target.to_queue() {
                 Some(queue) if known.queues.contains_key(queue) => {
                     check(&self.queues, queue, field());

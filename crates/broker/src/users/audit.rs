@@ -8,10 +8,10 @@ use crate::access::Resource;
 use crate::broker::AuthorizedBroker;
 use crate::input::valid::PageSize;
 
-/// The maximum number of rows scanned for one page. No entry is applied meanwhile.
+/// The maximum number of audit rows scanned for one page, since the scan blocks applying log entries.
 const LOOKED_AT_MAX: usize = 10_000;
 
-/// Which rows are wanted. An empty text matches all.
+/// A filter for audit log rows. An empty string field matches every row.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AuditQuery {
     /// Who acted.
@@ -32,7 +32,7 @@ pub struct AuditQuery {
     pub before_number: Option<u64>,
 }
 
-/// Some rows, the newest first.
+/// One page of the audit log, newest row first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AuditPage {
     /// The rows.
@@ -69,7 +69,7 @@ fn page(state: &State, query: &AuditQuery, count: usize) -> AuditPage {
         kept_since: oldest.map(|row| row.time),
         ..AuditPage::default()
     };
-    // Replicated time never goes back, so both bounds end the search.
+    // Rows come newest first, and replicated time never goes back, so the scan can stop at the first row below either bound.
     let is_new_enough = |row: &&AuditRow| {
         row.number > query.after_number && query.since.is_none_or(|since| row.time >= since)
     };

@@ -20,7 +20,7 @@ use crate::input::valid::Valid;
 pub struct NewUser {
     /// Its name.
     pub name: String,
-    /// Text for people.
+    /// A human-readable description.
     pub description: String,
     /// What it may do.
     pub permissions: Vec<Permission>,
@@ -104,7 +104,7 @@ impl AuthorizedBroker {
             .await
     }
 
-    /// Deletes a user; `anonymous` loses its rights.
+    /// Deletes a user. The built-in user `anonymous` is not deleted, but loses all its rights.
     ///
     /// # Errors
     /// No such user; `LAST_ADMIN`; `WOULD_LOCK_OUT`; no leader in time.
@@ -144,7 +144,7 @@ impl AuthorizedBroker {
         self.write_audited(act, command, deadline, changed).await
     }
 
-    /// Whoever closes a cluster must first have shown that a login works.
+    /// Stops an anonymous caller from taking admin rights away from `anonymous`. Having to log in first proves that a login works.
     fn refuse_to_lock_out(&self, loses_admin: &str) -> Result<(), Problem> {
         match loses_admin == ANONYMOUS && self.caller().is_anonymous() {
             true => Err(Problem::would_lock_out()),
@@ -153,7 +153,7 @@ impl AuthorizedBroker {
     }
 }
 
-/// Keeps what is too large out of the log. The state machine checks the rest.
+/// Checks size limits, so that oversized permissions never enter the log. The state machine does the remaining validation.
 fn check_permissions(permissions: &[Permission], field: &str) -> Result<(), Problem> {
     if permissions.len() > PERMISSIONS_MAX {
         let must = format!("up to {PERMISSIONS_MAX} for a user");

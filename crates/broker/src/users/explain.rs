@@ -27,7 +27,7 @@ impl AuthorizedBroker {
 
 fn explain(row: &UserRow, wanted: &Permission) -> v1::ExplainAccessResponse {
     let found = row.permission_for(wanted.right, &wanted.namespace, &wanted.name, &wanted.group);
-    // The last of equal candidates wins, so iterate backwards to get the first.
+    // `max_by_key` returns the last maximum, so iterate backwards to get the first.
     let all = row.permissions.iter().rev();
     let nearest = || all.max_by_key(|permission| likeness(permission, wanted));
     v1::ExplainAccessResponse {
@@ -37,7 +37,7 @@ fn explain(row: &UserRow, wanted: &Permission) -> v1::ExplainAccessResponse {
     }
 }
 
-/// How many parts fit, and then how far the names agree.
+/// Scores how close `permission` is to `wanted`, as (matches among right, namespace and name; length of the names' common prefix).
 fn likeness(permission: &Permission, wanted: &Permission) -> (usize, usize) {
     let fits = [
         permission.right.includes(wanted.right),

@@ -21,14 +21,14 @@ use crate::broker::AuthorizedBroker;
 use crate::input::limits::USER_NAME_BYTES_MAX;
 use crate::input::valid::PageSize;
 
-/// How long `who_am_i` waits for this node to catch up. It answers without a leader, too.
+/// How long `who_am_i` waits for this node to catch up before it answers from local state, for example when there is no leader.
 const CATCH_UP_MAX: Duration = Duration::from_millis(500);
 
 impl AuthorizedBroker {
-    /// The caller's user. It needs no right.
+    /// Returns the caller's own user record. Requires no right.
     ///
     /// # Errors
-    /// The login is over.
+    /// The caller's login is no longer valid.
     pub async fn who_am_i(&self) -> Result<Arc<UserRow>, Problem> {
         // If catching up fails, answer from what this node knows.
         let _ = timeout(CATCH_UP_MAX, self.broker().access().catch_up_briefly()).await;
@@ -53,7 +53,7 @@ impl AuthorizedBroker {
         self.read_user(name, "name", deadline).await
     }
 
-    /// A page of the users whose names come after this one, and the first user of the next page.
+    /// Lists one page of the users whose names sort after `after`, plus the first user of the next page.
     ///
     /// # Errors
     /// No leader in time.
@@ -70,7 +70,7 @@ impl AuthorizedBroker {
         read.await
     }
 
-    /// What this node has seen of one user, or of all if the name is empty.
+    /// The login activity that this node has recorded for `user`, or for all users if `user` is empty.
     ///
     /// # Errors
     /// The caller lacks the right `audit`.

@@ -1,4 +1,4 @@
-//! Checks the requests about users, and fills in their defaults. The calls check names and sizes, after the right.
+//! Validates user management requests, and fills in their defaults. Each call checks names and sizes later, after the caller's rights.
 
 use ticketrail_core::command::UpdateUser;
 use ticketrail_core::limits::SECRET_MS_MAX;
@@ -115,12 +115,12 @@ impl Valid<SecretRequest> {
     }
 }
 
-/// The valid time until a secret ends. The default is at once.
+/// A validated delay, in milliseconds, until a secret expires. The default is zero.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SecretDelay(pub(super) u64);
 
 impl SecretDelay {
-    /// The delay in `field`, if it has one.
+    /// Validates an optional delay. `field` is its name in error messages.
     ///
     /// # Errors
     /// The delay is out of bounds.

@@ -27,7 +27,7 @@ use crate::users::requests::SecretDelay;
 pub struct SecretRequest {
     /// Its kind.
     pub kind: RequestedSecret,
-    /// How long it works; none means without end.
+    /// The secret's lifetime in milliseconds; `None` means that it never expires.
     pub valid_for_ms: Option<u64>,
 }
 
@@ -35,7 +35,7 @@ pub struct SecretRequest {
 pub enum RequestedSecret {
     /// The node makes a token.
     Token,
-    /// This password.
+    /// A password chosen by the client.
     Password(String),
     /// A client certificate with this name.
     Certificate(String),
@@ -104,8 +104,8 @@ impl AuthorizedBroker {
         Ok(committed)
     }
 
-    /// Sets the end of a secret. Everybody may end, at once, the token with which it logged in. A password may bring forward the
-    /// end of its user's tokens, as it may with [`Self::add_secret`].
+    /// Sets when a secret expires. Without admin rights, a caller may revoke the token that it logged in with, effective immediately.
+    /// A caller who logged in with a password may also shorten the lifetime of its own tokens, as with [`Self::add_secret`].
     ///
     /// # Errors
     /// No such user or secret; `LAST_ADMIN`; no leader in time.
@@ -143,14 +143,14 @@ impl AuthorizedBroker {
         matches!(caller.proof(), Proof::Secret(_, SecretKind::PASSWORD)) && caller.name() == user
     }
 
-    /// How long the secret with which the caller logged in still works, if it is one of this user and has an end.
+    /// The remaining lifetime of the secret that the caller logged in with; `None` if that secret is not `user`'s or never expires.
     fn login_ms_left(&self, user: &UserRow) -> Option<u64> {
         let id = self.caller().secret()?;
         let end = user.secrets.iter().find(|own| own.id == id)?.ends_at?;
         Some(end.0.saturating_sub(self.log().wall_now().0).max(1))
     }
 
-    /// `of` is the user, if it exists already.
+    /// Prepares the requested secret for the log, hashing a token or password. `of` is the secret's user, if that user already exists.
     pub(super) async fn make_secret(
         &self,
         request: &SecretRequest,
@@ -177,7 +177,7 @@ impl AuthorizedBroker {
                 let shared = of.and_then(|user| user.secrets.iter().find_map(salt_of));
                 let salt = shared.unwrap_or_else(|| self.broker().random().to_le_bytes());
                 let hashers = &self.broker().access().hashers;
-                // Users who set their own password count as one host in the hashing queue.
+                // In the hashing queue, all non-admins who set their own password share one placeholder host.
                 let host = (!self.caller().is_admin()).then_some(Ipv4Addr::UNSPECIFIED.into());
                 let verifier = hashers.verifier(password, salt, host, deadline).await?;
                 (SecretKind::PASSWORD, verifier)

@@ -1,7 +1,7 @@
-//! Whether a node is healthy: it holds what was confirmed and keeps receiving entries, so that another node may stop now.
+//! Node health. A healthy node has all confirmed entries and keeps receiving new ones, so it is safe to stop another node.
 //!
-//! [`Cluster::health`] is the one place that decides it, and [`Unhealthy`] the one that words it. Hearing a leader is not enough: a node
-//! also compares its progress with what was due a while ago (`progress`), and probes its connection to the leader (`reach`).
+//! [`Cluster::health`] alone decides, and [`Unhealthy`] has the messages. Hearing from a leader is not enough: a node also checks that it
+//! has the entries committed a few seconds ago (`progress`), and probes its connection to the leader (`reach`).
 
 mod progress;
 mod reach;
@@ -26,7 +26,8 @@ use crate::runtime::lock;
 
 /// How often a node checks its own health.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// A fault that lasts this many checks is not an election or a burst of load. A paused process makes no checks, so it blames nobody.
+/// How many health checks a fault must last to rule out an election or a load spike.
+/// Checks are counted instead of time, so that a process that was paused does not report false faults.
 const PATIENCE_LOOKS: usize = 30;
 /// `PATIENCE_LOOKS` as a duration.
 const PATIENCE: Duration = LOOK_EVERY.saturating_mul(PATIENCE_LOOKS as u32);
@@ -38,7 +39,7 @@ const UNAPPLIED_MAX: u64 = 10_000;
 /// The health that a node reports, on any protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Health {
-    /// Calls are answered here, if perhaps late.
+    /// Whether this node answers calls, even if slowly.
     pub serving: bool,
     /// Why the node is unhealthy; `None` if it is healthy.
     pub unhealthy: Option<Unhealthy>,
@@ -57,7 +58,7 @@ pub fn has_quorum(status: &Status) -> bool {
     status.leader.is_some() && recent
 }
 
-/// What a node has seen of itself lately.
+/// The recent measurements from which a node judges its own health.
 #[derive(Debug, Default)]
 pub(crate) struct Observed {
     progress: Progress,
@@ -104,12 +105,12 @@ impl Cluster {
         self.observed().health(&status)
     }
 
-    /// As the leader: entries that a member should have acknowledged by now, and has not. 0 on other nodes.
+    /// The number of entries that a member should have acknowledged by now but has not. Always 0 unless this node leads.
     pub(crate) fn overdue_entries(&self, status: &Status, member: NodeId) -> u64 {
         self.observed().progress.overdue_of(status, member)
     }
 
-    /// As the leader: what it finds wrong with another member.
+    /// Why another member is unhealthy, as the leader sees it. Always `None` unless this node leads.
     pub(crate) fn finding(&self, status: &Status, member: NodeId) -> Option<Unhealthy> {
         if !leads(status) || member == status.node_id {
             return None;
@@ -125,7 +126,7 @@ impl Cluster {
         lock(&self.observed)
     }
 
-    /// The same status, in which members that answer and do not keep up count as away: no majority must wait for them.
+    /// Returns a copy of `status` in which lagging members appear unreachable, so that they are not counted towards a majority.
     pub(crate) fn without_laggards(&self, status: &Status) -> Status {
         let (observed, mut left) = (self.observed(), status.clone());
         for (node, member) in &mut left.members {

@@ -1,5 +1,5 @@
-//! Measures lag by time: entries that existed a few seconds ago are due now. A count of entries cannot tell a busy node from one that is
-//! stuck in a quiet cluster.
+//! Measures lag by time: a node should by now have the entries that existed a few seconds ago. Counting missing entries could not
+//! distinguish a busy node from a stuck node in a quiet cluster.
 
 use std::collections::VecDeque;
 
@@ -11,9 +11,9 @@ use super::{PATIENCE_LOOKS, has_quorum, leads};
 /// A node's progress at its last health checks.
 #[derive(Debug, Default)]
 pub(super) struct Progress {
-    /// The oldest first.
+    /// One sample per recent health check, oldest first.
     looks: VecDeque<Sample>,
-    /// The commit index when the node first heard of a leader, after a start or a while without one. These entries are due at once.
+    /// The commit index at the first contact with a leader after a start or an outage. The node is catching up until it reaches it.
     first_commit: Option<u64>,
 }
 
@@ -40,7 +40,7 @@ impl Progress {
         }
     }
 
-    /// Called before each health verdict, which may come before the next sample.
+    /// Records the commit index at the first contact with a quorum. Called on each health query, since one may precede the next sample.
     pub(super) fn note_first_commit(&mut self, status: &Status) {
         if self.first_commit.is_none() && has_quorum(status) {
             self.first_commit = status.committed_index;
@@ -53,7 +53,7 @@ impl Progress {
         self.first_commit.is_none_or(|due| held < due)
     }
 
-    /// Whether the node lacks entries that are due.
+    /// Whether the node lacks entries that were already committed at the start of the sampled period.
     pub(super) fn lags(&self, status: &Status) -> bool {
         self.compare(status, |then, now| now.held() < then.committed)
     }
@@ -80,7 +80,7 @@ impl Progress {
         })
     }
 
-    /// As the leader: entries that are due, and that another member has not acknowledged.
+    /// On the leader: the number of entries that another member should have acknowledged by now but has not.
     pub(super) fn overdue_of(&self, status: &Status, node: NodeId) -> u64 {
         let member = status.members.get(&node).filter(|_| node != status.node_id);
         match (self.then(), member) {
@@ -124,7 +124,7 @@ impl Sample {
         }
     }
 
-    /// What others have committed may be applied here before it is on this disk.
+    /// The last index that is both applied and on this node's disk. An entry committed by other nodes may be applied before the local sync.
     fn held(&self) -> u64 {
         self.applied.min(self.durable)
     }

@@ -12,23 +12,23 @@ use super::{LOOK_EVERY, PATIENCE, Unhealthy, has_quorum, leads};
 use crate::cluster::Cluster;
 use crate::log::route::Link;
 
-/// Pause between two tries.
+/// The pause between two probes of the leader.
 const TRY_EVERY: Duration = Duration::from_millis(500);
-/// How many probes in a row must agree: during a single one this process may have been paused, or just have come back.
+/// How many consecutive probes must agree. A single probe can mislead if this process was paused or has just come back.
 const TRIES_MIN: u32 = 2;
 
 /// The results of the last probes.
 #[derive(Debug, Default)]
 pub(super) struct Reach {
-    /// A probe has succeeded, and probes have not failed for long since. An election does not reset this.
+    /// Whether the leader counts as reachable: set by a successful probe, cleared by prolonged failures. An election does not reset it.
     is_open: bool,
     failing: Option<Failing>,
-    /// Entries for whose acknowledgement the leader waits, and how often in a row it said that there are some.
+    /// How many acknowledgements the leader reported as overdue, and how many consecutive probes have reported any.
     overdue_entries: u64,
     overdue_tries: u32,
 }
 
-/// Tries in a row that failed.
+/// A run of consecutive failed probes.
 #[derive(Debug)]
 struct Failing {
     leader: NodeId,
@@ -51,7 +51,7 @@ impl Reach {
         })
     }
 
-    /// Any other fault that the probes show in a node that finds nothing wrong with itself.
+    /// The fault to report for an otherwise healthy follower: no probe has succeeded yet, or the leader reports overdue acknowledgements.
     pub(super) fn doubt(&self, status: &Status) -> Option<Unhealthy> {
         let entries = self.overdue_entries;
         match () {
@@ -85,7 +85,7 @@ impl Reach {
         });
     }
 
-    /// A node that starts is not kept waiting for its first success.
+    /// The delay before the next probe. It is shorter for the first few probes, so that a starting node becomes healthy quickly.
     fn pause(&self) -> Duration {
         let tries = self.failing.as_ref().map_or(0, |failing| failing.tries);
         match self.is_open || tries > TRIES_MIN {
@@ -104,8 +104,8 @@ pub(crate) async fn probe_leader(cluster: Arc<Cluster>, link: Arc<dyn Link>) {
         let is_open = cluster.observed().reach.is_open;
         match leader {
             Some(leader) if leader == cluster.log.node() => cluster.observed().reach.reached(0),
-            // The leader takes a probe as a sign of life. A node that no longer hears the leader stops probing, so that its sessions can
-            // move.
+            // Stop probing when this node no longer hears the leader. The leader treats probes as signs of life, which would prevent
+            // this node's sessions from moving elsewhere.
             Some(leader) if is_heard || !is_open => {
                 let began = Instant::now();
                 match link.reach(leader).await {

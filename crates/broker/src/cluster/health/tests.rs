@@ -5,7 +5,7 @@ use super::*;
 
 const WELL: (bool, &str) = (true, "well");
 
-/// Node 1, which hears node 2.
+/// The status of node 1 as a follower of node 2.
 fn follower(committed: u64, held: u64) -> Status {
     Status {
         node_id: NodeId(1),
@@ -19,7 +19,7 @@ fn follower(committed: u64, held: u64) -> Status {
     }
 }
 
-/// Node 1, whose one follower has acknowledged the entries up to `matched`.
+/// The status of node 1 as the leader, whose only follower has acknowledged the entries up to `matched`.
 fn leader(term: u64, written: u64, matched: u64) -> Status {
     let member = Member {
         voter: true,
@@ -52,7 +52,7 @@ impl Observed {
         )
     }
 
-    /// The successive health states during a hundred checks.
+    /// Runs 100 health checks, and returns the results as (serving, health label), without consecutive duplicates.
     fn goes_through(&mut self, status: impl Fn(u64) -> Status) -> Vec<(bool, &'static str)> {
         let look = |look| {
             self.progress.note(&status(look));

@@ -5,19 +5,19 @@ use ticketrail_core::NodeId;
 /// Why a node is unhealthy.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unhealthy {
-    /// It was asked to stop.
+    /// The node is shutting down.
     #[error("this node stops")]
     Stops,
-    /// Entries wait for a sync, and none ends.
+    /// Entries are waiting to be synced to the disk, and no sync completes.
     #[error("its disk hangs: what was written seconds ago is not synced")]
     DiskHangs,
-    /// Its disk may be an older state, for this reason.
+    /// The node's disk may be an outdated copy. The text says why.
     #[error("{0}")]
     Unverified(String),
     /// There is an election, or no majority for one.
     #[error("no leader is known")]
     NoLeader,
-    /// It leads and no majority answers, or its leader is silent.
+    /// The node leads but no majority answers, or it follows a leader that has gone silent.
     #[error("no majority was heard of lately")]
     NoMajority,
     /// The leader reaches this node, but this node cannot reach the leader.
@@ -33,43 +33,43 @@ pub enum Unhealthy {
         /// Why the last probe failed.
         why: String,
     },
-    /// Its first probe of the leader has not finished.
+    /// The node's first probe of the leader has not finished.
     #[error("it has not reached its leader yet")]
     LeaderUntried,
     /// The leader's log begins after the end of this node's log.
     #[error("it fetches a snapshot")]
     Fetches,
-    /// It hears of commits, and applies nothing.
+    /// The node learns of committed entries, but applies none.
     #[error("it hears its leader and gets no further: it is {} behind", count(*.entries))]
     Stuck {
-        /// The number of committed entries that it lacks.
+        /// The number of committed entries that the node lacks.
         entries: u64,
     },
-    /// It makes progress, but lacks entries that were committed a while ago.
+    /// The node makes progress, but lacks entries that were committed a while ago.
     #[error("it lags by more than {} s: it is {} behind", super::PATIENCE.as_secs(), count(*.entries))]
     Lags {
-        /// The number of committed entries that it lacks.
+        /// The number of committed entries that the node lacks.
         entries: u64,
     },
-    /// It was away, and has just come back.
+    /// The node has just come back, and is catching up on the entries that it missed.
     #[error("it still applies what was committed before")]
     CatchesUp,
-    /// It leads, but a majority answers only heartbeats.
+    /// The node leads, and a majority answers its heartbeats but does not store its entries.
     #[error("it leads, and no majority stores its entries")]
     CommitsNothing,
-    /// Its leader reports missing acknowledgements, whatever the node holds.
+    /// The leader reports that this node's acknowledgements are overdue, whether or not the node has the entries.
     #[error("its leader has waited for seconds for it to acknowledge {}", count(*.entries))]
     Unacknowledged {
         /// The number of overdue entries.
         entries: u64,
     },
-    /// It does not answer. Only a leader reports this, about another node.
+    /// The node does not answer. Only a leader reports this, about another node.
     #[error("it does not answer its leader")]
     Silent,
 }
 
 impl Unhealthy {
-    /// A stable word, for metrics.
+    /// A stable label for metrics.
     #[must_use]
     pub fn word(&self) -> &'static str {
         match self {
@@ -87,7 +87,7 @@ impl Unhealthy {
         }
     }
 
-    /// Whether the fault is not part of a start, a stop or an election, which are logged anyway.
+    /// Whether the fault is worth logging. Faults caused by a start, a stop or an election are not, since those events are logged anyway.
     pub(super) fn is_alarming(&self) -> bool {
         let starts = matches!(self, Self::LeaderUntried | Self::Fetches | Self::CatchesUp);
         !starts

@@ -1,12 +1,10 @@
-//! Who belongs to the cluster: the rules by which the leader changes it.
+//! Membership changes, and the rules that the leader applies to them.
 //!
-//! One change at a time, each either made or refused with a reason that says what to do. A learner
-//! comes in with its id bound to its disk, by a command in the log; it becomes a voter when it has
-//! caught up; a leaving node is first made a learner, so that it hears of it, and then its id is retired. A
-//! leader that is to leave hands over first, and the next one goes on.
+//! Changes run one at a time, and a refusal tells the operator what to do. A node joins as a learner, with its id bound to its disk by a
+//! command in the log, and becomes a voter once it has caught up. A leaving node is first demoted to a learner, so that it learns of the
+//! change, and then its id is retired. A leaving leader first hands over leadership, and the new leader continues the change.
 //!
-//! A change that makes the cluster worse off than its operator can know is refused: voters that do
-//! not answer must never be what a majority waits for.
+//! A change is refused if a majority would then depend on voters that do not answer, since the operator may be unaware of them.
 
 mod node_ids;
 mod quorum;
@@ -25,13 +23,13 @@ use crate::log::peers::silence;
 pub use node_ids::NodeIdStatus;
 pub(crate) use node_ids::admit_self;
 
-/// A learner that lags by more entries than this is not made a voter, a voter not the leader.
+/// The maximum lag, in entries, for promoting a learner to a voter or transferring leadership to a voter.
 pub const LAG_ENTRIES_MAX: u64 = 2_000;
 /// A node that has not answered for this long counts as away.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
-/// How long a leader waits for another one to lead.
+/// How long a leader waits for a leadership transfer to complete.
 const HAND_OVER_MAX: Duration = Duration::from_secs(2);
-/// Pause before an entry is tried again that had to wait for the one before it.
+/// The delay before retrying a membership entry while the previous one is still in progress.
 const AGAIN_AFTER: Duration = Duration::from_millis(20);
 /// How long to wait before a retry.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
@@ -39,13 +37,13 @@ const RETRY_AFTER: Duration = Duration::from_millis(500);
 /// A requested membership change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MembersRequest {
-    /// A node that answered at its address becomes a learner, or is reached elsewhere.
+    /// Adds a node as a learner, or updates an existing member's address. The node has already answered at that address.
     Add {
         /// The node's id.
         node: NodeId,
-        /// Where it answered.
+        /// The address at which the node answered.
         address: PeerAddress,
-        /// The disk that it said it has.
+        /// The disk id that the node reported.
         disk: DiskId,
     },
     /// A learner becomes a voter.
@@ -70,7 +68,7 @@ pub struct MembersAnswer {
 }
 
 impl Cluster {
-    /// Makes a change of the members, as the leader.
+    /// Changes the cluster's membership. Must be called on the leader.
     pub(crate) async fn change_members(
         &self,
         request: MembersRequest,
@@ -123,8 +121,8 @@ impl Cluster {
         deadline: Instant,
     ) -> Result<MembersAnswer, Problem> {
         let members = self.log.replica.status().members;
-        // The new node answers at this address, so a member known under it is no longer there: a machine with a new disk keeps its
-        // addresses, and its former node is removed once this one votes.
+        // Refuse a client address that another live member uses. A member with the same peer address does not count: it is the same machine
+        // before it got a new disk, and is removed once the new node votes.
         let taken = members.iter().find(|(other, member)| {
             **other != node
                 && member.address.client == address.client
@@ -212,7 +210,7 @@ impl Cluster {
                 if member.voter {
                     answer = self.demote(node, deadline).await?;
                 }
-                // Once it is no member, nothing would say that this id was ever used.
+                // If the state has no record of this id, retire it before the removal. Otherwise nothing would show that it was ever used.
                 if self
                     .log
                     .replica
@@ -226,7 +224,7 @@ impl Cluster {
             }
             None => match self.log.replica.with_state(|state| state.node(node)) {
                 Some(known) if known.retired => return Ok(unchanged()),
-                // An earlier removal did not get to its end.
+                // An earlier removal was interrupted before it retired the id; finish it below.
                 Some(_) => {}
                 None => return Err(no_such_node(node)),
             },
@@ -317,7 +315,7 @@ impl Cluster {
         }
     }
 
-    /// Commits one entry that changes the members. One that has to wait for the entry before it is tried again.
+    /// Commits one membership entry. Retries while the previous membership entry is still in progress.
     async fn commit(&self, change: MemberChange, deadline: Instant) -> Result<(), Problem> {
         loop {
             let made = timeout_at(deadline, self.log.replica.change_members(change.clone()));
@@ -342,8 +340,8 @@ impl Cluster {
     }
 }
 
-/// Finishes a change that an earlier leader left open: while two sets of voters are in force, a majority of both is
-/// needed.
+/// Completes a voter change that an earlier leader left unfinished. Until then the cluster is in joint consensus, and needs a majority of
+/// both the old and the new voters.
 pub(crate) async fn finish_changes(cluster: std::sync::Arc<Cluster>) {
     let mut look = tokio::time::interval(RETRY_AFTER);
     loop {
@@ -353,7 +351,7 @@ pub(crate) async fn finish_changes(cluster: std::sync::Arc<Cluster>) {
         {
             continue;
         }
-        // A change in progress on this node will finish it.
+        // If the lock is taken, the membership change that holds it will also complete the unfinished voter change.
         let Ok(_alone) = cluster.changing_members.try_lock() else {
             continue;
         };
@@ -383,7 +381,7 @@ fn answers(member: &Member) -> bool {
         .is_some_and(|ms| u128::from(ms) < bound)
 }
 
-/// Entries that a node is not known to hold, as its leader sees it.
+/// The number of log entries by which a member is behind, as far as the leader knows.
 fn lag(status: &Status, member: &Member) -> u64 {
     let last = status.last_log_index.map_or(0, |last| last + 1);
     last.saturating_sub(member.matched_index.map_or(0, |index| index + 1))
@@ -462,7 +460,7 @@ mod tests {
         assert!(refused(4).message().contains("10000 entries"));
         assert_eq!(refused(5).reason(), Reason::NodeUnreachable);
         assert_eq!(refused(6).reason(), Reason::NodeNotFound);
-        // A short log, of which the node has none, and the log's begin is gone.
+        // The lag is small, but the node has no entries and the start of the log is purged, so it needs a snapshot.
         let member = member(None, Some(5));
         let status = Status {
             last_log_index: Some(30),

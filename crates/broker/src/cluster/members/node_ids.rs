@@ -1,4 +1,4 @@
-//! Which disk a node's id belongs to, as the log knows it.
+//! Binds each node id to one disk, through the replicated log.
 
 use ticketrail_core::command::AdmitNode;
 use ticketrail_core::row::NodeRow;
@@ -8,16 +8,16 @@ use tokio::time::Instant;
 
 use crate::cluster::Cluster;
 
-/// What this node's state says of an id and a disk.
+/// Whether a node id is bound to a given disk, according to this node's state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeIdStatus {
-    /// Never taken, as far as this node knows.
+    /// The id was never used, as far as this node knows.
     Unknown,
-    /// Taken, for this disk.
+    /// The id is bound to this disk.
     Admitted,
-    /// Taken, for another disk.
+    /// The id is bound to another disk.
     OtherDisk,
-    /// Removed.
+    /// The id belongs to a node that was removed.
     Retired,
 }
 
@@ -33,7 +33,7 @@ impl Cluster {
         self.log.submit(&admit, deadline).await.map(drop)
     }
 
-    /// What this node's state says of an id and a disk.
+    /// Whether a node id is unknown, bound to this disk, bound to another disk, or retired, according to this node's state.
     pub(crate) fn node_id_status(&self, node: NodeId, disk: DiskId) -> NodeIdStatus {
         match self.log.replica.with_state(|state| state.node(node)) {
             None => NodeIdStatus::Unknown,
@@ -44,9 +44,8 @@ impl Cluster {
     }
 }
 
-/// Binds this node's id to its disk in the log, if that was not done before it started: the first
-/// members of a cluster start before there is a log. One attempt; `Ok` when it is done, or when this
-/// node has failed because it may not be what it says.
+/// Makes one attempt to bind this node's id to its disk in the log, unless it is bound already. A cluster's first members need this,
+/// since they start before the log exists. If the id belongs to another disk or is retired, this stops the node and still returns `Ok`.
 pub(crate) async fn admit_self(cluster: &Cluster, deadline: Instant) -> Result<(), Problem> {
     let (node, disk) = (cluster.log.node(), cluster.disk);
     if cluster.node_id_status(node, disk) == NodeIdStatus::Admitted {

@@ -1,4 +1,4 @@
-//! Whether a cluster can go on with the voters that it would have.
+//! Checks whether the cluster would keep its quorum with a proposed set of voters.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ pub(super) fn voters(status: &Status) -> BTreeSet<NodeId> {
     voters.map(|(node, _)| *node).collect()
 }
 
-/// Refuses voters of which no majority answers this leader.
+/// Fails unless a majority of `voters` answers this leader.
 pub(super) fn check(status: &Status, voters: &BTreeSet<NodeId>) -> Result<(), Problem> {
     let missing = silent(status, voters);
     let there = voters.len() - missing.len();
@@ -40,7 +40,7 @@ pub(super) fn warnings(status: &Status, voters: &BTreeSet<NodeId>) -> Vec<String
     next.chain(even_number(voters.len())).collect()
 }
 
-/// Whether the next node that fails would stop the cluster, though it has enough of them.
+/// Returns a warning if some voters are unreachable and one more failure would lose the quorum.
 fn next_failure(status: &Status, voters: &BTreeSet<NodeId>) -> Option<String> {
     let away = silent(status, voters);
     let there = voters.len() - away.len();

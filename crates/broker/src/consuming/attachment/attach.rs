@@ -1,4 +1,4 @@
-//! A consumer attaches to a queue, with a new session or with one that it comes back to.
+//! Attaches a consumer to a queue, with a new or a resumed session.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -21,11 +21,11 @@ use crate::consuming::workers::guards::StreamGuard;
 use crate::input::namespace::namespace_or_default;
 use crate::log::submit::unexpected;
 
-/// Events that may wait for a session beyond what its prefetch explains.
+/// Extra slots in a session's event buffer, beyond those for its prefetch.
 const EVENTS_SPARE: usize = 1_024;
 
 impl Deliverer {
-    /// Attaches a consumer that has this right.
+    /// Attaches a consumer to its queue. `right` must already have been checked.
     pub(crate) async fn attach(
         self: &Arc<Self>,
         request: ConsumeRequest,
@@ -88,7 +88,7 @@ impl Deliverer {
             lease_now: deliverer.log.hub.lease_now(),
             at: Instant::now(),
         };
-        // Keep the order of granting: a settlement renews the leases that its consumer got later.
+        // Resend in the order of granting, because settling a lease renews only the leases that were granted after it.
         held.sort_by_key(|grant| grant.first_fence);
         let told = held.iter().map(last_fence).max().unwrap_or(Fence(0));
         let grants = held.into_iter().map(|grant| (grant, seen, true)).collect();
@@ -126,10 +126,10 @@ struct AttachGuard<'a> {
     deliverer: &'a Arc<Deliverer>,
     session: SessionId,
     owner: Owner,
-    /// No client knows a new session, so its leases can be released at once. A resumed session gets its grace period instead.
+    /// Whether the session is new. No client knows it yet, so its leases are released at once; a resumed one gets its grace period.
     is_new: bool,
     armed: bool,
-    /// The attach command may have been applied.
+    /// Whether cleanup must detach the session, because the attach command may have been applied.
     detach: bool,
 }
 

@@ -1,7 +1,7 @@
-//! What a consumer of a backlog waits for between two batches: the disk, and its pace.
+//! The waits between two batches of a backlog: for the disk read, and for the throttle.
 //!
-//! With a hanging disk, leases would expire repeatedly until messages that nobody has seen are given up. So the consumer ends before its
-//! leases do, and releases its undelivered messages without counting a delivery.
+//! If the disk hangs, leases would expire repeatedly until the queue gives up on messages that nobody has seen. So the consumer ends
+//! before its leases expire, and releases its undelivered messages without counting a delivery.
 
 use std::sync::Arc;
 
@@ -17,14 +17,14 @@ use crate::consuming::Deliverer;
 use crate::consuming::deliver::Seen;
 use crate::consuming::unseen::GIVE_BACK_MAX;
 
-/// A wait is stored in the attachment, so that it survives a cancelled call of `next`.
+/// A pending wait between two batches. It is stored in the attachment, so that it survives a cancelled call of `next`.
 pub(super) type Wait = BoxFuture<'static, Waited>;
 
 /// How a wait ended.
 pub(super) enum Waited {
     Paused,
     Read(Grant, Result<Option<Entry>, NotRead>),
-    /// The disk was late, and no grant follows.
+    /// A disk read timed out, and further grants have been stopped.
     Stopped,
     GivenBack,
 }
@@ -78,7 +78,7 @@ impl Attachment {
         Box::pin(async move {
             match handle.set_prefetch(0, None, deadline).await {
                 Ok(()) => Waited::Stopped,
-                // The session may be served elsewhere by now, with all that it holds.
+                // Skip releasing the leases: another connection may have taken over the session, and its leases with it.
                 Err(_) => Waited::GivenBack,
             }
         })

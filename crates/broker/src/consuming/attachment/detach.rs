@@ -1,4 +1,4 @@
-//! The log is told that the connection of a consumer has ended.
+//! Records in the log that a consumer's connection has ended.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,17 +13,17 @@ use tokio::time::Instant;
 use crate::consuming::Deliverer;
 use crate::consuming::drain::Detaching;
 
-/// How long to try to record the end of a connection in the log. After that, `sessions` takes over.
+/// How long to try to record the end of a connection in the log. After that, `sessions::reconcile` detaches the session.
 pub(super) const DETACH_MAX: Duration = Duration::from_secs(10);
 
 /// How a connection ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Detach {
-    /// Nobody can come back to the session: it ends.
+    /// The session cannot be resumed, so it ends at once.
     Release,
-    /// Its client said goodbye.
+    /// The client closed cleanly.
     InOrder,
-    /// The connection broke without a goodbye.
+    /// The connection broke without a clean close.
     Broken,
 }
 
@@ -43,7 +43,7 @@ pub(super) fn detach_in_background(
             session,
             owner,
             release: how == Detach::Release,
-            // An older node that does not know this field would decide differently from the others.
+            // Set `in_order` only once all nodes support it: an older node would ignore the field, and its state would diverge.
             in_order: how == Detach::InOrder
                 && detaching.deliverer().log.state_version() >= LASTING_NAMES,
         });

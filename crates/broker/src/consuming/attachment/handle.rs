@@ -27,13 +27,13 @@ pub struct AttachmentHandle {
 }
 
 impl AttachmentHandle {
-    /// The session, to come back to.
+    /// The session's id, with which a client can resume it.
     #[must_use]
     pub fn session(&self) -> SessionId {
         self.session
     }
 
-    /// The queue's incarnation.
+    /// The queue's id. A recreated queue has a new id.
     pub(crate) fn queue(&self) -> QueueId {
         self.queue
     }
@@ -76,7 +76,7 @@ impl AttachmentHandle {
     /// Changes the prefetch and its byte limit; 0 stops deliveries.
     ///
     /// # Errors
-    /// The session is over or elsewhere; no leader in time.
+    /// The session has ended or moved to another connection; no leader in time.
     pub async fn set_prefetch(
         &self,
         prefetch: u32,
@@ -93,10 +93,10 @@ impl AttachmentHandle {
         self.steer(command, deadline).await
     }
 
-    /// Ends the session; what it holds goes back at once, without penalty.
+    /// Ends the session, and releases its leases at once without counting a delivery.
     ///
     /// # Errors
-    /// The session is over or elsewhere; no leader in time.
+    /// The session has ended or moved to another connection; no leader in time.
     pub async fn close(&self, deadline: Instant) -> Result<(), Problem> {
         let (session, owner) = (self.session, self.owner);
         let command = Command::DetachConsumer(DetachConsumer {
@@ -108,7 +108,7 @@ impl AttachmentHandle {
         self.steer(command, deadline).await
     }
 
-    /// Gets a command that changes the session into the log, after those that were called before.
+    /// Submits a command that changes the session, after all earlier such commands have finished.
     async fn steer(&self, command: Command, deadline: Instant) -> Result<(), Problem> {
         let turn = tokio::time::timeout_at(deadline, self.turn.acquire()).await;
         let _turn = turn.map_err(|_| not_proposed())?.map_err(|_| stopped())?;

@@ -1,8 +1,7 @@
-//! Consuming on a stream: a session that the queue hands messages to as long as it has credit.
+//! Streaming consumption: the queue grants messages to a session as long as the session has credit.
 //!
-//! The consumer is part of the replicated state; this node only delivers what its own applied
-//! entries say and passes settles on. When the stream breaks the session stays for its grace and
-//! may be attached again here or on another node.
+//! The session is part of the replicated state. This node only delivers the grants in the entries that it has applied, and forwards
+//! settlements. If the stream breaks, the session survives for its grace period and can be resumed on any node.
 
 mod attach;
 mod auto_ack;
@@ -38,17 +37,17 @@ use crate::log::route::Urgency;
 /// What a consumer gets.
 #[derive(Debug)]
 pub enum AttachmentEvent {
-    /// Messages, in queue order as far as one batch goes.
+    /// A batch of messages, in queue order within the batch.
     Deliveries(Vec<Delivery>),
     /// Leases ended without the consumer settling them.
     LeasesLost {
-        /// The queue's incarnation.
+        /// The queue's id.
         queue: QueueId,
         /// The offset of the first message.
         first_offset: Offset,
         /// The number of messages.
         count: u32,
-        /// An operator ended them.
+        /// Whether an operator ended the leases.
         revoked: bool,
     },
     /// The consumer has ended.
@@ -58,11 +57,11 @@ pub enum AttachmentEvent {
 /// Why a consumer has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AttachmentEnd {
-    /// It was closed, here or by its session's end.
+    /// The session was closed by this connection, or ended for another reason.
     Session(SessionEnd),
     /// Another connection serves the session now.
     Moved,
-    /// It did not read its deliveries, or was presumed lost. The client should resume the session.
+    /// The consumer did not read its deliveries, or was presumed lost. The client should resume the session.
     CutOff,
     /// The bytes of a message cannot be read on this node, or not in time; an auto-ack failed; or its user has lost the right.
     Failed(Problem),
@@ -80,19 +79,19 @@ pub struct Attachment {
     events: mpsc::Receiver<SessionEvent>,
     grants: VecDeque<(Grant, Seen, bool)>,
     attached_at: u64,
-    /// The highest fence that this connection was told of: what was granted later has a higher one.
+    /// The highest fence among the grants that this connection has received. Any later grant has a higher fence.
     told: Fence,
     /// Events that wait until the grants that were already taken have been delivered.
     later: VecDeque<SessionEvent>,
     auto_ack: bool,
-    /// The consumer may hold several messages of one key. None may be delivered without those before it.
+    /// Whether the consumer may hold several messages of one key. If so, it must not get one without the key's earlier messages.
     prefetches_keys: bool,
-    /// The acknowledgement of a batch that is to be delivered next.
+    /// The pending auto-ack of the next batch to deliver.
     acknowledging: Option<BoxFuture<'static, Result<Vec<Delivery>, Problem>>>,
-    /// What the next batch of a backlog waits for.
+    /// The disk read or throttle pause that the next batch of a backlog is waiting for.
     wait: Option<backlog::Wait>,
     ended: bool,
-    /// Its client said goodbye.
+    /// Whether the client closed cleanly.
     left_in_order: bool,
     right: ConsumerRight,
     /// The revision of the user's rights at the last successful check.
@@ -100,7 +99,7 @@ pub struct Attachment {
 }
 
 impl Attachment {
-    /// The next event. Cancel safe: what was begun goes on with the next call.
+    /// Returns the next event. Cancel safe: the next call resumes any unfinished work.
     pub async fn next(&mut self) -> AttachmentEvent {
         let event = self.next_event().await;
         if let AttachmentEvent::Deliveries(batch) = &event {
@@ -145,7 +144,7 @@ impl Attachment {
         }
     }
 
-    /// No batch is made for a user who has lost the right, whether its protocol looks at [`Self::revoked`] or not.
+    /// Rechecks the user's right if rights have changed. This stops deliveries even if the protocol ignores [`Self::revoked`].
     fn check_right(&mut self) -> Result<(), Problem> {
         let revision = Some(self.right.caller.revision());
         if revision != self.checked_at {
@@ -155,7 +154,7 @@ impl Attachment {
         Ok(())
     }
 
-    /// The namespace and the name of its queue; the joined name for a consumer group.
+    /// Returns (namespace, queue name). For a consumer group, the name combines the stream name and the group name.
     pub(crate) fn names(&self) -> (&str, &str) {
         (&self.right.namespace, &self.right.queue)
     }
@@ -177,17 +176,17 @@ impl Attachment {
         acknowledged
     }
 
-    /// The client ended the connection itself: what it had not begun is not blamed on it.
+    /// Records that the client closed cleanly, so that messages it had not started do not count as failed.
     pub(crate) fn leave_in_order(&mut self) {
         self.left_in_order = true;
     }
 
-    /// A batch is being acknowledged and will be delivered by [`Self::next`].
+    /// Whether a batch is being auto-acked, after which [`Self::next`] will deliver it.
     pub(crate) fn is_acknowledging(&self) -> bool {
         self.acknowledging.is_some()
     }
 
-    /// [`Self::next`] waits for something else than grants: there may be more to deliver of those that were made.
+    /// Whether [`Self::next`] is waiting for an auto-ack, the disk or the throttle, and may still deliver messages already granted.
     pub(crate) fn is_preparing(&self) -> bool {
         self.is_acknowledging() || self.wait.is_some()
     }
@@ -206,7 +205,7 @@ impl Attachment {
         unstarted.into_iter().map(release).collect()
     }
 
-    /// Releases the leases of [`Self::take_unstarted`], uncounted.
+    /// Releases the leases from [`Self::take_unstarted`] without counting a delivery.
     pub(crate) fn release_unstarted(
         &mut self,
         wait_max: Duration,
@@ -232,7 +231,7 @@ impl Attachment {
         }
     }
 
-    /// Adds a grant to the waiting ones, and keeps other events for later.
+    /// Queues a grant for delivery, or defers any other event.
     fn sort_in(&mut self, event: SessionEvent) {
         match event {
             SessionEvent::Granted {
@@ -269,7 +268,7 @@ impl Attachment {
             // A later seek, or the lost lease of an earlier message of the same key, may have voided this grant.
             let may_be_void = voided_at.is_some_and(|at| seen.at <= at);
             *seen = seen.caught_up(lease_now);
-            // What an earlier connection was sent may be settled by its receipt meanwhile, also on this one.
+            // Refresh grants that may be stale. That includes resent ones: the client may have settled them by their earlier receipts.
             if (seen.is_half_over(grant) || *resent || may_be_void) && !has_looked {
                 has_looked = true;
                 self.refresh_grants();

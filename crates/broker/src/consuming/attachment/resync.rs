@@ -1,4 +1,4 @@
-//! A consumer compares the grants that wait in it with the state: after a snapshot, and when they have waited for long.
+//! Reconciles a consumer's undelivered grants with the state, after a snapshot or a long wait.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::RangeInclusive;
@@ -54,7 +54,7 @@ impl Attachment {
         self.replace_grants(held, Seen { lease_now, at }, |fence| waiting.get(fence));
     }
 
-    /// The fences of the leases that the session has now, ascending. None while events wait here: these may tell how others ended.
+    /// The fences of the session's current leases, ascending. `None` while events are pending, since those may report lost leases.
     pub(crate) fn leased(&self) -> Option<Vec<RangeInclusive<Fence>>> {
         let AttachmentHandle { session, .. } = self.handle;
         let replica = &self.handle.deliverer.log.replica;
@@ -66,7 +66,7 @@ impl Attachment {
         Some(leased)
     }
 
-    /// Replaces the waiting grants with those parts of `held` for which `wanted` returns a value: whether they were sent before.
+    /// Replaces the undelivered grants with the leases in `held` for which `wanted` returns `Some(was_sent_before)`.
     fn replace_grants(
         &mut self,
         held: Vec<Grant>,
@@ -94,7 +94,7 @@ impl Waiting {
         Self(grants.map(range).collect())
     }
 
-    /// Whether it was sent before; none where it does not wait.
+    /// Whether the lease with this fence was sent before; `None` if it is not waiting to be delivered.
     fn get(&self, fence: Fence) -> Option<bool> {
         let (_, (last, resent)) = self.0.range(..=fence).next_back()?;
         (fence <= *last).then_some(*resent)

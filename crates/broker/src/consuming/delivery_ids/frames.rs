@@ -12,7 +12,7 @@ pub(crate) struct DeliveryRange<'a> {
     pub(crate) first_delivery_id: u64,
     /// The id of the last delivery; equal to the first for a single one.
     pub(crate) last_delivery_id: u64,
-    /// How their leases end or go on.
+    /// How to settle the deliveries, such as ack or extend.
     pub(crate) kind: SettleKind,
     /// Why the work failed; empty for no reason.
     pub(crate) reason: &'a str,
@@ -25,7 +25,7 @@ pub(crate) struct ReceiptItem<'a> {
     pub(crate) receipt: Bytes,
     /// The decoded receipt.
     pub(crate) lease: Receipt,
-    /// How the lease ends or goes on.
+    /// How to settle the delivery, such as ack or extend.
     pub(crate) kind: SettleKind,
     /// Why the work failed; empty for no reason.
     pub(crate) reason: &'a str,
@@ -34,37 +34,37 @@ pub(crate) struct ReceiptItem<'a> {
 /// How a client identifies deliveries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Named {
-    /// By the first and the last of their numbers.
+    /// By an inclusive range of delivery ids: (first, last).
     Ids(u64, u64),
     /// By a receipt.
     Receipt(Bytes),
 }
 
-/// A part of a settlement that is wrong in itself, and why.
+/// An invalid part of a settlement, as (the deliveries that it names, the error).
 pub(crate) type Wrong = (Named, Problem);
 
-/// What became of the settlements of a command.
+/// The results of the settlements in one command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
     /// All settlements up to this one are complete; they are counted from 1.
     pub through_settlement: u64,
     /// Deliveries whose settlement was not OK.
     pub exceptions: Vec<Exception>,
-    /// What became of nacked and rejected deliveries. If there are many, only the first ones are named.
+    /// What happened to nacked and rejected deliveries. A long list is truncated.
     pub fates: Vec<(Named, Fate)>,
-    /// Commit position; `None` where there was nothing to ask the log.
+    /// The commit position; `None` if nothing had to be written to the log.
     pub position: Option<Position>,
 }
 
 /// Deliveries whose settlement was not OK.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Exception {
-    /// The settlement that named them.
+    /// The number of the settlement that contained these deliveries.
     pub settlement: u64,
     /// The deliveries concerned.
     pub named: Named,
     /// The result of their settlement.
     pub status: SettleStatus,
-    /// What is wrong with an `Invalid` settlement. If there are many, only the first ones have it.
+    /// The error for an `Invalid` status. If an answer has many invalid parts, only the first ones carry an error.
     pub problem: Option<Problem>,
 }

@@ -1,4 +1,4 @@
-//! Settlements that go to the log together, and how each range of their commands leads back to what the client named.
+//! Batches settlements into commands, and maps each range of a command back to the client's delivery ids or receipts.
 
 use std::mem;
 
@@ -17,7 +17,7 @@ use crate::input::limits;
 pub(crate) struct Gathered {
     pub(super) settlements: usize,
     pub(super) ranges: Vec<SettleRange>,
-    /// The reasons that the ranges name.
+    /// The failure reasons that the ranges refer to by index.
     pub(super) reasons: FailureReasons,
     /// Messages in the ranges.
     pub(crate) messages: u64,
@@ -30,13 +30,13 @@ pub(crate) struct Gathered {
 pub(crate) struct Batch {
     /// The last settlement that this command completes; 0 if another command must follow.
     pub(super) through: u64,
-    /// Exceptions that were found before the command was proposed.
+    /// Settlement errors that were found before the command was proposed.
     pub(super) known: Vec<Exception>,
-    /// For each range of the command: what it stands for.
+    /// For each range of the command, the client's settlement and deliveries that it came from.
     pub(super) parts: Vec<Part>,
 }
 
-/// What a range of a command stands for.
+/// Maps one range of a command back to the client's settlement and deliveries.
 #[derive(Debug)]
 pub(super) struct Part {
     pub(super) settlement: u64,
@@ -46,9 +46,9 @@ pub(super) struct Part {
 
 #[derive(Debug)]
 pub(super) enum PartNamed {
-    /// The id of the first delivery; the others follow.
+    /// The id of the first delivery; the other ids are consecutive.
     FirstId(u64),
-    /// A receipt for each.
+    /// One receipt per delivery.
     Receipts(Vec<Bytes>),
 }
 
@@ -58,27 +58,27 @@ impl Gathered {
         self.settlements == 0
     }
 
-    /// No more settlements are to be added.
+    /// Whether the batch has reached a limit, and must take no more settlements.
     pub(crate) fn is_full(&self) -> bool {
         self.settlements >= limits::SETTLEMENTS_TOGETHER_MAX
             || self.ranges.len() >= core::SETTLE_RANGES_MAX
-            // The answer names each of them.
+            // Limit the errors found so far too, since the answer lists every one.
             || self.batch.known.len() >= core::SETTLE_RANGES_MAX
             || self.messages >= limits::SETTLEMENT_MESSAGES_MAX
     }
 
-    /// One settlement alone has named more than it may.
+    /// Whether the current settlement exceeds its limits. The argument is the (ranges, messages) count from before it was added.
     pub(super) fn has_too_much_since(&self, (ranges, messages): (usize, u64)) -> bool {
         self.ranges.len() - ranges > limits::SETTLEMENT_RUNS_MAX
             || self.messages - messages > limits::SETTLEMENT_MESSAGES_MAX
     }
 
-    /// Whether they name a message that was delivered before, to whomever.
+    /// Whether any of the settled messages had been delivered before, to any consumer.
     pub(crate) fn has_redelivered(&self) -> bool {
         self.redelivered
     }
 
-    /// The reasons that the ranges of all commands name. To be taken when no more settlements are added.
+    /// Takes the failure reasons that the ranges refer to. Call it after the last settlement has been added.
     pub(crate) fn take_reasons(&mut self) -> FailureReasons {
         mem::take(&mut self.reasons)
     }
@@ -127,7 +127,7 @@ impl Batch {
 }
 
 impl Part {
-    /// How the client named these messages of the range.
+    /// The delivery ids or receipts by which the client identified these messages of the range.
     fn names(&self, first_offset: Offset, count: u32) -> Vec<Named> {
         let skipped = first_offset.0 - self.first_offset;
         match &self.named {

@@ -9,13 +9,13 @@ use crate::input::limits;
 /// under `first_fence + k`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct DeliveryRun {
-    /// Delivery id of the first.
+    /// The id of the first delivery.
     pub(crate) first_id: u64,
     /// The number of deliveries.
     pub(crate) count: u64,
     pub(crate) first_offset: Offset,
     pub(crate) first_fence: Fence,
-    /// They were delivered before, to whomever.
+    /// Whether these messages had been delivered before, to any consumer.
     pub(crate) redelivered: bool,
 }
 
@@ -24,7 +24,7 @@ impl DeliveryRun {
         self.first_id + self.count - 1
     }
 
-    /// The part with ids in `first..=last`, which must overlap.
+    /// The part of this run with ids in `first..=last`. That range must overlap the run.
     fn part(&self, first: u64, last: u64) -> Self {
         let first_id = first.max(self.first_id);
         let skipped = first_id - self.first_id;
@@ -38,8 +38,8 @@ impl DeliveryRun {
     }
 }
 
-/// What a consume stream has sent: which lease each delivery id means. Unsettled deliveries are all
-/// known; of settled ones a bounded number, so that a repeated settlement gets its exact answer.
+/// Maps the delivery ids sent on a `Consume` stream to their leases. Keeps all unsettled deliveries, and a bounded number of settled ones
+/// so that a repeated settlement gets an exact answer.
 #[derive(Debug, Default)]
 pub(crate) struct Held {
     last_id: u64,
@@ -47,7 +47,7 @@ pub(crate) struct Held {
     /// The number of deliveries in the unsettled runs.
     unsettled_count: u64,
     settled: VecDeque<DeliveryRun>,
-    /// First ids of the unsettled runs by their first fences; made when the first one is settled by its receipt.
+    /// Maps the first fence of each unsettled run to its first delivery id. Built lazily, at the first settlement by receipt.
     by_fence: Option<BTreeMap<Fence, u64>>,
 }
 
@@ -84,7 +84,7 @@ impl Held {
             redelivered,
         };
         self.put(run);
-        // No more than a prefetch is ever leased. So the excess was settled by another call, of which this stream is not told.
+        // Evict the oldest run above the limit. The limit exceeds any prefetch, so the excess must have been settled outside this stream.
         if self.unsettled.len() > limits::UNSETTLED_RUNS_MAX
             && let Some(oldest) = self.unsettled.first_key_value().map(|(key, _)| *key)
             && let Some(oldest) = self.remove(oldest)
@@ -95,9 +95,9 @@ impl Held {
         self.last_id
     }
 
-    /// The leases of the deliveries `first..=last`, in the order of their ids; `None` when one was
-    /// never sent. Ids that were settled too long ago to be remembered are left out. `settle`: the
-    /// unsettled ones are settled from now on.
+    /// Returns the leases of the deliveries `first..=last` in id order, or `None` if any of them was never sent.
+    /// Deliveries that were settled too long ago to be remembered are left out.
+    /// If `settle` is true, also marks the deliveries as settled.
     pub(crate) fn leases(
         &mut self,
         first: u64,
@@ -125,7 +125,7 @@ impl Held {
         Some(found)
     }
 
-    /// A delivery of this stream that is settled by its receipt: it is settled from now on. `None` where it is not unsettled here.
+    /// Marks the delivery with this fence as settled, and returns it. `None` if this stream has no such unsettled delivery.
     pub(crate) fn settled_by_receipt(&mut self, fence: Fence) -> Option<DeliveryRun> {
         let runs = &self.unsettled;
         let by_fence = self.by_fence.get_or_insert_with(|| {
@@ -141,8 +141,8 @@ impl Held {
         Some(settled)
     }
 
-    /// Marks as settled all deliveries whose fences are not in `leased` (ascending), and returns their ids. A stream is not told of
-    /// what a transaction or another call settles.
+    /// Marks as settled all deliveries whose fences are not in `leased` (ascending), and returns their ids. This is needed because a stream
+    /// is not notified when a transaction or another call settles its deliveries.
     pub(crate) fn settled_elsewhere(&mut self, leased: &[RangeInclusive<Fence>]) -> Vec<u64> {
         let is_leased = |fence: Fence| {
             let place = leased.partition_point(|fences| *fences.end() < fence);
@@ -359,7 +359,7 @@ mod tests {
     fn what_is_remembered_of_settled_runs_is_bounded() {
         let mut held = Held::default();
         for k in 0..10_000 {
-            // No two are neighbours.
+            // Leave gaps between the offsets, so that each delivery is a separate run.
             held.sent(Offset(2 * k), Fence(k + 1), 1);
         }
         let counted: u64 = held.unsettled.values().map(|run| run.count).sum();

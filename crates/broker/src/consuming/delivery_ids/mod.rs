@@ -1,7 +1,7 @@
-//! Delivery ids: a connection counts its deliveries, so that a client names many of them by two numbers.
+//! Delivery ids: each connection numbers its deliveries, so that a client can settle many by giving the first and the last id.
 //!
-//! An id means something on its connection alone; what it stands for is a lease, which the log knows by
-//! offset and fence. Start reading at `Settlements::gather`.
+//! An id is valid only on its connection. It maps to a lease, which the log identifies by offset and fence.
+//! Start reading at `Settlements::gather`.
 
 mod frames;
 mod gathered;

@@ -1,5 +1,5 @@
-//! Settlements of a stream: from delivery ids and receipts to ranges of leases, and back. What is wrong in one of them is told with the
-//! answers to the others.
+//! Translates a stream's settlements from delivery ids and receipts to ranges of leases, and their results back.
+//! Invalid parts are reported in the same answer as the results of the valid ones.
 
 use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_core::{QueueId, SettleStatus, limits as core};
@@ -11,7 +11,7 @@ use super::held::{DeliveryRun, Held};
 use crate::consuming::settle::Settled;
 use crate::input::limits;
 
-/// What a stream has sent, and how far its settlements are.
+/// Tracks the deliveries sent on a `Consume` stream, and the progress of their settlements.
 #[derive(Debug)]
 pub(crate) struct Settlements {
     queue: QueueId,
@@ -70,7 +70,7 @@ impl Settlements {
         }
     }
 
-    /// Notes what is wrong, for the answer.
+    /// Records an invalid part of a settlement, to be reported in the answer.
     fn refuse(&self, (named, problem): Wrong, gathered: &mut Gathered) {
         let known = &mut gathered.batch.known;
         known.push(Exception {
@@ -127,7 +127,7 @@ impl Settlements {
         });
     }
 
-    /// Adds a delivery that is settled by its receipt, together with the one before it where they are neighbours.
+    /// Adds a delivery that is settled by receipt. Extends the previous range if the leases are consecutive.
     fn add_item(&mut self, item: ReceiptItem<'_>, gathered: &mut Gathered) {
         let ReceiptItem {
             receipt,
@@ -177,7 +177,7 @@ impl Settlements {
         self.held.leases(first, last, ends(range.kind))
     }
 
-    /// The answer to the settlements of a command; `settled` is `None` where it had nothing to ask.
+    /// Builds the client's answer for one command's settlements. `settled` is `None` if nothing had to go to the log.
     pub(crate) fn answer(&mut self, batch: &Batch, settled: Option<&Settled>) -> Answer {
         self.through = self.through.max(batch.through);
         let refused = settled.into_iter().flat_map(|settled| &settled.exceptions);
@@ -216,7 +216,7 @@ fn wrong_size(ranges: usize, items: usize, field: &str) -> Option<Problem> {
     Some(Problem::invalid_field(format!("{field}.{name}"), must))
 }
 
-/// The deliveries of a range that are in none of the runs.
+/// Adds `NotFound` exceptions to `forgotten` for the delivery ids in `range` that no run covers.
 fn forgotten(
     range: &DeliveryRange<'_>,
     runs: &[DeliveryRun],

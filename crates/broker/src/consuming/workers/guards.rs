@@ -1,4 +1,4 @@
-//! Keeps a stream or a call in the roster, however it ends.
+//! Guards that register a stream or a `Receive` call in the roster of workers, and record its end when dropped.
 
 use std::sync::Arc;
 
@@ -10,22 +10,22 @@ use crate::consuming::Deliverer;
 use crate::consuming::deliver::Delivery;
 use crate::consuming::requests::ClientInfo;
 
-/// A stream, which is open until this is dropped.
+/// Marks a consumer stream as open in the roster until dropped.
 pub(crate) struct StreamGuard {
     deliverer: Arc<Deliverer>,
     key: StreamKey,
 }
 
-/// A call of `Receive`, which goes on until this is dropped.
+/// Marks a `Receive` call as active in the roster until dropped.
 pub(crate) struct CallGuard<'a> {
     deliverer: &'a Deliverer,
     queue: QueueId,
-    /// `None` if the roster had no place for its program.
+    /// The calling program's key in the roster; `None` if the roster was full.
     identity: Option<Identity>,
 }
 
 impl Deliverer {
-    /// A worker that comes to this node now.
+    /// Creates the record for a worker that has just connected to this node.
     pub(crate) fn new_worker(&self, name: &str, client: &ClientInfo) -> Worker {
         let now = self.log.wall_now();
         Worker {
@@ -41,7 +41,7 @@ impl Deliverer {
 }
 
 impl StreamGuard {
-    /// Enters a consumer whose session is attached.
+    /// Registers an attached consumer in the roster.
     pub(crate) fn new(
         deliverer: &Arc<Deliverer>,
         queue: QueueId,
@@ -54,7 +54,7 @@ impl StreamGuard {
         Self { deliverer, key }
     }
 
-    /// Counts a batch.
+    /// Adds a delivered batch to the stream's message count.
     pub(crate) fn got(&self, batch: &[Delivery]) {
         self.deliverer.roster().stream_got(self.key, batch.len());
     }
@@ -68,7 +68,7 @@ impl Drop for StreamGuard {
 }
 
 impl<'a> CallGuard<'a> {
-    /// Enters a call on a queue that exists.
+    /// Registers a `Receive` call in the roster. The queue must exist.
     pub(crate) fn new(deliverer: &'a Deliverer, queue: QueueId, caller: Worker) -> Self {
         let identity = deliverer.roster().call_began(queue, caller);
         Self {
@@ -78,12 +78,12 @@ impl<'a> CallGuard<'a> {
         }
     }
 
-    /// The queue that it waits on.
+    /// The queue that the call waits on.
     pub(crate) fn queue(&self) -> QueueId {
         self.queue
     }
 
-    /// Counts its answer.
+    /// Records the messages that the call received.
     pub(crate) fn got(&self, answer: &[Delivery]) {
         if let Some(identity) = &self.identity {
             self.deliverer

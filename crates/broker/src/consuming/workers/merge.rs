@@ -13,24 +13,24 @@ use super::{Identity, QueueWorkers, ServedQueue, Worker, WorkerQuery, WorkerRepo
 use crate::consuming::Deliverer;
 use crate::input::names::QueueName;
 
-/// What all nodes report of one queue, with each program once.
+/// One queue's workers from all nodes' reports. A program that calls several nodes appears once.
 #[derive(Debug, Default)]
 pub(super) struct Merged {
-    /// The oldest first.
+    /// The queue's workers, oldest first.
     workers: Vec<Worker>,
     receivers: u64,
     last: Option<Worker>,
 }
 
 impl Deliverer {
-    /// Hands the workers of each queue to `take`, until that refuses one. Returns whether all were taken.
+    /// Merges the reports, and calls `take` with each queue's workers until it returns `false`. Returns whether all queues were taken.
     pub(crate) async fn merge_workers(
         &self,
         query: &WorkerQuery,
         reports: Vec<WorkerReport>,
         mut take: impl FnMut(QueueWorkers) -> bool,
     ) -> bool {
-        // A truncated report lacks the queues from this id on, so their counts would be wrong.
+        // Stop at the first queue that any truncated report omits: from there on the counts would be incomplete.
         let end = reports.iter().filter_map(|report| report.ends_before).min();
         let mut merged = by_queue(reports);
         let (mut from, _) = query.scope.ids();
@@ -62,7 +62,7 @@ pub(super) fn by_queue(reports: Vec<WorkerReport>) -> BTreeMap<QueueId, Merged> 
     queues.into_iter().map(merged).collect()
 }
 
-/// The queues from an id on, as many as may be looked at in one hold of the state; and the id at which the next part begins.
+/// Lists the workers of the queues starting at `from`, as many as one lock of the state allows. Also returns the id to continue at.
 pub(super) fn part(
     state: &State,
     query: &WorkerQuery,
@@ -109,7 +109,7 @@ impl Merged {
         }
         let (mut workers, receivers) = apart(present);
         let (gone_streams, mut gone_receivers) = apart(gone);
-        // A program that calls another node now, or has come back, has not left.
+        // Do not count a program as departed if some node still reports it as active.
         gone_receivers.retain(|identity, _| !receivers.contains_key(identity));
         let gone = gone_streams.into_iter().chain(gone_receivers.into_values());
         let count = receivers.len() as u64;
@@ -122,12 +122,12 @@ impl Merged {
         }
     }
 
-    /// The oldest workers. The state decides which sessions there are, and which node serves each.
+    /// Returns up to `most` workers, oldest first. The state, not the reports, decides which sessions exist and which node serves each.
     fn listed(&self, state: &State, queue: &QueueView<'_>, most: usize) -> Vec<Worker> {
         let mut sessions = BTreeSet::new();
         let current = |worker: &Worker| {
             let Some(id) = worker.session else {
-                // An attempt that was repeated on another node is counted on both.
+                // Cap at the queue's total: a `Receive` that was retried on another node is counted by both nodes.
                 let in_flight = worker.in_flight.min(queue.in_flight);
                 return Some(Worker {
                     in_flight,
@@ -147,7 +147,7 @@ impl Merged {
     }
 }
 
-/// The streams, and the programs that call `Receive`, each with the sums of its nodes.
+/// Splits workers into (streaming consumers, programs that call `Receive`). Each program's counts are summed across nodes.
 fn apart(workers: Vec<Worker>) -> (Vec<Worker>, BTreeMap<Identity, Worker>) {
     let (mut streams, mut receivers) = (Vec::new(), BTreeMap::new());
     for worker in workers {
@@ -165,7 +165,7 @@ fn apart(workers: Vec<Worker>) -> (Vec<Worker>, BTreeMap<Identity, Worker>) {
     (streams, receivers)
 }
 
-/// Adds what a program did on another node.
+/// Adds the same program's activity on another node to `sum`.
 fn add(sum: &mut Worker, other: &Worker) {
     if other.seen_at > sum.seen_at {
         (sum.client, sum.node, sum.seen_at) = (other.client, other.node, other.seen_at);

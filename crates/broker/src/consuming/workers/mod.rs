@@ -25,31 +25,31 @@ use crate::input::names::QueueName;
 /// A consumer with a stream, or a program that calls `Receive`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Worker {
-    /// The name that it gave itself; may be empty.
+    /// The name that the worker gave itself; may be empty.
     pub name: Arc<str>,
-    /// Its program, as its protocol reports it; may be empty.
+    /// The client program's name, as reported by the protocol; may be empty.
     pub program: Arc<str>,
-    /// The address of its last connection.
+    /// The address of the worker's latest connection.
     pub client: Option<SocketAddr>,
-    /// The node that it called last.
+    /// The node that the worker called most recently.
     pub node: NodeId,
-    /// Its session; `None` for a program that calls `Receive`.
+    /// The worker's session; `None` for a program that calls `Receive`.
     pub session: Option<SessionId>,
-    /// When it opened its stream or made its first call; `None` if its node did not report it.
+    /// When the worker opened its stream or made its first call; `None` if its node did not report it.
     pub since: Option<WallTime>,
-    /// When its stream or its last call began or ended, whichever is later.
+    /// When the worker last began or ended a stream or a call.
     pub seen_at: WallTime,
-    /// Messages that it got.
+    /// The number of messages delivered to the worker.
     pub delivered: u64,
-    /// Messages that it got per second, over the last 10 s.
+    /// Messages delivered to the worker per second, over the last 10 s.
     pub delivered_per_second: f64,
-    /// Messages that it has leased.
+    /// The number of messages currently leased to the worker.
     pub in_flight: u64,
     /// The credit of a stream; 0 for a program that calls `Receive`.
     pub prefetch: u32,
 }
 
-/// What makes calls of `Receive` those of one program: the name, the program and the host. The port changes with each connection.
+/// Identifies a program across `Receive` calls: (consumer name, program, host). The port is left out, since it changes per connection.
 type Identity = (Arc<str>, Arc<str>, Option<IpAddr>);
 
 impl Worker {
@@ -59,18 +59,18 @@ impl Worker {
     }
 }
 
-/// Whose workers are asked for.
+/// The queues whose workers a query lists.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WorkerScope {
-    /// Those of all queues.
+    /// All queues.
     All,
-    /// Those of the queues of one namespace.
+    /// The queues of one namespace.
     Namespace(String),
-    /// Those of one queue.
+    /// One queue.
     Queue(QueueId),
 }
 
-/// Asks for workers.
+/// A request to list workers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WorkerQuery {
     /// The queues whose workers are listed.
@@ -84,16 +84,16 @@ pub struct WorkerQuery {
 pub struct WorkerReport {
     /// The node remembers the workers that left after this time.
     pub known_since: WallTime,
-    /// The queues that have a worker there, or had one.
+    /// The queues that have or had a worker on the reporting node.
     pub queues: BTreeMap<QueueId, ServedQueue>,
-    /// The report is full, and ends before this queue.
+    /// The first queue that was left out, if the report was truncated.
     pub ends_before: Option<QueueId>,
 }
 
 /// The workers of one queue on one node.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ServedQueue {
-    /// The oldest streams, and all programs that call `Receive`: a program may call other nodes, too, and must be counted once.
+    /// The oldest streams, and all programs that call `Receive`. Merging needs all programs, so that it counts each once across nodes.
     pub workers: Vec<Worker>,
     /// The worker that left last.
     pub last: Option<Worker>,
@@ -102,23 +102,23 @@ pub struct ServedQueue {
 /// The workers of one queue on all nodes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct QueueWorkers {
-    /// The queue's incarnation.
+    /// The queue's id.
     pub queue: QueueId,
-    /// Its namespace.
+    /// The queue's namespace.
     pub namespace: String,
-    /// Its name.
+    /// The queue's name.
     pub name: QueueName,
-    /// Consumers with a stream, also those whose session is in its grace.
+    /// The number of streaming consumers, including disconnected ones in their grace period.
     pub streams: u64,
     /// Programs that call `Receive`.
     pub receivers: u64,
-    /// Workers of both kinds, the oldest first.
+    /// Streaming consumers and programs that call `Receive`, oldest first.
     pub workers: Vec<Worker>,
     /// The worker that left last.
     pub last: Option<Worker>,
 }
 
-/// The workers of one queue on this node, in numbers.
+/// Counts of one queue's workers on this node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WorkerCounts {
     /// Open streams.

@@ -1,4 +1,4 @@
-//! Compares the roster with the state, and reports it. Both happen in parts, between which entries are applied.
+//! Checks the roster of workers against the state, and builds reports from it. Both work in chunks, so entries can be applied in between.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,9 +14,9 @@ use crate::input::limits::ANSWER_BYTES_MAX;
 
 /// How often the whole roster is checked.
 const CHECK_EVERY: Duration = Duration::from_secs(2);
-/// The state's lock is not fair: retaking it at once could keep apply waiting through all parts.
+/// The pause between two locks of the state. The lock is not fair, so retaking it at once could starve the task that applies entries.
 pub(super) const BETWEEN_PARTS: Duration = Duration::from_millis(1);
-/// About what a worker takes of a report, beside its name and its program.
+/// The approximate size of a worker in a report, excluding its name and program.
 const WORKER_BYTES: usize = 64;
 
 /// Removes workers that have left from the roster, for as long as the node runs.
@@ -30,7 +30,7 @@ pub(crate) async fn keep_current(deliverer: Arc<Deliverer>) {
 }
 
 impl Deliverer {
-    /// The workers that this node serves. A report ends with the queue that fills an answer.
+    /// Reports the workers that this node serves. The report is truncated after the queue that reaches `ANSWER_BYTES_MAX`.
     pub(crate) async fn report_workers(&self, query: &WorkerQuery) -> WorkerReport {
         self.check_holdings(&query.scope).await;
         let (first, last) = query.scope.ids();
@@ -62,7 +62,7 @@ impl Deliverer {
         report
     }
 
-    /// Finds the sessions and the leases that are over.
+    /// Updates the roster for sessions and leases that have ended according to the state.
     async fn check_holdings(&self, scope: &WorkerScope) {
         let ((first, last), me) = (scope.ids(), self.log.hub.owner());
         let streams = |state: &State, roster: &mut Roster, from| {
@@ -75,7 +75,7 @@ impl Deliverer {
         self.in_parts((first, Fence(0)), leases).await;
     }
 
-    /// Calls `part` with the key at which it begins, until it gives no next one.
+    /// Calls `part` repeatedly, starting with the key `from`. Each call returns the key to continue at, or `None` to stop.
     async fn in_parts<K>(
         &self,
         mut from: K,
@@ -90,7 +90,7 @@ impl Deliverer {
 }
 
 impl WorkerScope {
-    /// The first and the last id that its queues may have.
+    /// The lowest and the highest queue id that this scope can include.
     pub(super) fn ids(&self) -> (QueueId, QueueId) {
         match self {
             Self::All | Self::Namespace(_) => (QueueId(0), QueueId(u64::MAX)),

@@ -1,7 +1,7 @@
-//! The workers that this node serves, and for each queue the one that left last.
+//! The workers that this node serves, and for each queue the worker that left most recently.
 //!
-//! Streams and calls enter themselves, and count each batch. Only the state can tell when a worker has left: a broken stream may come back
-//! to its session, and a program may work for hours on what it has received. The `check_` methods ask it, each for a part of the roster.
+//! Streams and calls register themselves, and count each batch. Only the state shows when a worker has left: a broken stream may be resumed,
+//! and a program may hold received messages for hours. Each `check_` method compares one part of the roster with the state.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,15 +18,15 @@ use crate::consuming::deliver::Delivery;
 
 /// A program that calls `Receive` and holds nothing counts as gone this long after its last call.
 pub(super) const RECEIVER_IDLE_MAX: Duration = Duration::from_secs(30);
-/// Programs that call `Receive`. Further ones are served, but not listed. Streams need no bound here: the state bounds its sessions.
+/// The maximum number of tracked `Receive` callers; more are served but not listed. Streams are already bounded by the session limit.
 const RECEIVERS_MAX: usize = 50_000;
 /// The most receiving programs listed for one queue, so that a client with a new name in each call cannot fill the whole roster.
 pub(super) const RECEIVERS_PER_QUEUE_MAX: usize = 5_000;
 /// The most ranges of leases that are tracked for receiving programs. Further leases are attributed to nobody.
 const LEASE_RANGES_MAX: usize = 100_000;
-/// Queues whose last worker is remembered. The one that left first is forgotten first.
+/// The maximum number of queues whose last departed worker is remembered. The oldest departure is evicted first.
 pub(super) const DEPARTURES_MAX: usize = 50_000;
-/// The cost of looking a queue up in the state, in rows.
+/// How many rows one queue lookup counts towards `ROWS_PER_HOLD`, the work limit per lock of the state.
 pub(super) const ROWS_PER_QUEUE: usize = 10;
 
 /// A stream, by its queue and the number of its connection. The numbers grow, so older streams come first.
@@ -40,16 +40,16 @@ pub(crate) struct Roster {
     queues: BTreeMap<QueueId, OfQueue>,
     /// Streams that have ended, and whose sessions may still be this node's.
     ended: BTreeSet<StreamKey>,
-    /// What the programs that call `Receive` got, and may still hold.
+    /// The leases that were granted to `Receive` callers and may still be held.
     leases: BTreeMap<LeaseKey, Leases>,
-    /// The programs of all queues.
+    /// The number of programs that call `Receive`, summed over all queues.
     receivers: usize,
-    /// The queues that have a `last`, by the time at which it left.
+    /// The queues that remember a departed worker, ordered by when that worker left.
     departures: BTreeSet<(WallTime, QueueId)>,
     known_since: WallTime,
 }
 
-/// The workers are boxed: most queues have one or two, and a map allocates eleven places at a time.
+/// The workers of one queue. They are boxed because most queues have one or two, while a `BTreeMap` node allocates eleven slots.
 #[derive(Debug, Default)]
 struct OfQueue {
     streams: BTreeMap<u64, Box<Served>>,
@@ -61,18 +61,18 @@ struct OfQueue {
 struct Served {
     worker: Worker,
     tally: Tally,
-    /// Its calls of `Receive` that have not ended.
+    /// The number of this worker's `Receive` calls in progress.
     calls: usize,
     last_call: Instant,
 }
 
-/// Neighbouring leases that one program got.
+/// A range of consecutive leases that was granted to one program.
 #[derive(Debug)]
 struct Leases {
     receiver: Identity,
     first_offset: Offset,
     count: u32,
-    /// How many of them were still held at the last check.
+    /// How many of these leases were still held at the last check.
     current: u64,
 }
 
@@ -85,7 +85,7 @@ impl Roster {
         }
     }
 
-    /// The workers that left after this time are remembered.
+    /// The time since which the roster's record of departed workers is complete.
     pub(super) fn known_since(&self) -> WallTime {
         self.known_since
     }
@@ -123,7 +123,7 @@ impl Roster {
         };
         receiver.calls += 1;
         (receiver.worker.client, receiver.worker.seen_at) = (client, at);
-        // The roster's own texts, so that all leases of a program share them.
+        // Return the stored identity rather than the caller's, so that all leases of a program share the same strings.
         Some(receiver.worker.identity())
     }
 
@@ -137,7 +137,7 @@ impl Roster {
         };
         let places = LEASE_RANGES_MAX.saturating_sub(self.leases.len());
         for range in got.chunk_by(follows).take(places) {
-            // A repeated attempt gets the same leases again.
+            // Skip ranges that are already recorded: a retried `Receive` gets the same leases again.
             if let Entry::Vacant(place) = self.leases.entry((queue, range[0].fence)) {
                 let count = u32::try_from(range.len()).unwrap_or(u32::MAX);
                 receiver.worker.in_flight += u64::from(count);
@@ -158,8 +158,8 @@ impl Roster {
         }
     }
 
-    /// Removes ended streams whose sessions are over, or have moved to another connection. Only the former have left. `me` is this process.
-    /// Returns the key at which the next part begins, as the other checks do.
+    /// Removes ended streams whose sessions have ended or moved to another connection. A move does not count as a departure.
+    /// `me` is this process. Returns the key to continue at, if any.
     pub(super) fn check_streams(
         &mut self,
         state: &State,
@@ -215,7 +215,7 @@ impl Roster {
         next
     }
 
-    /// Lets idle programs leave, and forgets deleted queues.
+    /// Marks idle `Receive` callers as departed, and forgets deleted queues.
     pub(super) fn check_queues(&mut self, state: &State, mut from: QueueId) -> Option<QueueId> {
         let (mut rows, now) = (0, Instant::now());
         while rows < ROWS_PER_HOLD {
@@ -240,7 +240,7 @@ impl Roster {
         Some(from)
     }
 
-    /// The queues among these that the roster knows.
+    /// The roster's queues within this range of ids.
     pub(super) fn queues(&self, ids: RangeInclusive<QueueId>) -> impl Iterator<Item = QueueId> {
         self.queues.range(ids).map(|(id, _)| *id)
     }
@@ -259,7 +259,7 @@ impl Roster {
         }
     }
 
-    /// The workers of a queue in numbers.
+    /// Counts the workers of a queue.
     pub(crate) fn counts(&self, queue: QueueId) -> WorkerCounts {
         let Some(of_queue) = self.queues.get(&queue) else {
             return WorkerCounts::default();
@@ -314,7 +314,7 @@ impl Roster {
     }
 }
 
-/// Not a method, so that the caller may use the other parts of the roster meanwhile.
+/// Looks up a `Receive` caller. Takes only `queues`, so that the roster's other fields can be borrowed at the same time.
 fn receiver<'a>(
     queues: &'a mut BTreeMap<QueueId, OfQueue>,
     queue: QueueId,

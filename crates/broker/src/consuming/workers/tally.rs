@@ -1,4 +1,4 @@
-//! Counts the messages that a worker gets, in all and in each of the last seconds.
+//! Counts the messages delivered to a worker, in total and per recent second.
 
 use tokio::time::Instant;
 
@@ -49,9 +49,9 @@ impl Tally {
             .max(self.newest)
             .saturating_sub(WINDOW_SECONDS);
         let slots = (first..=self.newest).map(|second| f64::from(self.slots[slot_of(second)]));
-        // Not `sum`, which makes a negative zero of no numbers.
+        // Use `fold`, because `sum` returns -0.0 for an empty iterator.
         let messages = slots.fold(0.0, |sum, slot| sum + slot);
-        // At least a second, or the first batch of a new worker would be an enormous rate.
+        // Divide by at least one second, or a new worker's first batch would give an enormous rate.
         messages / (age.as_secs_f64() - first as f64).max(1.0)
     }
 }

@@ -23,7 +23,7 @@ struct Node {
 }
 
 impl Node {
-    /// With the queues `1` to `queues`, whose ids are these numbers.
+    /// Creates a node with the queues `1` to `queues`. Each queue's id equals its name.
     fn with_queues(queues: u64) -> Self {
         let mut node = Self {
             state: State::new(),
@@ -88,7 +88,7 @@ impl Node {
         }
     }
 
-    /// The names of the workers of `ORDERS`, and that of the last one.
+    /// Returns (names of the current workers of `ORDERS`, name of the worker that left last).
     fn names(&mut self) -> (Vec<String>, Option<String>) {
         self.check();
         let ServedQueue { workers, last } = self.roster.served(ORDERS, 10);

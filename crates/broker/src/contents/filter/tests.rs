@@ -37,7 +37,7 @@ fn of_no_kind(key: &str) -> v1::Header {
     }
 }
 
-/// Message 7, which `jobs` gave up at 2 s because its time was over, after a consumer of `orders` had rejected it.
+/// Message 7, which was first rejected in `orders` and then expired in `jobs` at 2 s.
 fn letter() -> Peeked {
     let death = |queue: &str, reason, at| Death {
         offset: None,
@@ -110,7 +110,7 @@ fn a_message_fits_by_its_last_failure() {
         failures,
         ..letter()
     };
-    // Whether the failed message matches, and whether one that never failed does.
+    // Each row is (filter change, [matches the failed message, matches a message that never failed]).
     let table: &[(Change, [bool; 2])] = &[
         (|f| f.failure_kinds = vec![3, 2], [true, false]),
         (|f| f.failure_kinds = vec![1], [false, false]),
@@ -135,7 +135,7 @@ fn a_message_fits_by_its_last_failure() {
         (|f| f.failure_pattern = Some(String::new()), [false, true]),
     ];
     for (place, (change, fits)) in table.iter().enumerate() {
-        // As a job reads it.
+        // Encode and decode the filter, as happens when it is stored with a job.
         let filter = MessageFilter::decode(&filter(*change).unwrap().encode()).unwrap();
         assert_eq!(
             [&failed, &letter()].map(|one| filter.fits(one)),

@@ -1,7 +1,7 @@
-//! What a search has still to look at. All of it goes into the page token, so any node can go on.
+//! The remaining work of a search. It is stored entirely in the page token, so any node can continue the search.
 //!
-//! Queues are *listed* in the order of their ids, a bounded number at a time, and the smallest listed one is searched next. So large queues
-//! stay on the list while small ones pass through it. Each queue is searched once, however its size changes between calls.
+//! Queues enter a bounded candidate list in id order, and the smallest *listed* queue is searched next. So large queues stay on the list
+//! while small ones pass through it. Each queue is searched once, even if its size changes between calls.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -9,7 +9,7 @@ use std::str::FromStr;
 
 use ticketrail_core::{Offset, QueueId, QueueView, State};
 
-/// The most queues on the list.
+/// The maximum number of queues on the cursor's candidate list.
 const LISTED_MAX: usize = 256;
 /// How many queues are examined per lock of the state.
 const LOOK_QUEUES: usize = 128;
@@ -19,23 +19,23 @@ const LOOK_QUEUES: usize = 128;
 pub struct SearchCursor {
     /// The queue that is being searched.
     pub(super) current: Option<Rest>,
-    /// Queues with their messages. A token has only the ids: see [`Self::measure`].
+    /// The candidate queues as (message count, id), smallest first. A page token stores only the ids; [`Self::measure`] restores the counts.
     listed: BTreeSet<(u64, QueueId)>,
-    /// The queues that are not listed yet; none once all are.
+    /// The queues that are not on the candidate list yet; `None` if there are no more.
     unlisted: Option<Unlisted>,
 }
 
-/// The part of a queue that is not searched yet. Messages that come after its search has begun are left out, so that it ends.
+/// The unsearched part of a queue. Messages that arrive after the queue's search began are left out, so that the search terminates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Rest {
     pub(super) queue: QueueId,
     pub(super) from: Offset,
     pub(super) end: Offset,
-    /// About how many messages it has.
+    /// The approximate number of messages left to search.
     pub(super) messages: u64,
 }
 
-/// The queues after an id, with the numbers that were counted when the search began.
+/// The queues with ids above `after`. Their queue and message totals were counted when the search began.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Unlisted {
     after: QueueId,
@@ -53,7 +53,7 @@ impl Rest {
 }
 
 impl Unlisted {
-    /// Counts some more of the queues that are asked for. False once all are counted.
+    /// Adds the next batch of queues in the search's scope to the totals. Returns `false` once all are counted.
     pub(super) fn count(
         &mut self,
         state: &State,
@@ -97,7 +97,7 @@ impl SearchCursor {
         self.current = self.current.filter(|rest| view(rest.queue).is_some());
     }
 
-    /// One short step towards a current queue: lists some more queues, or else begins with the smallest one.
+    /// Does a bounded step towards choosing the next queue: lists more candidates, or else makes the smallest candidate current.
     pub(super) fn advance(&mut self, state: &State, is_asked: impl Fn(&QueueView<'_>) -> bool) {
         if self.listed.len() < LISTED_MAX
             && let Some(unlisted) = self.unlisted
@@ -129,7 +129,7 @@ impl SearchCursor {
         all.fold(0, u64::saturating_add)
     }
 
-    /// The number of queues with messages that are left.
+    /// The number of non-empty queues left to search.
     #[must_use]
     pub fn queues(&self) -> u64 {
         let unlisted = self.unlisted.map_or(0, |unlisted| unlisted.queues);
@@ -159,7 +159,7 @@ impl SearchCursor {
     }
 }
 
-/// The messages of a consumer group are those of its stream, and are found there, once.
+/// The number of messages to search in a queue. 0 for a consumer group, since its messages are searched once, in its stream.
 fn messages(view: &QueueView<'_>) -> u64 {
     match (view.stream, view.group) {
         (Some(stream), _) => stream.kept(),
@@ -168,7 +168,7 @@ fn messages(view: &QueueView<'_>) -> u64 {
     }
 }
 
-/// Three lists of numbers, such as `7.100.900.800:12.3.5000:9.11`.
+/// Formats the cursor as `current:unlisted:listed`, each a list of numbers, such as `7.100.900.800:12.3.5000:9.11`.
 impl fmt::Display for SearchCursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fn dotted(numbers: impl Iterator<Item = u64>) -> String {

@@ -1,7 +1,7 @@
-//! Finds the messages that have a text, in one queue or in all. There is no index: a search reads the log.
+//! Finds the messages that contain a text, in one queue or in all. There is no index: a search reads the log.
 //!
-//! `cursor` says which queue is next. The state tells that queue's messages by runs, and a scanner (`bodies/text_search.rs`) says which of them
-//! match. `throttle` keeps all this out of the way of other work.
+//! `cursor` picks the next queue. The state lists that queue's messages as consecutive runs, and a scanner (`bodies/text_search.rs`) finds
+//! the matches among them. `throttle` slows the search down while the node has other work.
 
 mod cursor;
 mod throttle;
@@ -74,11 +74,11 @@ impl<'a> Valid<SearchScope<'a>> {
 /// How far one call of a search has come.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SearchProgress {
-    /// Messages that it looked at.
+    /// The number of messages that this call searched.
     pub messages: u64,
-    /// Messages that it skipped, because this node cannot read them.
+    /// The number of messages that were skipped because this node cannot read them.
     pub unreadable: u64,
-    /// What is left for the next call; none: that was all.
+    /// The cursor for the next call; `None` if the search is complete.
     pub rest: Option<SearchCursor>,
 }
 
@@ -110,7 +110,7 @@ struct Search<'a, F> {
 /// Why a call ends before its time is over.
 enum End {
     PageIsFull,
-    /// A call that has made progress reports its progress instead. The next call meets the problem again if it lasts.
+    /// An error. A call that has already made progress returns that instead; if the error persists, the next call reports it.
     Failed(Problem),
 }
 
@@ -164,7 +164,7 @@ impl AuthorizedBroker {
         }
     }
 
-    /// Waits for all that was confirmed before this call. Returns the cursor if the scope is one queue.
+    /// Catches up with all writes confirmed before this call. Returns a cursor if the scope is a single queue.
     async fn find_scope(
         &self,
         scope: SearchScope<'_>,
@@ -211,7 +211,7 @@ impl<'a> SearchScope<'a> {
 }
 
 impl<F: FnMut(v1::MessageMatch) -> Offered> Search<'_, F> {
-    /// Counts what there is to search. Only the first call does that.
+    /// Counts the queues and messages to search, and returns the initial cursor. Only the first call of a search does this.
     async fn count(&mut self) -> SearchCursor {
         let (replica, mut all) = (self.broker.replica(), Unlisted::default());
         while replica.with_state(|state| all.count(state, |view| self.is_asked(view))) {
@@ -257,7 +257,7 @@ impl<F: FnMut(v1::MessageMatch) -> Offered> Search<'_, F> {
                 }
                 self.pass(rest, run.first_offset.plus(run.count.into()));
             }
-            // A run that is already scanned costs less than reading the clock, so it skips these checks.
+            // Skip the time checks for a run that is already scanned: handling it is cheaper than reading the clock.
             if !is_known {
                 if self.is_over() {
                     return Ok(());
@@ -271,7 +271,7 @@ impl<F: FnMut(v1::MessageMatch) -> Offered> Search<'_, F> {
         Ok(())
     }
 
-    /// Has the scanner read the entry of a run. False if that is impossible: then the run is skipped.
+    /// Scans the log entry that contains a run of messages. If the entry is unreadable, skips the run and returns `false`.
     async fn scan(&mut self, run: MessageRun, rest: &mut Rest) -> Result<bool, End> {
         let index = run.body.position.index;
         let unreadable = match self.scanner.scan(index, half_way(self.deadline)).await {
@@ -280,12 +280,12 @@ impl<F: FnMut(v1::MessageMatch) -> Offered> Search<'_, F> {
             Err(NotRead::Unreadable(unreadable)) => unreadable,
         };
         let end = run.first_offset.plus(run.count.into());
-        // The bytes of messages that were settled meanwhile may be gone.
+        // Count only messages still in the queue as unreadable: the bytes of settled messages may legitimately be gone.
         let live = |state: &State| state.runs(rest.queue, run.first_offset, end, LOOK_RUNS);
         let live = self.broker.replica().with_state(live);
         let live: u64 = live.iter().map(|run| u64::from(run.count)).sum();
         if live > 0 && self.searched.unreadable == 0 {
-            // One line in the log for each call.
+            // `into_problem` logs the failure. Do that only once per call.
             drop(unreadable.into_problem());
         }
         self.searched.unreadable += live;
@@ -293,7 +293,7 @@ impl<F: FnMut(v1::MessageMatch) -> Offered> Search<'_, F> {
         Ok(false)
     }
 
-    /// The first message of a scanned run, from an offset on, that has the text or is named by it.
+    /// The first message of a scanned run, at or after `from`, that contains the search text or whose id equals it.
     fn next_match(&self, run: MessageRun, from: Offset) -> Option<Offset> {
         let done = u32::try_from(from.0 - run.first_offset.0).ok()?;
         let mut body = run.body;
@@ -312,7 +312,7 @@ impl<F: FnMut(v1::MessageMatch) -> Offered> Search<'_, F> {
         self.searched.messages += rest.skip_to(to);
     }
 
-    /// Gives the next message to the page, and passes it.
+    /// Offers the message at `rest.from` to the result page, and advances past it.
     async fn offer(&mut self, rest: &mut Rest) -> Result<(), End> {
         let next = rest.from.plus(1);
         let found = self
@@ -346,7 +346,7 @@ impl<F: FnMut(v1::MessageMatch) -> Offered> Search<'_, F> {
 }
 
 impl Broker {
-    /// A message that matches, with all that is shown of it; none if it is gone.
+    /// Loads the search result for a matching message; `None` if the message is gone.
     async fn matched(
         &self,
         queue: QueueId,

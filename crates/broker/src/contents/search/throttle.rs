@@ -1,5 +1,5 @@
-//! How fast a search may go. At full speed it takes a core, and new messages wait behind it. So it works in slices, and pauses
-//! between them while the node has other work.
+//! Throttles searches. At full speed a search would use a whole CPU core and delay new messages. So it works in short time slices, and
+//! pauses between them while the node has other work.
 
 use std::time::Duration;
 
@@ -11,9 +11,9 @@ use crate::hub::Hub;
 
 /// How long a search works before it yields to other tasks.
 const SLICE: Duration = Duration::from_micros(150);
-/// The ratio of a pause to its slice. So all searches together take an eighth of a core at most.
+/// Each pause is this many times as long as the preceding work, so all searches together use at most an eighth of a CPU core.
 const PAUSE_FACTOR: u32 = 7;
-/// The maximum pause: a long slice mostly waited for the disk.
+/// The maximum pause. It is capped because a long work slice was mostly spent waiting for the disk, not on the CPU.
 const PAUSE_MAX: Duration = Duration::from_millis(20);
 /// How long after the last entry searches return to full speed.
 const QUIET_AFTER: Duration = Duration::from_millis(50);
@@ -34,7 +34,7 @@ impl<'a> Throttle<'a> {
         }
     }
 
-    /// To be called after each short step.
+    /// Yields or pauses if the current time slice is used up. Call it after each short step of a search.
     pub(super) async fn step(&mut self) {
         let worked = self.slice_began.elapsed();
         if worked < SLICE {
@@ -51,7 +51,7 @@ impl<'a> Throttle<'a> {
 fn pause(worked: Duration, since_applied: Duration, searches: usize) -> Option<Duration> {
     let searches = u32::try_from(searches).unwrap_or(u32::MAX);
     let pause = worked.saturating_mul(PAUSE_FACTOR).min(PAUSE_MAX);
-    // Each search also sits out the slices of the others.
+    // Also wait for one slice and pause of every other running search, so that all searches share one CPU budget.
     let round = (pause + worked.min(PAUSE_MAX)).saturating_mul(searches.saturating_sub(1));
     (since_applied < QUIET_AFTER).then_some(pause + round)
 }

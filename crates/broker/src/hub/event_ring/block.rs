@@ -1,16 +1,16 @@
-//! A few thousand events in a row, with their texts.
+//! A block of the event ring: a few thousand consecutive message events, with their texts.
 
 use std::net::SocketAddr;
 
 use ticketrail_core::{DeathReason, FailureKind, MessageId, Offset, QueueId, Traced, WallTime};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Events of a full block. Going through them takes some microseconds.
+/// The number of events in a full block. Scanning a block takes a few microseconds.
 pub(super) const BLOCK_EVENTS: usize = 4_096;
-/// Notes that are recognised when they come again. Two with the same hash push each other out, which costs only memory.
+/// The number of slots in the hash table that deduplicates event texts. A collision only means that a text is stored twice.
 const RECENT_NOTES: usize = 1_024;
 
-// An event has at most one note. The size of an event leaves a quarter of the ring's bytes for texts.
+// Note ids must fit into a `u16` (at most one note per event), and events must be small enough to leave a quarter of the ring for texts.
 const _: () = assert!(BLOCK_EVENTS <= u16::MAX as usize && size_of::<Event>() <= 48);
 
 /// A few thousand consecutive events, with their texts.
@@ -19,14 +19,14 @@ pub(crate) struct Block {
     began: WallTime,
     events: Vec<Event>,
     notes: Vec<Note>,
-    /// The texts of all notes, in their order.
+    /// The texts of all notes, concatenated in order.
     texts: String,
 }
 
 /// The block that takes new events.
 pub(super) struct OpenBlock {
     pub(super) block: Block,
-    /// Notes by their hashes. A slot may be of an earlier block, so each hit is compared.
+    /// Recent notes by hash, for deduplication. A slot may be left over from an earlier block, so each hit is verified.
     recent: [NoteId; RECENT_NOTES],
 }
 
@@ -35,20 +35,20 @@ pub(super) struct OpenBlock {
 pub(crate) struct Event {
     pub(crate) queue: QueueId,
     pub(crate) first_offset: Offset,
-    /// 0 if the trace does not contain it.
+    /// The id of the first message; 0 if the entry's trace did not include it.
     first_message_id: MessageId,
     pub(crate) count: u32,
     since_began_ms: u32,
     pub(crate) what: EventKind,
 }
 
-/// [`ticketrail_core::Happened`], as it is kept.
+/// The compact form of [`ticketrail_core::Happened`] that the ring stores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum EventKind {
-    /// With the delivery count, and the consumer's name and address.
+    /// A delivery: (delivery count, note with the consumer's name and address).
     Delivered(u32, NoteId),
     Acknowledged,
-    /// With the consumer's reason.
+    /// A failed delivery: (kind of failure, note with the consumer's reason).
     Failed(FailureKind, NoteId),
     Released,
     Parked(DeathReason),
@@ -56,15 +56,15 @@ pub(crate) enum EventKind {
     Dropped(DeathReason),
     Moved(QueueId),
     Deleted,
-    /// With the id of the correction, and the hash of the old body.
+    /// A replacement by a corrected message: (id of the new message, note with the old body's hash).
     Replaced(MessageId, NoteId),
 }
 
-/// The place of a note in its block.
+/// The index of a note in its block.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct NoteId(u16);
 
-/// A text, and perhaps an address.
+/// An event's text, as a byte range in the block's `texts`, and an optional client address.
 #[derive(Clone, Copy, Debug)]
 struct Note {
     from: u32,
@@ -73,7 +73,7 @@ struct Note {
 }
 
 impl Block {
-    /// The oldest first.
+    /// The block's events, oldest first.
     pub(crate) fn events(&self) -> &[Event] {
         &self.events
     }
@@ -89,7 +89,7 @@ impl Block {
         Some((text, note.client))
     }
 
-    /// The memory that it takes.
+    /// The block's memory use in bytes.
     pub(super) fn bytes(&self) -> usize {
         let events = self.events.capacity() * size_of::<Event>();
         let notes = self.notes.capacity() * size_of::<Note>();
@@ -98,7 +98,7 @@ impl Block {
 }
 
 impl Event {
-    /// The offset of a message, if the event names it by its id.
+    /// The offset of the message with this id, if the event has message ids and includes this one.
     pub(crate) fn offset_of(&self, message: MessageId) -> Option<Offset> {
         let nth = message.0.checked_sub(self.first_message_id.0)?;
         let is_named = nth < u64::from(self.count) && self.has_ids();
@@ -121,14 +121,14 @@ impl Default for OpenBlock {
 }
 
 impl OpenBlock {
-    /// Whether it can take an event of this time.
+    /// Whether the block has room for an event at `now`. The time since the block began must fit into a `u32` of milliseconds.
     pub(super) fn takes(&self, now: WallTime) -> bool {
         let Block { began, events, .. } = &self.block;
         let is_near = now.0.saturating_sub(began.0) <= u64::from(u32::MAX);
         events.is_empty() || (events.len() < BLOCK_EVENTS && is_near)
     }
 
-    /// Keeps a text and an address for the next event.
+    /// Stores a text and an address for the next event, and returns their id. Reuses an identical recent note.
     pub(super) fn note(&mut self, text: &str, client: Option<SocketAddr>) -> NoteId {
         let hash = xxh3_64(text.as_bytes()) ^ u64::from(client.map_or(0, |client| client.port()));
         let (slot, block) = (
@@ -145,7 +145,7 @@ impl OpenBlock {
         *slot
     }
 
-    /// Adds an event that it [takes](Self::takes).
+    /// Appends an event. Check [`Self::takes`] first.
     pub(super) fn push(&mut self, now: WallTime, traced: &Traced, what: EventKind) {
         let block = &mut self.block;
         if block.events.is_empty() {

@@ -1,4 +1,4 @@
-//! What a correction changed. The state machine sees no body, so the hash of the old one travels in the words of the audit entry.
+//! Events for replaced messages. The state machine never sees bodies, so the old body's hash is carried in the audit entry's detail text.
 
 use sha2::{Digest, Sha256};
 use ticketrail_core::command::MessageAt;
@@ -10,12 +10,12 @@ const BEFORE_HASH: &str = " with the body sha256:";
 /// A message that was replaced.
 pub(super) struct Correction<'a> {
     pub(super) old: MessageAt,
-    /// Empty if a node of an older release took the call.
+    /// The hash of the old body; empty if a node of an older release handled the call.
     pub(super) old_body_sha256: &'a str,
     pub(super) new: MessageId,
 }
 
-/// The words of the audit entry. The state machine adds the new id.
+/// The audit detail for a replacement: the old message's id and body hash. The state machine adds the new id.
 pub(crate) fn correction_detail(old: MessageId, body: &[u8]) -> String {
     let hash = Sha256::digest(body);
     let digits: Vec<_> = hash.iter().map(|byte| format!("{byte:02x}")).collect();

@@ -33,17 +33,17 @@ const _: () = assert!(SEALED_BLOCKS_MAX * BLOCK_EVENTS * size_of::<Event>() < SE
 #[derive(Default)]
 pub(crate) struct EventRing(Mutex<Ring>);
 
-/// What a ring had at one moment.
+/// A snapshot of the event ring.
 pub(crate) struct Remembered {
-    /// The oldest first.
+    /// The blocks of events, oldest first.
     pub(crate) blocks: Vec<Arc<Block>>,
-    /// No event from this time on is missing; none before the first entry.
+    /// The time from which the events are complete; `None` until the first entry is applied.
     pub(crate) known_since: Option<WallTime>,
 }
 
 #[derive(Default)]
 struct Ring {
-    /// The oldest first.
+    /// The completed blocks, oldest first.
     sealed: VecDeque<Arc<Block>>,
     sealed_bytes: usize,
     open: OpenBlock,
@@ -52,10 +52,10 @@ struct Ring {
 }
 
 impl EventRing {
-    /// An entry was applied, and this is the state after it.
+    /// Records the message events of an applied entry. `state` is the state after that entry.
     pub(super) fn applied(&self, state: &State, applied: &AppliedEntry<'_>) {
         let (mut ring, now) = (lock(&self.0), state.wall_now());
-        // A cluster has no time before its first command.
+        // The replicated wall time is 0 until the cluster's first command, so wait for a real time.
         if ring.known_since.is_none() && now > WallTime(0) {
             ring.known_since = Some(now);
         }
@@ -74,18 +74,18 @@ impl EventRing {
         for correction in corrections(applied) {
             ring.add_correction(now, &correction);
         }
-        // Last, because a session may get messages and end in the same entry.
+        // Forget ended sessions' names last: this entry's events may still need them.
         for _ in 0..attached {
             ring.names.tidy(|session| state.session(session).is_some());
         }
     }
 
-    /// A snapshot took the place of the state. The events before it stay, but those of the entries in between are missing.
+    /// Records that a snapshot replaced the state. Older events are kept, but those of the skipped entries are missing.
     pub(super) fn replaced(&self, state: &State) {
         lock(&self.0).known_since = Some(state.wall_now());
     }
 
-    /// Everything, to be read at leisure. Only the open block is copied.
+    /// Returns a snapshot of all events that can be read without the lock. Only the open block is copied.
     pub(crate) fn remembered(&self) -> Remembered {
         let ring = lock(&self.0);
         let open = Arc::new(ring.open.block.clone());
@@ -127,7 +127,7 @@ impl Ring {
         self.open.push(now, traced, what);
     }
 
-    /// The trace has recorded the message as deleted, perhaps with its neighbours. Readers show this event instead of that deletion.
+    /// Adds a `Replaced` event. Readers show it instead of the `Deleted` event already recorded, which may cover other messages too.
     fn add_correction(&mut self, now: WallTime, correction: &Correction<'_>) {
         if !self.open.takes(now) {
             self.seal();

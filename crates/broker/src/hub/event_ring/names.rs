@@ -1,4 +1,4 @@
-//! The names that consumers with a session gave themselves. The log has them, and the state does not.
+//! Remembers the consumer name of each session. The names appear in log entries, but the state does not keep them.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -7,9 +7,9 @@ use ticketrail_core::SessionId;
 
 /// The maximum size of all names together. Beyond it, new consumers stay without a name.
 pub(super) const NAMES_BYTES_MAX: usize = 6 << 20;
-/// About what a name takes beside its text.
+/// The approximate memory overhead per name, excluding its text.
 const NAME_OVERHEAD_BYTES: usize = 80;
-/// How many old names are checked, in turn, for each new one. So the names of ended sessions go faster than new ones come.
+/// How many stored names are checked for each name added, so that names of ended sessions are removed faster than new ones arrive.
 const CHECKED_PER_NAME: usize = 4;
 
 /// The names of consumers, by session.
@@ -21,12 +21,12 @@ pub(super) struct Names {
 }
 
 impl Names {
-    /// Empty if the consumer has none, or it is not known.
+    /// The name of a session's consumer; empty if it has none or the name is unknown.
     pub(super) fn of(&self, session: SessionId) -> &str {
         self.by_session.get(&session).map_or("", |name| name)
     }
 
-    /// A consumer has attached.
+    /// Stores the name of a consumer that has just attached.
     pub(super) fn set(&mut self, session: SessionId, name: &str) {
         self.forget(session);
         let bytes = self.bytes + name.len() + NAME_OVERHEAD_BYTES;
@@ -66,7 +66,7 @@ mod tests {
     #[test]
     fn names_of_ended_sessions_go_and_those_of_live_ones_stay() {
         let mut names = Names::default();
-        // Ids are random.
+        // Scramble the ids, since real session ids are random.
         let id = |k: u128| SessionId(k.wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835));
         for k in 0..10_000 {
             names.set(id(k), "worker");

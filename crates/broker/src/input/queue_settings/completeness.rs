@@ -1,4 +1,4 @@
-//! Each setting of a queue reaches the core, and is answered to the client.
+//! Tests that every queue setting reaches the state machine, and is reported back to the client.
 
 use ticketrail_core::{QueueChanges, QueueSettings};
 use ticketrail_proto::checklist::each_setting;
@@ -62,7 +62,7 @@ fn a_refusal_has_the_public_name_of_each_setting() {
     each_setting(advice, |setting| {
         let wanted = of_queue(Some(&setting.alone)).unwrap();
         let differences = QueueSettings::default().differences(&wanted);
-        // For the core, a stream without a limit keeps for ever.
+        // `keep_forever` is exempt: the state machine has no such setting, and represents it as a stream without limits.
         setting.name == "keep_forever"
             || differences.into_iter().any(|name| {
                 let path = format!("settings.{name}").leak();

@@ -24,7 +24,7 @@ use self::values::{check_window, deduplication, read};
 
 type Checked<T> = Result<T, Problem>;
 
-/// The declared settings of a work queue or a stream. Absent ones are left open, and the queue is not paused.
+/// Validates the declared settings of a work queue or a stream. Absent settings stay unset, and the queue is not paused.
 pub(crate) fn of_queue(wire: Option<&v1::QueueSettings>) -> Checked<QueueSettings> {
     let Some(wire) = wire else {
         return Ok(QueueSettings::default());

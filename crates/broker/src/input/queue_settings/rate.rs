@@ -6,7 +6,7 @@ use ticketrail_proto::error::Problem;
 
 use super::Checked;
 
-/// Thousandths of a message a second, as the state counts them.
+/// The scale factor of a rate: the state stores rates in thousandths of a message per second.
 const PARTS: f64 = 1e3;
 
 /// A rate in messages per second; `None` is unlimited.

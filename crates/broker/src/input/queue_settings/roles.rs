@@ -1,4 +1,4 @@
-//! Which settings a work queue, a stream and a consumer group have. One that would do nothing is refused by its name.
+//! Which settings apply to a work queue, a stream and a consumer group. A setting that does not apply is refused, and named in the error.
 
 use ticketrail_core::settings::{QueueKind, Role, Setting};
 use ticketrail_proto::error::Problem;
@@ -6,10 +6,10 @@ use ticketrail_proto::v1;
 
 use super::Checked;
 
-/// The public settings that say what a stream keeps.
+/// The public names of a stream's retention settings.
 pub(super) const RETENTION: [&str; 4] = ["max_age", "max_bytes", "max_messages", "keep_forever"];
 
-/// Refuses the first of these settings that the role does not have.
+/// Fails at the first of these settings that does not apply to the role (work queue, stream or group).
 pub(super) fn check_role<'a>(role: Role, names: impl IntoIterator<Item = &'a str>) -> Checked<()> {
     let Some(name) = names.into_iter().find(|name| !has(role, name)) else {
         return Ok(());
@@ -20,7 +20,7 @@ pub(super) fn check_role<'a>(role: Role, names: impl IntoIterator<Item = &'a str
 
 fn has(role: Role, name: &str) -> bool {
     match (role, name) {
-        // The core has no `keep_forever`. A stream may name the one mode of deduplication that it has.
+        // Two special cases: the state machine has no `keep_forever` setting, and a stream may state its only deduplication mode.
         (Role::Stream, "keep_forever" | "deduplication") => true,
         _ => Setting::from_public_name(name).is_some_and(|setting| setting.applies_to(role)),
     }
@@ -56,7 +56,7 @@ fn advice(role: Role, name: &str) -> &'static str {
     }
 }
 
-/// The field `kind`; none if it is left open.
+/// Parses the `kind` field; `None` if it is unspecified.
 pub(super) fn kind(wire: &v1::QueueSettings) -> Checked<Option<QueueKind>> {
     match v1::QueueKind::try_from(wire.kind) {
         Ok(v1::QueueKind::Unspecified) => Ok(None),
@@ -69,7 +69,7 @@ pub(super) fn kind(wire: &v1::QueueSettings) -> Checked<Option<QueueKind>> {
     }
 }
 
-/// A group is neither kind of queue.
+/// Refuses a `kind` setting on a consumer group, which is neither a work queue nor a stream.
 pub(super) fn check_no_kind(kind: Option<QueueKind>) -> Checked<()> {
     match kind {
         None => Ok(()),
@@ -80,7 +80,7 @@ pub(super) fn check_no_kind(kind: Option<QueueKind>) -> Checked<()> {
     }
 }
 
-/// A stream without a limit fills the disk in the end, so its owner must ask for that by name.
+/// Requires either a retention limit or `keep_forever`, not both. An unlimited stream eventually fills the disk, so it must be explicit.
 pub(super) fn check_retention(has_limit: bool, keep_forever: bool) -> Checked<()> {
     match (has_limit, keep_forever) {
         (true, true) => {

@@ -8,7 +8,7 @@ use ticketrail_proto::v1;
 use super::Checked;
 use crate::input::check::{at_most, name};
 
-/// Where messages are sent. `field` is the path of the target.
+/// Validates a dead-letter or redrive target. `field` is its path in errors.
 pub(crate) fn target(wire: &v1::DeadLetterTarget, field: &str) -> Checked<DeadLetter> {
     let key_field = format!("{field}.routing_key");
     if wire.exchange.is_empty() {

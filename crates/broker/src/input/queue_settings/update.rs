@@ -1,4 +1,4 @@
-//! An update of settings, which names them in a mask.
+//! Validates a settings update, whose field mask lists the settings to change.
 
 use std::collections::BTreeSet;
 
@@ -18,16 +18,16 @@ use super::values::{check_window, read};
 /// What an update changes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Update {
-    /// Settings that are named as a whole.
+    /// Changes to the settings that the mask replaces entirely.
     whole: QueueChanges,
-    /// Parts of `retry_backoff` that are named alone, and their new values.
+    /// The subfields of `retry_backoff` that the mask lists individually. `backoff` has their new values.
     parts: Vec<BackoffPart>,
     backoff: v1::RetryBackoff,
-    /// The new exchange of `dead_letter`, where that is named alone.
+    /// The new value of `dead_letter.exchange`, if the mask lists that subfield.
     exchange: Option<String>,
-    /// The new routing key of `dead_letter`, if that is named alone. `Some(None)` keeps each message's own key.
+    /// The new value of `dead_letter.routing_key`, if the mask lists that subfield. `Some(None)` keeps each message's own key.
     routing_key: Option<Option<String>>,
-    /// The settings that are named, as a whole or in part.
+    /// The settings that the mask lists, entirely or by a subfield.
     named: BTreeSet<String>,
     /// The kind that the client expects the queue to have.
     kind: Option<QueueKind>,
@@ -35,7 +35,7 @@ pub struct Update {
 }
 
 impl Update {
-    /// The changes of a queue that has these settings now.
+    /// Computes the changes that this update makes to a queue whose current settings are `now`.
     pub(crate) fn of(&self, now: &QueueSettings) -> Checked<QueueChanges> {
         if self.kind.is_some_and(|kind| kind != now.kind) {
             let must =
@@ -47,7 +47,7 @@ impl Update {
             QueueKind::Work => self.of_deliveries(now)?,
             QueueKind::Stream => self.of_retention(now)?,
         };
-        // A client that switches to UNTIL_DONE need not also remove the window.
+        // Switching to `UNTIL_DONE` clears the deduplication window, so that the client need not do so.
         if changes.deduplication == Some(Deduplication::UntilDone) {
             changes.deduplication_window_ms.get_or_insert(None);
         }
@@ -57,14 +57,14 @@ impl Update {
         Ok(changes)
     }
 
-    /// The changes of a consumer group that has these settings now.
+    /// Computes the changes that this update makes to a consumer group whose current settings are `now`.
     pub(crate) fn of_group(&self, now: &QueueSettings) -> Checked<QueueChanges> {
         check_no_kind(self.kind)?;
         check_role(Role::Group, self.named.iter().map(String::as_str))?;
         self.of_deliveries(now)
     }
 
-    /// `keep_forever` removes all limits, and nothing else removes the last one.
+    /// Computes the changes to a stream. `keep_forever` removes all retention limits; without it, at least one limit must remain.
     fn of_retention(&self, now: &QueueSettings) -> Checked<QueueChanges> {
         let mut changes = self.whole.clone();
         let mut has_limit = false;
@@ -89,7 +89,7 @@ impl Update {
         let mut changes = self.whole.clone();
         if changes.retry_backoff.is_none() && !self.parts.is_empty() {
             let mut wire = match now.backoff() {
-                // A backoff that never waits has no other parts to keep.
+                // `NO_WAIT` has no values worth keeping, so the subfields that the mask omits get their defaults.
                 RetryBackoff::NO_WAIT => v1::RetryBackoff::default(),
                 waits => public::backoff(waits),
             };
@@ -112,7 +112,7 @@ impl Update {
     }
 }
 
-/// A part of `retry_backoff` that a mask can name alone.
+/// A subfield of `retry_backoff` that a field mask can list individually.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum BackoffPart {
     Base,
@@ -157,10 +157,10 @@ impl BackoffPart {
     }
 }
 
-/// The changes that a mask names.
+/// Parses an update from the new settings and the `paths` of its field mask.
 ///
 /// # Errors
-/// The mask is empty or names an unknown field, or a value is invalid or not named.
+/// The mask is empty or lists an unknown field, or a value is invalid or missing from the mask.
 pub fn update(wire: Option<&v1::QueueSettings>, paths: &[String]) -> Checked<Update> {
     let empty = v1::QueueSettings::default();
     let wire = wire.unwrap_or(&empty);
@@ -178,7 +178,7 @@ pub fn update(wire: Option<&v1::QueueSettings>, paths: &[String]) -> Checked<Upd
     };
     let new_target = wire.dead_letter.clone().unwrap_or_default();
     for (place, path) in paths.iter().enumerate() {
-        // Pausing has calls of its own.
+        // An update cannot change `paused`: there are separate calls for pausing and resuming.
         let whole = Setting::from_public_name(path).filter(|one| *one != Setting::Paused);
         match (whole, path.as_str()) {
             (Some(setting), _) => {
@@ -321,7 +321,7 @@ mod tests {
             problem.message().contains("retry_backoff.base"),
             "{problem}"
         );
-        // A value beside the named one would be ignored.
+        // A value that the mask does not list is refused, since it would be ignored.
         let problem = change(max, "retry_backoff.factor").unwrap_err();
         assert!(problem.message().contains("retry_backoff.max"), "{problem}");
     }
@@ -368,9 +368,9 @@ mod tests {
             assert_eq!(change(target, path, now), Ok(Some(Some(expected))));
         }
         for (target, path, field) in [
-            // The key of each message says nothing without an exchange.
+            // Without an exchange the routing key names the queue, so it cannot be removed.
             (("", None), key, "settings.dead_letter.routing_key"),
-            // A value beside the named one would be ignored.
+            // A value that the mask does not list is refused, since it would be ignored.
             (("x", Some("late")), key, "settings.dead_letter.exchange"),
             (("x", None), "on_reject", "settings.dead_letter"),
         ] {

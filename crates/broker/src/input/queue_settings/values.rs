@@ -39,7 +39,7 @@ pub(super) fn read(
     Ok(())
 }
 
-/// The value of a scalar, within the bounds of the core's table.
+/// Reads a numeric setting, and checks it against the bounds in its descriptor.
 fn number(wire: &v1::QueueSettings, setting: Setting) -> Checked<Option<u64>> {
     let row = setting.descriptor();
     let Some((given, bounds)) = scalar(wire, setting).zip(row.form.bounds()) else {
@@ -108,7 +108,7 @@ pub(super) fn deduplication(wire: &v1::QueueSettings) -> Checked<Deduplication> 
     }
 }
 
-/// Refuses a mode that this kind of queue cannot have, and a window that the mode would ignore.
+/// Refuses a deduplication mode that this kind of queue does not support, and a window that the mode would ignore.
 pub(super) fn check_window(kind: QueueKind, mode: Deduplication, has_window: bool) -> Checked<()> {
     match (kind, mode) {
         (QueueKind::Stream, Deduplication::UntilDone) => {

@@ -13,7 +13,7 @@ use crate::overload::{Admission, Blocked, BudgetSource};
 use crate::runtime::sleep_until_some;
 use crate::runtime::when_woken::WhenWoken;
 
-/// Other publishes take the whole budget for those under way.
+/// The pause message for when other publishes have exhausted the budget of in-flight bytes.
 const BUSY: &str = "this node has as many publishes under way as it may (`limits.publish_bytes_max`, `limits.connection_bytes_max`)";
 
 type Change = WhenWoken<Pin<Box<dyn Future<Output = ()> + Send + Sync>>>;
@@ -27,13 +27,13 @@ pub struct Pause {
     pub message: String,
 }
 
-/// What a stream may do, and what its client was told.
+/// Flow control for a publish stream: tracks whether the client must pause, and whether it has been notified.
 pub(super) struct Flow {
     admission: Arc<Admission>,
     blocked: watch::Receiver<Option<Blocked>>,
-    /// Since when the stream's next message waits for its share.
+    /// When the stream's next message began to wait for byte budget; `None` if it is not waiting.
     waiting: watch::Receiver<Option<Instant>>,
-    /// Resolves when one of these two has changed. Kept between frames, as each wait takes locks to begin and to end.
+    /// Resolves when `blocked` or `waiting` changes. Reused across frames, because starting and ending a wait both take locks.
     changed: Change,
     source: BudgetSource,
     /// When the pause notice is repeated; set while the client is paused.
@@ -57,12 +57,12 @@ impl Flow {
         }
     }
 
-    /// Nothing is to be read from the client now.
+    /// Whether publishes are blocked by a resource shortage, so that no input should be read from the client.
     pub(super) fn is_blocked(&self) -> bool {
         self.blocked.borrow().is_some()
     }
 
-    /// Returns the next notice when it is due: a pause, or `None` for its end. Cancel safe.
+    /// Waits for the next notice to send to the client: `Some` to pause, or `None` to resume. Cancel safe.
     pub(super) async fn next(&mut self) -> Option<Pause> {
         loop {
             let now = Instant::now();
@@ -116,7 +116,7 @@ impl Flow {
     }
 }
 
-/// Resolves at the first change from now on.
+/// Returns a future that resolves at the next change of `blocked` or `waiting`.
 fn next_change(
     blocked: &watch::Receiver<Option<Blocked>>,
     waiting: &watch::Receiver<Option<Instant>>,

@@ -1,7 +1,7 @@
-//! [`Publisher`]: the life of a producer on one connection, for any protocol.
+//! [`Publisher`]: the lifecycle of a producer on one connection, independent of the protocol.
 //!
-//! A protocol opens it, passes on its client's batches, and writes its events until [`PublisherEvent::Ended`]. Every message that it takes
-//! is confirmed or refused, in order, before a goodbye, a lost right or the node's stop ends it.
+//! A protocol opens a publisher, feeds it the client's batches, and writes out its events until [`PublisherEvent::Ended`]. On a clean close,
+//! a revoked right or a node shutdown, the publisher first confirms or refuses, in order, every message that it has accepted.
 
 mod flow;
 mod sequence;
@@ -46,9 +46,9 @@ pub enum PublisherEvent {
     Paused(Pause),
     /// The pause is over.
     Resumed,
-    /// The node stops. No message without an answer was stored, and the client should go on at another node.
+    /// The node is stopping, and the client should reconnect to another. Messages that got no answer were not stored.
     GoAway,
-    /// The last event; `Ok` after the client's goodbye.
+    /// The last event; `Ok` if the client closed the stream cleanly.
     Ended(Result<(), Problem>),
 }
 
@@ -71,9 +71,9 @@ pub struct Publisher {
 
 enum Phase {
     Open,
-    /// The node stops. The client is sent elsewhere once its messages are answered.
+    /// The node is stopping. The client gets `GoAway` once all its messages are answered.
     Leaving,
-    /// The publisher ends in this way once its messages are answered.
+    /// The publisher ends with this result once all its messages are answered.
     Closing(Result<(), Problem>),
     Ended(Result<(), Problem>),
 }
@@ -83,7 +83,7 @@ struct Unconfirmed {
     sequences: Range<u64>,
     bytes: u64,
     share: Option<MessageShare>,
-    /// Why they did not go to the log.
+    /// The error, if these messages were refused before they reached the log.
     refusal: Option<Problem>,
 }
 
@@ -150,8 +150,8 @@ impl Publisher {
             && (self.messages == 0 || self.bytes + bytes <= STREAM_CREDIT_BYTES)
     }
 
-    /// Takes a batch, unless the publisher is ending, and holds `share` until it is answered. An invalid message is refused alone; an
-    /// invalid batch ends the publisher. Returns whether the batch was taken. Waits only before it refuses for a missing right.
+    /// Submits a batch and holds `share` until it is answered. Returns `false` if the publisher is closing or the batch is invalid, which
+    /// closes the publisher. An invalid message is refused individually. The call waits only to recheck a right that seems to be missing.
     pub async fn send(
         &mut self,
         first_sequence: u64,
@@ -172,7 +172,7 @@ impl Publisher {
         self.is_open()
     }
 
-    /// Takes no more batches. The publisher ends with `end` once the earlier ones are answered, so the client knows which were taken.
+    /// Stops accepting batches. Pending ones are answered before the publisher ends with `end`, so the client knows which were accepted.
     pub fn close(&mut self, end: Result<(), Problem>) {
         if self.is_open() {
             self.phase = Phase::Closing(end);
@@ -186,8 +186,8 @@ impl Publisher {
         event
     }
 
-    /// Like [`Self::next`], for a protocol that buffers its output. It polls `write`, too, and `read` while input is wanted, in an order
-    /// that lets no client delay a stop. Cancel safe if those two are.
+    /// Like [`Self::next`], for a protocol that buffers its output. Also polls `write`, and `read` while input is wanted, in an order
+    /// that keeps a client from delaying shutdown. Cancel safe if `write` and `read` are.
     pub async fn step<W: Future, R: Future>(
         &mut self,
         buffered: Buffered,
@@ -210,8 +210,8 @@ impl Publisher {
                 pause = self.flow.next(), if has_room => {
                     return Step::Event(pause.map_or(PublisherEvent::Resumed, PublisherEvent::Paused));
                 }
-                // Runs even while the client does not read, since messages in flight hold budget that others wait for. No more
-                // input is read then, so at most one window of confirms waits.
+                // Drive the pipeline even if the client is not reading, since in-flight messages hold budget that other clients need.
+                // Input from such a client is paused, so at most one window of confirms piles up.
                 Some(confirm) = self.pipeline.next() => {
                     if let Some((sequences, published)) = self.decide(confirm) {
                         return Step::Event(PublisherEvent::Decided(sequences, published));
@@ -292,7 +292,7 @@ impl Publisher {
         Ok(())
     }
 
-    /// The event that needs no wait: refusals with no undecided message before them, or the end.
+    /// Returns an event that is ready now, if any: the publisher's end, or refusals that have no pending message ahead of them.
     fn due_event(&mut self, buffered: Buffered) -> Option<PublisherEvent> {
         let is_answered = self.unconfirmed.is_empty() && buffered == Buffered::Nothing;
         match &self.phase {
@@ -318,7 +318,7 @@ impl Publisher {
         Some((sequences, problem))
     }
 
-    /// Takes the log's answer to the oldest messages. A failure ends the publisher at once.
+    /// Pairs `confirm` with the sequences of the oldest unconfirmed messages. On an error, ends the publisher at once and returns `None`.
     fn decide(&mut self, confirm: Result<Published, Problem>) -> Option<(Range<u64>, Published)> {
         let sequences = self.pop()?;
         let failed = |problem| self.phase = Phase::Ended(Err(problem));

@@ -9,7 +9,7 @@ use crate::input::limits;
 use crate::input::namespace::namespace_or_default;
 use crate::publishing::publish::Producer;
 
-/// The sequence that must come next, and whether an older one may.
+/// The sequence number expected next from a publisher, and whether it may resend earlier ones.
 pub(super) struct NextSequence {
     next: u64,
     may_repeat: bool,
@@ -18,7 +18,7 @@ pub(super) struct NextSequence {
 }
 
 impl NextSequence {
-    /// Reads where a producer stands, and checks that it is known, not fenced, and the caller's own.
+    /// Reads a producer's next sequence from the state, and checks that the producer exists, is not fenced, and belongs to the caller.
     pub(super) async fn read(
         broker: &AuthorizedBroker,
         namespace: &str,
@@ -85,8 +85,8 @@ impl NextSequence {
         }
     }
 
-    /// Refuses messages that follow an invalid one. This is not left to the state machine: if another stream filled the gap meanwhile, it
-    /// would store them, although this client was told of the gap.
+    /// Refuses messages that follow the sequence gap left by an invalid message. The state machine's own check is not enough: if another
+    /// stream filled the gap, the messages would be stored even though this client was notified of the gap.
     pub(super) fn check_open(&self) -> Result<(), Problem> {
         match self.open {
             Some(expected) => Err(Problem::from(&Rejection::OutOfSequence { expected })),

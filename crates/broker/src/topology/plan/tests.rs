@@ -48,7 +48,7 @@ fn to_exchange(exchange: &str, other: &str) -> Binding {
     binding(exchange, Destination::Exchange(other.to_owned()), "")
 }
 
-/// What is there, and how many messages each queue has.
+/// Builds the existing state from the topology `there`, with `messages` messages in each queue.
 fn known(there: &DeclaredTopology, messages: u64) -> Known {
     let queues = there.queues.iter().cloned();
     let queues = queues.map(|(name, settings)| {
@@ -80,7 +80,7 @@ fn tried_plan(
     Ok(changes)
 }
 
-/// As `+queue a`, `~exchange b`, `-binding b c`.
+/// Formats changes like `+queue a` (create), `~exchange b` (update) and `-binding b c` (delete).
 fn told(changes: &[PlannedChange]) -> Vec<String> {
     let one = |planned: &PlannedChange| {
         let sign = match planned.change.kind {
@@ -190,7 +190,7 @@ fn what_differs_is_changed_and_what_is_not_declared_goes_last() {
     let lease = &changed[0].change.settings[0];
     assert_eq!((lease.before.as_str(), lease.after.as_str()), ("30s", "1m"));
     assert!(check_empty(&changed).is_ok());
-    // The plan lists the deletion, so that all such queues can be seen, but it is not carried out.
+    // The plan still lists the deletion of a non-empty queue, so that users see all such queues, but `check_empty` refuses it.
     let full = tried_plan(&wanted, &known(&there, 7), true).unwrap();
     assert_eq!(told(&full), expected);
     assert_eq!(full.last().unwrap().change.messages, 7);
@@ -318,7 +318,7 @@ fn where_dead_letters_go_is_needed() {
             queues: vec![errors],
             ..DeclaredTopology::default()
         };
-        // It may be created later.
+        // A dead-letter target that does not exist is accepted, since it may be created later.
         assert!(tried_plan(&declared, &Known::default(), true).is_ok());
         let problem = tried_plan(&declared, &known(&there, 0), true).unwrap_err();
         let named = "`topology.queues[0].settings.dead_letter` must be declared, too";
@@ -345,7 +345,7 @@ fn what_changes_is_tried_on_the_settings_that_there_are() {
     let mut before = logs();
     before.queues[0].1.dead_letter = Some(DeadLetter::queue("dead"));
     let mut wanted = before.clone();
-    // Only a queue with a target may have it.
+    // This overflow mode is valid only for a queue with a dead-letter target.
     wanted.queues[0].1.overflow = Overflow::DeadLetterHead;
     let changed = tried_plan(&wanted, &known(&before, 0), false).unwrap();
     assert_eq!(told(&changed), ["~queue errors"]);

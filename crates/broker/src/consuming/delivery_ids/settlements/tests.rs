@@ -14,7 +14,7 @@ fn ack(first: u64, last: u64) -> DeliveryRange<'static> {
     }
 }
 
-/// Adds a settlement of ranges alone.
+/// Adds a settlement that has only id ranges, and no receipts.
 fn gather(settlements: &mut Settlements, ranges: Vec<DeliveryRange<'_>>, gathered: &mut Gathered) {
     let ranges = ranges.into_iter().map(Ok);
     settlements.gather(ranges, std::iter::empty(), "settlement", gathered);
@@ -41,7 +41,7 @@ fn alone(settlements: &mut Settlements, ranges: Vec<DeliveryRange<'_>>) -> (Vec<
     (told.flatten().collect(), asked)
 }
 
-/// Ids 1..=count, of which no two are neighbours in their queue.
+/// A stream that has sent deliveries `1..=count`, with gaps between all their offsets.
 fn scattered(count: u64) -> Settlements {
     let mut settlements = Settlements::new(QueueId(9));
     for k in 0..count {
