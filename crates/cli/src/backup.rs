@@ -23,7 +23,7 @@ use crate::{environment, serve};
 
 const PROGRESS: &str = "{spinner} {bar:30} {bytes} of about {total_bytes}   {bytes_per_sec}";
 
-/// What becomes of restored messages, by their state.
+/// The text that explains what a restore does to messages in each state.
 const STATES: &str = "ready, delayed and parked messages are as they were, dead letters with their history; those that were in flight count \
     as failed: they are delivered again, or given up if that was their last delivery";
 
@@ -37,7 +37,7 @@ pub(crate) async fn run(context: &Context, args: Backup) -> Result {
 
 async fn take(context: &Context, to: PathBuf) -> Result {
     let started = Instant::now();
-    // Checked first, so that no node sends a backup that would be thrown away.
+    // Check the target folder first, so that no node sends a backup that cannot be saved.
     BackupWriter::check_folder(&to).map_err(|error| written(&to, error))?;
     let copy = begin(context).await?;
     let node = copy.begun().node_id;
@@ -63,14 +63,14 @@ async fn take(context: &Context, to: PathBuf) -> Result {
     Ok(context.show.done(&sentence, &object)?)
 }
 
-/// Asks one node after the other, followers first, until one begins.
+/// Requests a backup from each node in turn, followers first, until one starts sending.
 async fn begin(context: &Context) -> Result<BackupStream> {
     let mut failed = None;
     for endpoint in by_role(context).await? {
         let client = context.global.client_options().connect_lazy([&endpoint])?;
         match client.backup().await {
             Ok(copy) => return Ok(copy),
-            // Every node would say the same.
+            // Do not try other nodes: they would all return the same login or permission error.
             Err(error) if error.is(Reason::NotAllowed) || error.is(Reason::NotLoggedIn) => {
                 return Err(error.into());
             }
@@ -179,7 +179,7 @@ fn written(to: &Path, error: BackupError) -> Failure {
 }
 
 fn origin_of(begun: &BackupBegun) -> (Identity, LogPosition) {
-    // An invalid id is detected when the backup is read back.
+    // A malformed cluster id becomes 0 here; the error is detected later, when the backup is read back.
     let cluster_id = <[u8; 16]>::try_from(&begun.cluster_id[..]).map_or(0, u128::from_be_bytes);
     let owner = Identity {
         cluster_id,
@@ -236,7 +236,7 @@ pub(crate) async fn restore(show: Show, args: Restore) -> Result {
         users.map(|text| format!("\n{text}")).unwrap_or_default(),
     );
     let mut object = as_json(&restored.contents);
-    // `cluster_id` and `node_id` are the backup's, though they read as the new ones.
+    // Add unambiguous aliases: `cluster_id` and `node_id` are the backup's ids, but could be mistaken for the new ones.
     object["backup_cluster_id"] = object["cluster_id"].clone();
     object["backup_node_id"] = object["node_id"].clone();
     object["new_cluster_id"] = json!(format!("{:032x}", restored.cluster_id));
@@ -259,7 +259,7 @@ pub(crate) async fn restore(show: Show, args: Restore) -> Result {
     Ok(())
 }
 
-/// The cluster cannot tell an offset that a reader stored after the backup from the same offset of a new message.
+/// Warns that restored streams reuse offsets. The cluster cannot detect that an offset saved since the backup now means another message.
 fn warn_of_offsets(contents: &BackupContents) {
     if contents.stream_ends.is_empty() {
         return;
@@ -278,8 +278,8 @@ fn warn_of_offsets(contents: &BackupContents) {
     );
 }
 
-/// Says who can log in after a restore. `has_first_admin`: the settings name a first administrator, so the operator may expect a closed
-/// cluster.
+/// Describes who can log in after a restore. `has_first_admin` means that the settings name a first administrator,
+/// so the operator may expect the cluster to require logins.
 fn users(count: u64, is_open: bool, has_first_admin: bool) -> Option<String> {
     let back = (count > 0).then(|| {
         format!(
@@ -304,7 +304,7 @@ fn states(overdue: Overdue, keep: bool) -> String {
     }
 }
 
-/// What becomes of the messages that streams would have cut since the backup.
+/// Describes what happens to restored messages that are past their stream's age limit; `None` if there are none.
 fn past_age(overdue: Overdue, keep: bool) -> Option<String> {
     let messages = count_of(overdue.cut, "message");
     (overdue.cut > 0).then(|| match keep {

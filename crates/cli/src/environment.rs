@@ -1,6 +1,6 @@
-//! Checks for environment variables that a node would silently ignore. A misspelt one is an error, like a misspelt key in the file.
+//! Checks for environment variables that a node would silently ignore. A misspelt one is an error, like a misspelt key in the config file.
 //!
-//! Others may begin with `TICKETRAIL_`, too: those of somebody's own scripts, and those that Kubernetes makes for a service of that name.
+//! Unrelated variables may also begin with `TICKETRAIL_`: those of a user's scripts, and those that Kubernetes sets for a service so named.
 
 use clap::CommandFactory;
 use ticketrail_hints::nearest_name;
@@ -11,10 +11,10 @@ use ticketrail_verbs::process::variables::is_of_a_message;
 
 const PREFIX: &str = "TICKETRAIL_";
 const OF_TLS: &str = "TLS_";
-/// No node reads these, so a name that resembles one is no misspelt setting: `TICKETRAIL_CI`, say.
+/// Variables that only clients read. A similar name, such as `TICKETRAIL_CI`, is not treated as a misspelt node setting.
 const ONLY_OF_CLIENTS: [&str; 3] = ["CA", "CONTEXT", "SERVER_NAME"];
 
-/// A variable that this program reads, and the flag for the same.
+/// An environment variable that this program reads, and the equivalent command-line flag.
 struct Known {
     variable: String,
     /// The flag's name, spelt like a variable.
@@ -59,7 +59,7 @@ fn look(names: impl Iterator<Item = String>, known: &[Known]) -> Result<Vec<Stri
         if is_known || is_of_a_service(rest) || is_of_a_message(&name) {
             continue;
         }
-        // The keys of `[tls]` are words that scripts use, too: `TICKETRAIL_NODE_NAME`.
+        // Match `[tls]` keys only with the `TLS_` prefix: without it they clash with scripts' variables, such as `TICKETRAIL_NODE_NAME`.
         let is_meant = |key: &String| rest.starts_with(OF_TLS) || !key.starts_with("tls.");
         if let Some(key) = ticketrail_server::setting_called(rest).filter(is_meant) {
             return Err(Failure::Usage(format!(
@@ -69,7 +69,7 @@ fn look(names: impl Iterator<Item = String>, known: &[Known]) -> Result<Vec<Stri
         let as_flag = known.iter().find(|one| one.flag == rest);
         let variables = known.iter().map(|one| one.variable.as_str());
         let variables = variables.filter(|variable| !ONLY_OF_CLIENTS.contains(variable));
-        // `TLS_CERT` or `TLS_KEY_FILE`: the node would start without TLS.
+        // Catch near misses such as `TLS_CERT` or `TLS_KEY_FILE`: ignoring them would start the node without TLS.
         let resembles = |variable: &&str| variable.starts_with(rest) || rest.starts_with(variable);
         let of_tls = variables
             .clone()

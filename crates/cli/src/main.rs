@@ -26,7 +26,7 @@ use std::process::ExitCode;
 use ticketrail_verbs::show::Format;
 use ticketrail_verbs::{Server, args};
 
-/// Without huge pages (`no_thp`): with them a node with 100,000 queues takes 70 MiB more, and more time.
+/// The allocator, built without transparent huge pages (`no_thp`). They make a node with 100,000 queues slower and 70 MiB larger.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

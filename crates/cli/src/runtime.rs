@@ -5,18 +5,18 @@ use std::{io, thread};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::oneshot;
 
-/// Runs a future on this thread, and the tasks that it starts on others. So a verb may block, for the terminal or a pipe, while
-/// its connections go on.
+/// Runs a future on this thread, and the tasks that it spawns on other threads. That lets a subcommand block on the terminal
+/// or a pipe without stalling its connections.
 pub(crate) fn block_on<T>(future: impl Future<Output = T>) -> io::Result<T> {
     let runtime = runtime()?;
     let handle = runtime.handle().clone();
-    // The scheduler for one thread runs tasks, sockets and timers only inside of `Runtime::block_on`. That ends when `_running` is dropped.
+    // A current-thread runtime drives tasks, IO and timers only inside `Runtime::block_on`, so call that on a thread until `_running` drops.
     let (_running, ended) = oneshot::channel::<()>();
     thread::Builder::new()
         .name("runtime".to_owned())
         .spawn(move || {
             let _ = runtime.block_on(ended);
-            // A blocking read of the terminal must not hold up the end.
+            // Do not wait for blocking tasks: a pending terminal read must not delay the exit.
             runtime.shutdown_background();
         })?;
     Ok(handle.block_on(future))
@@ -24,8 +24,8 @@ pub(crate) fn block_on<T>(future: impl Future<Output = T>) -> io::Result<T> {
 
 fn runtime() -> io::Result<Runtime> {
     match workers() {
-        // Tokio's scheduler for one thread runs tasks in the order of their wake-ups. So all confirms of an entry are ready
-        // before their connection runs, and go in one write.
+        // Tokio's current-thread scheduler runs tasks in wake-up order. So all confirms from one log entry are ready
+        // before their connection's task runs, and are sent in a single write.
         1 => Builder::new_current_thread().enable_all().build(),
         workers => Builder::new_multi_thread()
             .worker_threads(workers)
@@ -34,8 +34,8 @@ fn runtime() -> io::Result<Runtime> {
     }
 }
 
-/// Half of the cores, at least one. The rest are for the log's writer, checkpoints and the kernel. Workers without a core of their own
-/// mostly wake each other: with three nodes on two cores, that cost a quarter of the latency and a tenth of the CPU.
+/// The number of worker threads: half the cores, at least one. That leaves cores for the log writer, checkpoints and the kernel. Workers that
+/// share a core mostly wake each other: with three nodes on two cores, this accounted for a quarter of the latency and a tenth of the CPU.
 fn workers() -> usize {
     let cores = thread::available_parallelism().map_or(1, usize::from);
     (cores / 2).max(1)

@@ -19,7 +19,7 @@ use tokio::net::lookup_host;
 
 use crate::{environment, logging};
 
-/// Runs the node and exits the process itself: the final output of other verbs would hang on a blocked standard error.
+/// Runs the node, then exits the process directly: the normal exit path prints output, which would hang if standard error is blocked.
 pub(crate) async fn run(args: Serve) -> Result {
     standard_error::start()?;
     ticketrail_server::end_at_a_panic(signals::EXIT_AT_ONCE);
@@ -63,7 +63,7 @@ async fn serve(args: Serve) -> Result {
     }
 }
 
-/// Our systemd unit may write to one folder only. The system's error does not say so, hence this hint.
+/// A hint for when a systemd service cannot write to `data_dir`. Our unit allows only one writable folder, which the OS error does not say.
 fn hint_for_a_service(data_dir: &Path) -> &'static str {
     // Set by systemd for each run of a service.
     let is_service = std::env::var_os("INVOCATION_ID").is_some();
@@ -89,7 +89,7 @@ async fn console(config: &ServerConfig) -> Result<Option<Console>> {
         Some(certificates) => ClientOptions::new().tls_connector(certificates.connector()),
         None => ClientOptions::new(),
     };
-    // The library sends the passwords of visitors in plain only to loopback.
+    // Without TLS, connect over loopback: the client library refuses to send console users' passwords unencrypted anywhere else.
     let here = certificates.is_none().then(|| on_loopback(&config.listen));
     let client =
         client.connect_lazy([here.flatten().as_ref().unwrap_or(&config.address.client)])?;
@@ -112,7 +112,7 @@ async fn console(config: &ServerConfig) -> Result<Option<Console>> {
     Ok(Some(console.admitting_while(has_files_to_spare)))
 }
 
-/// The address at which this machine reaches a node that listens on all of its addresses, or on loopback.
+/// The loopback address for reaching a node that listens on `listen`; `None` unless that is a wildcard or loopback address with a fixed port.
 fn on_loopback(listen: &str) -> Option<String> {
     let mut address: SocketAddr = listen.parse().ok()?;
     match address.ip() {

@@ -1,4 +1,4 @@
-//! What clients may ask about the cluster that only the server can do, since it has the connections to the other nodes.
+//! Cluster operations that the gateway delegates to the server crate, which owns the connections to the other nodes.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +29,7 @@ pub trait ClusterControl: Send + Sync {
         deadline: Instant,
     ) -> BoxFuture<'a, Result<MembersAnswer, Problem>>;
 
-    /// Refuses a TLS policy that would lock out a member, or the caller whose connection has this protection.
+    /// Refuses a TLS policy that would lock out a member or the caller. `caller` says whether the caller's connection uses TLS.
     fn check_tls_policy(
         &self,
         policy: TlsPolicy,
@@ -47,17 +47,17 @@ pub trait ClusterControl: Send + Sync {
     fn backup_sent(&self);
 }
 
-/// A change of the members. The leader alone asks a node that is to be added for its disk.
+/// A membership change. `Add` does not identify the new node's disk: the leader asks that node itself.
 #[derive(Clone, Debug)]
 pub enum MemberChange {
-    /// A learner, or new addresses of a member.
+    /// Adds a node as a learner, or updates the addresses of a member.
     Add {
         /// The node.
         node: NodeId,
-        /// Where it is reached.
+        /// The node's peer and client addresses.
         address: PeerAddress,
     },
-    /// Anything else.
+    /// Any other membership change, such as a promotion or a removal.
     Other(MembersRequest),
 }
 
@@ -91,7 +91,7 @@ impl MemberChange {
         Self::Add { node, address }
     }
 
-    /// The node that may ask for this change itself.
+    /// The node being added or promoted, which may request this change itself. `None` for other changes.
     pub fn joining(&self) -> Option<NodeId> {
         match self {
             Self::Add { node, .. } | Self::Other(MembersRequest::Promote(node)) => Some(*node),

@@ -1,4 +1,4 @@
-//! The bounds of this crate, and those that the protocols and the server share, with what must hold between them.
+//! The limits of this crate and those that the protocols and the server share, and the constraints between them.
 
 use std::time::Duration;
 
@@ -74,7 +74,7 @@ pub(crate) const SPANS_EXPORT_MAX: Duration = Duration::from_secs(5);
 /// Timeout for the last export of spans when the node stops.
 #[cfg(feature = "otlp")]
 pub(crate) const SPANS_LAST_EXPORT_MAX: Duration = Duration::from_secs(1);
-/// Maximum deliveries per stream whose settlement is yet to be traced. Beyond that, the oldest one's is not traced.
+/// Maximum unsettled deliveries per stream that are tracked for tracing. Beyond that, the oldest delivery gets no `settle` span.
 #[cfg(feature = "otlp")]
 pub(crate) const SPANS_UNSETTLED_MAX: usize = 10_000;
 /// The open-file limit divided by this number is the reserve that clients cannot use.
@@ -83,9 +83,9 @@ pub(crate) const FILES_KEPT_PART: usize = 8;
 pub(crate) const FILES_KEPT_MIN: usize = 16;
 /// The maximum reserve of open files. Half of it is enough to reopen a checkpoint.
 pub(crate) const FILES_KEPT_MAX: usize = 256;
-/// How many peer connections are accepted as long as any file descriptor is free.
+/// This many peer connections may use the reserve of open files: they are accepted as long as any file descriptor is free.
 pub(crate) const PEERS_ALWAYS: u64 = 32;
-/// How many metrics connections are accepted as long as any file descriptor is free.
+/// This many metrics connections may use the reserve of open files: they are accepted as long as any file descriptor is free.
 pub(crate) const SCRAPERS_ALWAYS: u64 = 3;
 /// Maximum connections at a time that are sent a refusal for lack of open files.
 pub(crate) const TURNED_AWAY_FOR_FILES_MAX: usize = 2;

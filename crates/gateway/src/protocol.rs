@@ -14,13 +14,13 @@ use crate::listen::{Acceptor, AdminSocket, Incoming, Opening};
 
 /// A protocol that clients speak.
 pub trait Protocol: Send + Sync + 'static {
-    /// Its name, and how its connections begin.
+    /// The protocol's name, and how its connections begin.
     fn opening(&self) -> Opening;
 
     /// The names of its methods, as the metrics show them. They must differ from those of other protocols.
     fn methods(&self) -> Vec<String>;
 
-    /// Whether it is spoken on the admin socket, too.
+    /// Whether the protocol is also served on the admin socket.
     fn serves_admin_socket(&self) -> bool {
         false
     }
@@ -33,7 +33,7 @@ pub trait Protocol: Send + Sync + 'static {
 
 /// A port for clients.
 pub struct Port {
-    /// What is spoken there.
+    /// The protocol served on this port.
     pub protocol: Box<dyn Protocol>,
     /// The bound socket.
     pub listener: TcpListener,
@@ -49,7 +49,7 @@ impl Port {
     }
 }
 
-/// The ports for clients while they are served. Its owner decides when they stop.
+/// A handle to the running client ports, with which its owner shuts them down.
 pub struct Serving {
     gateway: Arc<Gateway>,
     tasks: JoinSet<()>,

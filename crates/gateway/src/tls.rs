@@ -1,7 +1,7 @@
-//! The node's TLS: who may connect without it. Handshakes: `ticketrail-tls`.
+//! The node's TLS policy: who may connect without TLS. Handshakes are in `ticketrail-tls`.
 //!
-//! A connection that the policy could refuse is *exposed*. It gets a token when it begins, which is cancelled when the policy becomes stricter.
-//! `listen::opening` accepts connections, and the server's `peer::dial` opens them.
+//! A plaintext connection that the policy could refuse is *exposed*. It gets a token, which is cancelled when the policy becomes stricter.
+//! `listen::opening` accepts incoming connections, and the server's `peer::dial` opens outgoing ones.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -22,13 +22,13 @@ use crate::runtime::LogThrottle;
 pub struct TlsSettings {
     /// The certificates, which may be replaced while the node runs.
     pub certificates: Certificates,
-    /// Plain connections are refused, until the cluster is given a policy.
+    /// Whether to refuse plaintext connections. Applies only until a cluster-wide policy is set.
     pub require: bool,
     /// Clients on loopback may connect without TLS under any policy.
     pub plain_loopback: bool,
 }
 
-/// The TLS of this node; by default it has none. Cheap to clone.
+/// This node's TLS certificates and policy. The default value has no TLS. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub struct Encryption(Option<Arc<Shared>>);
 
@@ -41,14 +41,14 @@ pub enum Party {
     Node,
 }
 
-/// What protects a connection.
+/// Whether a connection uses TLS, and if not, whether a TLS policy can refuse it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protection {
-    /// It is encrypted.
+    /// The connection is encrypted.
     Tls,
-    /// It is plain, and no policy refuses it: it is on loopback, or this node has no certificate.
+    /// A plaintext connection that no policy refuses: it is on loopback, or this node has no certificate.
     Exempt,
-    /// It is plain, and only the policy allows that.
+    /// A plaintext connection that is allowed only as long as the policy does not require TLS.
     Exposed,
 }
 
@@ -66,7 +66,7 @@ struct State {
     policy: TlsPolicy,
     /// The policy came from the member through which this node joined.
     is_inherited: bool,
-    /// The tokens that end exposed connections. Indexed by [`Party`], like the next field.
+    /// The tokens that end plaintext connections when the policy becomes stricter. Indexed by [`Party`], like `told`.
     exposed: [CancellationToken; 2],
     told: [LogThrottle; 2],
     /// The recently logged reasons for not trusting client certificates.
@@ -82,7 +82,7 @@ impl Party {
         }
     }
 
-    /// The error for this party's plain calls.
+    /// The error for a client or node that calls without TLS when TLS is required.
     pub fn tls_required(self) -> Problem {
         let message = match self {
             Self::Client => {
@@ -122,7 +122,7 @@ impl Encryption {
         encryption
     }
 
-    /// `None` if this node has no certificate.
+    /// The TLS settings, or `None` if this node has no certificate.
     pub fn config(&self) -> Option<&TlsSettings> {
         Some(&self.0.as_ref()?.config)
     }
@@ -142,7 +142,7 @@ impl Encryption {
         }
     }
 
-    /// Whether this node is still accepted after a restart with these certificates, or with none.
+    /// Checks that the cluster would still accept this node after a restart with the certificates `next` (`None`: without any).
     pub fn may_restart_with(&self, next: Option<&Certificates>) -> Result<(), String> {
         let lacks = match (next, self.config()) {
             (None, _) if self.refuses_plain(Party::Client) => {
@@ -169,7 +169,7 @@ impl Encryption {
             .map_or(TlsPolicy::AllowPlain, |state| state.policy)
     }
 
-    /// Whether exposed connections of that party are refused.
+    /// Whether the current policy refuses plaintext connections of `party`, other than exempt ones.
     pub fn refuses_plain(&self, party: Party) -> bool {
         party.is_refused_plain_by(self.policy())
     }
@@ -185,7 +185,7 @@ impl Encryption {
         }
     }
 
-    /// The token that ends an exposed connection. Take it before reading the policy, so that no change of the policy is missed.
+    /// The token that ends a plaintext connection when the policy tightens. Take it before reading the policy, so that no change is missed.
     pub fn end_of_exposed(&self, party: Party) -> CancellationToken {
         let token = self
             .state()

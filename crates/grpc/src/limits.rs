@@ -1,4 +1,4 @@
-//! The bounds of gRPC calls and streams, with what must hold between them.
+//! The limits of gRPC calls and streams, and the constraints between them.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ pub(crate) const CONFIRMS_TOGETHER_MAX: usize = 64;
 
 /// Time taken off a client's deadline, so that our answer still reaches it.
 pub(crate) const DEADLINE_MARGIN: Duration = Duration::from_millis(5);
-/// The first frame of a stream must come within this.
+/// How long a client may take to send the first frame of a stream.
 pub(crate) const OPEN_WAIT_MAX: Duration = Duration::from_secs(10);
 /// A client's ping timeout equals the longest lease: a single-threaded program answers no ping while it computes.
 pub(crate) const CLIENT_PING_TIMEOUT: Duration =
@@ -41,7 +41,7 @@ pub(crate) const CONNECTION_WINDOW_BYTES: u32 = CONNECTION_STREAMS_MAX * STREAM_
 pub(crate) const ENCODED_BYTES_MAX: usize = 64 << 20;
 /// Maximum streams on one client connection.
 pub(crate) const CONNECTION_STREAMS_MAX: u32 = 1_024;
-/// The least that a client sends at first: the HTTP/2 preface and an empty SETTINGS frame.
+/// The minimum bytes that a client sends on connecting: the HTTP/2 preface and an empty SETTINGS frame.
 pub(crate) const GREETING_BYTES: usize = 24 + 9;
 
 const _: () = {

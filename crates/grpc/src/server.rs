@@ -145,7 +145,7 @@ fn goodbye(why: &str) -> Vec<u8> {
     [&goaway[..], &NO_STREAM_ENHANCE_YOUR_CALM, why].concat()
 }
 
-/// A connection as tonic takes it. Pinned, it reads and writes as the connection does.
+/// Adapts a connection for tonic. `Pin<Io>` gets `AsyncRead` and `AsyncWrite` from the connection, through `DerefMut`.
 struct Io(Accepted);
 
 impl Deref for Io {
@@ -178,7 +178,7 @@ mod tests {
 
     use super::*;
 
-    /// Whether a server ends the connection of somebody who greets, and then answers no ping for ten minutes.
+    /// Whether the server disconnects a client that sends the HTTP/2 preface and then answers no ping for ten minutes.
     async fn cuts_off_who_is_silent(mut server: Server) -> bool {
         let (mut client, connection) = tokio::io::duplex(1 << 16);
         let incoming = futures::stream::iter([std::io::Result::Ok(connection)])

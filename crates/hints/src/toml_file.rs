@@ -1,13 +1,13 @@
-//! What is wrong in a TOML file, and the remedy. No sentence quotes a value, which may be a key or a password.
+//! Explains errors in a TOML file, and how to fix them. No message quotes a value, since it may be a key or a password.
 
 use toml::de::{DeTable, Error};
 
 use crate::nearest::nearest_name;
 
-/// The line of a mistake in any TOML file, and what it is.
+/// Describes an error in a TOML file, as `line N: explanation`.
 #[must_use]
 pub fn toml_mistake(text: &str, error: &Error) -> String {
-    // The parser reports wrong lines before wrong values, though an open quote spoils the lines after it.
+    // Pick the earliest syntax error. The parser reports bad lines before bad values, even if an earlier unclosed quote caused them.
     let (_, of_syntax) = DeTable::parse_recoverable(text);
     let start = |one: &&Error| one.span().map_or(usize::MAX, |span| span.start);
     let error = of_syntax.iter().min_by_key(start).unwrap_or(error);
@@ -22,7 +22,7 @@ pub fn toml_mistake(text: &str, error: &Error) -> String {
     )
 }
 
-/// What is wrong, without the line, if the text is no TOML at all.
+/// Explains a TOML syntax error, without its line number. `None` if the syntax is valid.
 #[must_use]
 pub fn toml_syntax_mistake(text: &str, error: &Error) -> Option<String> {
     let (place, message) = (TomlLocation::of(text, error), error.message());
@@ -77,7 +77,7 @@ pub struct TomlLocation<'a> {
     pub number: usize,
     /// The text of the line.
     pub line: &'a str,
-    /// The setting whose value it is in.
+    /// The key whose value contains the error.
     key: Option<&'a str>,
     is_at_the_end: bool,
 }
@@ -117,7 +117,7 @@ impl<'a> TomlLocation<'a> {
     }
 }
 
-/// The name that is not known, and those that are known in its place.
+/// For an "unknown field" error, returns (the unknown name, the names that are valid there).
 pub fn unknown_field(error: &Error) -> Option<(&str, impl Iterator<Item = &str>)> {
     let (name, known) = error
         .message()

@@ -1,5 +1,5 @@
-//! Backups on this machine: what `ticketrail backup` writes and checks, and the data folder that
-//! `ticketrail restore` makes of one. No cluster is asked here.
+//! Local backup files: those that `ticketrail backup` writes and checks, and the data folder that `ticketrail restore` creates from
+//! a backup. This module never contacts a cluster.
 
 use std::os::unix::fs::{MetadataExt, lchown};
 use std::path::{Path, PathBuf};
@@ -19,7 +19,7 @@ use crate::config::{Bootstrap, JoinMode, ServerConfig, is_reachable};
 /// Why nothing was restored.
 #[derive(Debug, Error)]
 pub enum RestoreError {
-    /// The configuration says how to come into another cluster.
+    /// The configuration sets `join`, or a `bootstrap` with other members, but a restored node must start a new cluster alone.
     #[error(
         "leave out `{setting}`, or let `ticketrail init` write the settings of one new node: a restored node is the only member of a \
          new cluster; the others join through it, with `join` and empty data folders"
@@ -46,19 +46,19 @@ pub enum RestoreError {
 pub struct Restored {
     /// What the backup holds.
     pub contents: BackupContents,
-    /// Its messages whose time to live has ended since.
+    /// The messages whose time to live has expired since the backup was taken.
     pub overdue: Overdue,
     /// The new cluster.
     pub cluster_id: u128,
-    /// Its only member.
+    /// The only member of the new cluster.
     pub node: NodeId,
-    /// Its data folder.
+    /// The data folder of the restored node.
     pub data_dir: PathBuf,
 }
 
-/// Makes the data folder of a configuration from the backup in `folder`: the node is the only member
-/// of a new cluster. Checks all of the backup first. With `keep_expired`, messages whose time to live is over at `now_ms` lose it and
-/// stay. Blocks.
+/// Verifies the whole backup in `folder`, then restores it into the data folder of `config`, as the only member of a new cluster.
+/// With `keep_expired`, messages that have expired by `now_ms` are kept, and their time to live is removed.
+/// This function blocks.
 ///
 /// # Errors
 /// [`RestoreError`]
@@ -97,7 +97,7 @@ pub fn restore(
 
 const ROOT: u32 = 0;
 
-/// Root may run the restore, but the node's own user, who got the folder from the package, must be able to open the files.
+/// Gives the restored files to the owner of `folder`: root may run the restore, but the node's service user must be able to open them.
 fn give_to_its_owner(folder: &Path) -> io::Result<()> {
     let owner = fs::metadata(folder)?;
     let mut folders = vec![folder.to_owned()];
@@ -163,7 +163,7 @@ mod tests {
         assert!(others.contains("leave out `bootstrap`"), "{others}");
         let anywhere = refused("listen = \"0.0.0.0:1\"\npeer_listen = \"a:2\"\n");
         assert!(anywhere.contains("`advertise`"), "{anywhere}");
-        // What is left is the folder.
+        // These settings are valid, so the only remaining error is the missing backup.
         let alone = refused(&format!("{listens}bootstrap = \"1=a:2@a:1\"\n"));
         assert!(alone.contains("no `manifest`"), "{alone}");
         assert!(!Path::new("nowhere").exists());

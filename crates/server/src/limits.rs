@@ -23,20 +23,20 @@ pub(crate) const BATCH_BYTES_HARD: usize = 16 << 20;
 
 /// Default limit on the bytes of settled messages that share a file with live ones.
 pub(crate) const DEAD_BYTES_DEFAULT: u64 = 1 << 30;
-/// The lowest configurable limit on dead bytes: one log segment.
+/// The lowest configurable limit on the bytes of settled messages that stay on disk: one log segment.
 pub(crate) const DEAD_BYTES_LEAST: u64 = 64 << 20;
 
-/// The retry delay after a failed write of the file that records how open the cluster is.
+/// The retry delay after a failed write of the file that records what anonymous clients may do.
 pub(crate) const OPENNESS_WRITE_AGAIN: Duration = Duration::from_secs(30);
 
-/// Exchanges that have a series for the messages that reached no queue.
+/// Maximum number of exchanges that get a metric series for their unroutable messages.
 pub(crate) const LOSING_EXCHANGES_SHOWN_MAX: usize = 1_000;
 
 /// A peer that does not answer a ping within this is cut off.
 pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often the members are checked, in addition to each change of leader.
 pub(crate) const MEMBERS_LOOK: Duration = Duration::from_millis(250);
-/// How long a node is given to say who it is.
+/// Timeout for a peer to answer a `Hello` request with its identity.
 pub(crate) const HELLO_WAIT_MAX: Duration = Duration::from_secs(1);
 /// Timeout for registering a node's id in the log.
 pub(crate) const ADMIT_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -46,13 +46,13 @@ pub(crate) const JOIN_WAIT_MAX: Duration = Duration::from_secs(10);
 pub(crate) const ENTER_AGAIN: Duration = Duration::from_millis(100);
 /// How often a node logs that it is still waiting to enter the cluster.
 pub(crate) const ENTER_TELL: Duration = Duration::from_secs(10);
-/// Timeout for asking who holds an entering node's id at the address known for that id: within [`HELLO_WAIT_MAX`].
+/// Timeout for checking whether another process runs under a joining node's id. Must be less than [`HELLO_WAIT_MAX`].
 pub(crate) const HOLDER_WAIT_MAX: Duration = Duration::from_millis(500);
-/// How long a future voter tries to connect back to the leader that asks: within [`HELLO_WAIT_MAX`].
+/// How long a learner that is about to be promoted tries to connect back to the leader. Must be less than [`HELLO_WAIT_MAX`].
 pub(crate) const WAY_BACK_WAIT_MAX: Duration = Duration::from_millis(500);
 /// How long a joining node may fail to reach its leader before it logs that.
 pub(crate) const JOIN_UNREACHED_TELL: Duration = Duration::from_secs(2);
-/// How long a first member tries to reach itself at its own address before it takes part anyway: some networks have no route back.
+/// How long a founding member tries to reach its own address before it continues anyway: on some networks a host cannot reach itself.
 pub(crate) const OWN_ADDRESS_WAIT_MAX: Duration = Duration::from_secs(10);
 /// A node without a leader asks this often whether it still belongs to the cluster.
 pub(crate) const STANDING_LOOK: Duration = Duration::from_secs(1);
@@ -60,7 +60,7 @@ pub(crate) const STANDING_LOOK: Duration = Duration::from_secs(1);
 pub(crate) const SETTINGS_MIB_MAX: u64 = 16;
 /// How long a majority waits for the other voters after machines restart, unless `trust_disk` is set.
 pub(crate) const VOTERS_WAIT_MAX: Duration = Duration::from_secs(30);
-/// How often the file `past` is written while members acknowledge entries.
+/// How often the file `past`, which records the entries that other members have acknowledged, is rewritten while that changes.
 pub(crate) const PAST_WRITE_EVERY: Duration = Duration::from_millis(100);
 /// How long a node goes without a sign of a leader before it asks whether it still belongs to the cluster.
 pub(crate) const LEADER_SILENCE_MAX: Duration = Duration::from_secs(2);
@@ -75,7 +75,7 @@ pub(crate) const STOP_WAIT_HARD: Duration = Duration::from_secs(600);
 /// How long a stopping leader waits for a successor. It covers an election among the others, in case the
 /// chosen node does not take over.
 pub(crate) const HAND_OVER_MAX: Duration = Duration::from_millis(1_500);
-/// How long a stop waits until the log knows of the connections that ended.
+/// How long a stopping node waits for the log to record that its client connections have closed.
 pub(crate) const DRAIN_END_MAX: Duration = Duration::from_secs(1);
 /// How long a failed node waits for Raft to end.
 pub(crate) const ABORT_WAIT_MAX: Duration = Duration::from_millis(500);
@@ -86,17 +86,17 @@ pub(crate) const METRICS_QUEUES_DEFAULT: usize = 1_000;
 pub(crate) const METRICS_QUEUES_HARD: usize = 20_000;
 /// Maximum quota limits that are shown in the metrics.
 pub(crate) const QUOTAS_SHOWN_MAX: usize = 1_000;
-/// Namespaces whose deduplication ids have a series.
+/// Maximum number of namespaces that get a metric series for their count of deduplication ids.
 pub(crate) const DEDUPLICATING_NAMESPACES_SHOWN_MAX: usize = 100;
 /// How many queues are read before the lock on the state is released.
 pub(crate) const QUEUES_PER_HOLD: usize = 500;
 /// Bytes of a metrics answer that are sent at a time.
 pub(crate) const SCRAPE_PIECE_BYTES: usize = 64 << 10;
-/// Maximum pieces that wait for the scraper to read them.
+/// Maximum chunks of a metrics response that are buffered until the scraper reads them.
 pub(crate) const SCRAPE_PIECES_MAX: usize = 2;
 /// Timeout for a metrics answer to begin, including the wait for the previous one.
 pub(crate) const SCRAPE_WAIT_MAX: Duration = Duration::from_secs(10);
-/// How long a piece may stay unread before the answer is abandoned.
+/// How long a scraper may leave a chunk of the metrics response unread before the response is abandoned.
 pub(crate) const SCRAPE_READ_MAX: Duration = Duration::from_secs(10);
 /// Maximum connections to the metrics listener.
 pub(crate) const SCRAPERS_MAX: usize = 64;
@@ -105,8 +105,8 @@ pub(crate) const SCRAPER_WAIT_MAX: Duration = Duration::from_secs(60);
 /// Maximum size of a scraper's request line and headers together.
 pub(crate) const SCRAPER_BUFFER_BYTES: usize = 16 << 10;
 
-/// The windows of all publish streams may take the memory divided by this number, and so may those of
-/// all consume streams.
+/// The HTTP/2 windows of all publish streams together may use at most the memory limit divided by this number.
+/// The same bound applies separately to consume streams.
 pub(crate) const WINDOWS_PART: u64 = 8;
 /// HTTP/2 window of a stream between nodes.
 pub(crate) const PEER_STREAM_WINDOW_BYTES: u32 = 1 << 20;
@@ -116,21 +116,21 @@ pub(crate) const PEER_CONNECTION_WINDOW_BYTES: u32 = 4 << 20;
 pub(crate) const PEER_STREAMS_MAX: u32 = 1_024;
 /// Default limit on client connections.
 pub(crate) const CONNECTIONS_DEFAULT: usize = 16_384;
-/// Connections of other nodes: a few each.
+/// Maximum connections from other nodes, in total. Each node opens a few.
 pub(crate) const PEER_CONNECTIONS_MAX: usize = 1_024;
 /// Default memory use at which publishes are refused, in percent of the machine's memory.
 pub(crate) const MEMORY_PERCENT_DEFAULT: u64 = 60;
 /// The lowest configurable memory limit: what a node uses in any case.
 pub(crate) const MEMORY_BYTES_MIN: u64 = 256 << 20;
-/// The lowest fixed rate for backlogs, in bytes a second.
+/// The lowest configurable rate for delivering backlogs from disk, in bytes per second.
 pub(crate) const BACKLOG_RATE_MIN: u64 = 1 << 20;
 /// How often memory and disk are measured.
 pub(crate) const MEASURE_EVERY: Duration = Duration::from_millis(250);
 /// How often the files of the data folder are scanned.
 pub(crate) const DATA_FOLDER_LOOK_EVERY: Duration = Duration::from_secs(5);
-/// Files that a node opens beside its connections.
+/// File descriptors that a node needs in addition to those for client connections.
 pub(crate) const FILES_BESIDE: u64 = 1_024;
-/// Bytes of lines that wait for a standard error that blocks.
+/// Maximum bytes of log lines that are buffered while stderr is blocked.
 pub(crate) const LINES_WAITING_BYTES_MAX: usize = 1 << 20;
 /// How often a failed write to standard error is retried.
 pub(crate) const LINES_AGAIN_AFTER: Duration = Duration::from_secs(1);
@@ -139,13 +139,13 @@ pub(crate) const LINES_END_WAIT_MAX: Duration = Duration::from_secs(1);
 /// How many log lines an exiting process keeps when its standard error is slow.
 pub(crate) const LAST_LINES: usize = 2;
 
-/// Largest message between nodes: one entry with a batch of the hard size, and what is around it.
+/// The largest message between nodes. It must hold one log entry with a batch of [`BATCH_BYTES_HARD`], plus overhead.
 pub(crate) const PEER_MESSAGE_BYTES_MAX: usize = 64 << 20;
-/// Messages that wait to be sent to one peer, or for its answer, per kind.
+/// Maximum requests that are queued or unanswered on one pipeline to a peer.
 pub(crate) const PEER_CALLS_MAX: usize = 256;
-/// Bytes of messages that wait to be sent to one peer, or for its answer, per kind.
+/// Maximum bytes of the requests that are queued or unanswered on one pipeline to a peer.
 pub(crate) const PEER_BYTES_MAX: usize = 64 << 20;
-/// Bytes that wait to be written to one peer before more are taken for it.
+/// Once the write buffer for a peer holds this many bytes, no more messages are added until it drains.
 pub(crate) const PEER_UNSENT_BYTES: usize = 1 << 20;
 /// Messages of one peer's pipeline that are worked on at a time.
 pub(crate) const PEER_WORK_MAX: usize = 64;
@@ -153,7 +153,7 @@ pub(crate) const PEER_WORK_MAX: usize = 64;
 pub(crate) const RECONNECT_MIN: Duration = Duration::from_millis(50);
 /// The longest pause before reconnecting to a peer.
 pub(crate) const RECONNECT_MAX: Duration = Duration::from_secs(1);
-/// How long a peer may be away before that no longer looks like a restart.
+/// How long a peer may be unreachable before a warning is logged. A shorter absence may be just a restart.
 pub(crate) const AWAY_WARN: Duration = Duration::from_secs(10);
 /// How long a peer may close connections without an answer before that is logged.
 pub(crate) const PEER_UNANSWERED_MAX: Duration = Duration::from_secs(3);
@@ -167,7 +167,7 @@ pub(crate) const GONE_TRIES: u32 = 3;
 pub(crate) const GONE_PAUSE: Duration = Duration::from_millis(10);
 /// Timeout for each of the [`GONE_TRIES`]: the longest round trip that nodes can have.
 pub(crate) const GONE_WAIT_MAX: Duration = ticketrail_raft::HEARTBEAT_MAX;
-/// A leader must have taken forwarded commands within this.
+/// Timeout for the leader to accept forwarded commands.
 pub(crate) const FORWARD_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// How often the certificate files are read.
@@ -186,7 +186,7 @@ pub(crate) const TLS_TRY_AGAIN: Duration = Duration::from_secs(5);
 pub(crate) const CHECK_TLS_WAIT_MAX: Duration = Duration::from_secs(3);
 /// Maximum trusted CAs reported in one answer.
 pub(crate) const CAS_TOLD_MAX: usize = 16;
-/// The least that a peer or a scraper sends at first: as much as the HTTP/2 preface and an empty SETTINGS frame.
+/// The minimum bytes that a peer or scraper sends on a new connection: the size of the HTTP/2 preface plus an empty SETTINGS frame.
 pub(crate) const GREETING_BYTES: usize = 24 + 9;
 
 const _: () = {

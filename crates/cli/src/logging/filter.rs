@@ -1,6 +1,7 @@
-//! `log.filter`. Released filters name all of a node's serving code `ticketrail_server`, so that name also covers the crates `gateway` and `grpc`.
+//! Expands `log.filter`. Filters written for earlier releases use `ticketrail_server` for all of a node's serving code,
+//! so directives for that target also apply to the crates `gateway` and `grpc`.
 
-/// A target in `server`, the crate to which its directives also apply, and the module there.
+/// Which log targets inherit directives, as (original target in `server`, inheriting crate, module path within that crate).
 const ALSO: [(&str, &str, &str); 4] = [
     ("ticketrail_server", "ticketrail_gateway", ""),
     ("ticketrail_server", "ticketrail_grpc", ""),
@@ -37,7 +38,7 @@ mod tests {
 
     use super::*;
 
-    /// Whether a module of `gateway`, and two of `grpc`, write their debug lines.
+    /// Whether `filter` enables debug logging for each of three sample modules: one in `gateway`, then two in `grpc`.
     fn debugs(filter: &str) -> [bool; 3] {
         let subscriber = tracing_subscriber::fmt().with_env_filter(with_inherited(filter));
         tracing::subscriber::with_default(subscriber.finish(), || {

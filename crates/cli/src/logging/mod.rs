@@ -48,7 +48,7 @@ pub(crate) fn start(config: &LogConfig, node: u64) -> Result {
     started.map_err(|error| Failure::local("logging", error))
 }
 
-/// The time and the node: `2026-11-22T21:00:00.000000Z node=1`.
+/// Formats the timestamp and node id that begin a log line: `2026-11-22T21:00:00.000000Z node=1`.
 struct TimeAndNode {
     node: u64,
 }
@@ -60,8 +60,8 @@ impl FormatTime for TimeAndNode {
     }
 }
 
-/// One object a line: `timestamp`, `level`, `target`, `node`, `message`, and the event's own fields
-/// beside them.
+/// Formats each event as a one-line JSON object with `timestamp`, `level`, `target`, `node`, `message`,
+/// and the event's own fields at the same level.
 struct Json {
     node: u64,
 }
@@ -138,7 +138,7 @@ impl Line {
         if let Some(other) = self.fields.insert("node".to_owned(), node.into()) {
             self = self.with("about_node", other);
         }
-        // Last, so that no field of an event takes their place.
+        // Add the standard fields last, so that an event field with the same name cannot overwrite them.
         let line = self
             .with("timestamp", time)
             .with("level", level)
@@ -147,7 +147,7 @@ impl Line {
     }
 }
 
-/// An event's fields, each by its kind.
+/// Collects an event's fields as JSON values of the matching type.
 struct Fields(Map<String, Value>);
 
 impl Fields {

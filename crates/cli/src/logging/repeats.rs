@@ -13,12 +13,12 @@ use tracing_subscriber::layer::{Context, Layer};
 
 use super::Line;
 
-/// The delay before the first count is logged. A line that has not recurred by then is forgotten.
+/// The delay before a line's repeat count is first logged. A line that has not recurred by then is forgotten.
 const FIRST_COUNT_AFTER: Duration = Duration::from_secs(15);
-/// The interval between later counts, with the same rule for forgetting.
+/// The interval between a line's later repeat counts. A line that does not recur within an interval is forgotten.
 const COUNT_EVERY: Duration = Duration::from_secs(60);
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// How many times a remembered line is logged anew after its module logged something else, as in "away", "back", "away".
+/// How many times a repeated line escapes suppression because its module logged something else in between ("away", "back", "away").
 const RETURNS_MAX: u32 = 5;
 /// The maximum number of remembered lines; further ones are logged every time.
 const LINES_MAX: usize = 512;
@@ -55,7 +55,7 @@ impl<S: Subscriber> Layer<S> for RepeatFilter {
         if *event.metadata().level() > Level::INFO {
             return true;
         }
-        // Before the lock: showing a field may panic, and that is logged.
+        // Format the event before taking the lock: formatting a field may panic, and logging that panic needs the same lock.
         let line = Line::of(event);
         let mut repeats = self.repeats.lock().unwrap_or_else(PoisonError::into_inner);
         repeats.is_news(line, Instant::now(), &*self.say)
@@ -73,7 +73,7 @@ struct LoggedLine {
     repeated: u64,
     came_at: Instant,
     due_at: Instant,
-    /// Whether its module has logged something else since.
+    /// Whether the same module has logged a different line since this one.
     is_outdated: bool,
     returns: u32,
 }
@@ -135,7 +135,7 @@ mod tests {
 
     use super::*;
 
-    /// The log output for these messages about peers, one per second; an empty message is a silent second.
+    /// Returns the log output for `events`, given as (message, peer id), one per second. An empty message is a second without an event.
     fn written(events: &[(&str, u64)]) -> Vec<String> {
         let (mut repeats, mut now) = (Repeats::default(), Instant::now());
         let written = RefCell::new(Vec::new());

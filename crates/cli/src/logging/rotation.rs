@@ -1,4 +1,4 @@
-//! SIGHUP, as logrotate sends it: the file that the standard error was at the start is opened anew under its name.
+//! Log rotation: on SIGHUP, as sent by logrotate, reopens the path that standard error pointed to at startup.
 
 use std::fs::{self, File};
 use std::io;
@@ -9,7 +9,7 @@ use rustix::stdio::{dup2_stderr, dup2_stdout};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::spawn_blocking;
 
-/// Watches the signal from now on, for as long as the process lives.
+/// Spawns a task that reopens the log file on every SIGHUP, for the life of the process.
 pub(crate) fn watch() -> io::Result<()> {
     let mut hangups = signal(SignalKind::hangup())?;
     let file = file_of(io::stderr());
@@ -22,7 +22,7 @@ pub(crate) fn watch() -> io::Result<()> {
                 );
                 continue;
             };
-            // An error means that the process is exiting.
+            // Ignore a join error: it only means that the process is exiting.
             let _ = spawn_blocking(move || match reopen(&file, with_stdout) {
                 Ok(()) => tracing::info!(?file, "SIGHUP: the log file was opened anew"),
                 Err(error) => {

@@ -4,7 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use ticketrail_broker::Credentials;
 
-/// What the header says. It has no `Debug`, since it holds secrets.
+/// The parsed `authorization` header. It has no `Debug`, since it holds secrets.
 pub(crate) enum Authorization<'a> {
     Bearer(&'a str),
     /// `user:password`.

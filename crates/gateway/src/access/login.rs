@@ -1,4 +1,4 @@
-//! The login of one connection. It is made once: later calls only compare their credentials with those of the last one.
+//! The cached login of one connection. After the login, each call only compares its credentials with the cached ones.
 
 use std::fmt;
 use std::sync::Arc;
@@ -11,17 +11,17 @@ use tokio::time::Instant;
 
 use super::authorization::Authorization;
 
-/// The metadata in which a node says its id when it calls a member's port for clients. It counts only with the certificate of a node.
+/// The metadata key under which a node sends its id when it calls another member's client port. Ignored without a node certificate.
 pub const AS_NODE: &str = "ticketrail-node";
 
-/// How a call proves who makes it. A protocol that logs in once presents the same credentials with each later call.
+/// The credentials presented with a call. A protocol that logs in once presents the same credentials with each later call.
 #[derive(Clone, Copy)]
 pub enum Presented<'a> {
     /// Credentials that the protocol has read.
     Credentials(Credentials<'a>),
     /// The value of the header `authorization`, if there is one. It is only decoded when it changes.
     Header(Option<&'a [u8]>),
-    /// A node acts for itself. Without a node's certificate, this counts as no credentials.
+    /// A node that calls on its own behalf. Without a node certificate, this counts as no credentials.
     Node(NodeId),
 }
 
@@ -96,7 +96,7 @@ impl Login {
         }
     }
 
-    /// Logs in by what this node knows now: see [`Broker::log_in_for_status`].
+    /// Authenticates the caller against this node's current, possibly stale, users: see [`Broker::log_in_for_status`].
     pub async fn caller(
         &self,
         broker: &Broker,

@@ -1,4 +1,4 @@
-//! What a connection presents to log in, and who may make a call. `ticketrail-broker` knows the users and judges their rights.
+//! The credentials of a connection, and the access that each call requires. `ticketrail-broker` knows the users and checks their rights.
 
 mod authorization;
 mod login;

@@ -10,13 +10,13 @@ use crate::limits::DESTINATIONS_KEPT_MAX;
 #[derive(Clone, Debug)]
 pub(crate) struct Destination {
     pub(crate) namespace: String,
-    /// Empty where messages name their queue.
+    /// The exchange; empty if the messages were published directly to a queue.
     pub(crate) exchange: String,
     /// Empty if the messages go to an exchange.
     pub(crate) queue: String,
     /// How many messages were sent there, accepted or not.
     pub(crate) messages: u64,
-    /// When the last one came.
+    /// When the latest message was published to this destination.
     pub(crate) last: Instant,
 }
 
@@ -29,7 +29,7 @@ impl Destinations {
     pub(super) fn note(&mut self, namespace: &str, items: &[PublishItem], now: Instant) {
         for run in items.chunk_by(|one, next| names(one) == names(next)) {
             let (exchange, queue) = names(&run[0]);
-            // Nobody has checked the names yet.
+            // The names are not validated yet, so skip overlong ones.
             if exchange.len().max(queue.len()) <= NAME_BYTES_MAX {
                 let latest = self.bring_to_front(namespace, exchange, queue, now);
                 latest.messages += run.len() as u64;
@@ -38,7 +38,7 @@ impl Destinations {
         }
     }
 
-    /// If the list is full, a new destination replaces the oldest.
+    /// Moves or adds a destination to the front of the list. If the list is full, a new destination replaces the oldest.
     fn bring_to_front(
         &mut self,
         namespace: &str,
@@ -73,7 +73,7 @@ impl Destinations {
     }
 }
 
-/// The exchange and the queue of a message. The routing keys of an exchange may all differ, and are not kept.
+/// A message's destination as (exchange, queue), one of which is empty. Routing keys for an exchange are omitted, as they may all differ.
 fn names(item: &PublishItem) -> (&str, &str) {
     match item.exchange.as_str() {
         "" => ("", &item.routing_key),

@@ -1,4 +1,4 @@
-//! Who is connected to this node: for an operator who wants to know before a stop, or because of a client that misbehaves.
+//! The clients connected to this node. Operators check this list before they stop the node, or to find a misbehaving client.
 
 mod destinations;
 mod plain;
@@ -25,7 +25,7 @@ use crate::tls::Protection;
 pub struct Clients {
     open: Mutex<BTreeMap<u64, Arc<Client>>>,
     came: AtomicU64,
-    /// The plain clients that a TLS policy refuses, or would refuse.
+    /// The clients without TLS that a TLS policy refuses, or would refuse.
     pub(crate) plain: PlainClients,
 }
 
@@ -34,7 +34,7 @@ pub struct Clients {
 pub struct Client {
     /// The name of the protocol that it speaks.
     pub protocol: &'static str,
-    /// Its other end, as this machine sees it.
+    /// The client's address, as this machine sees it.
     pub(crate) address: SocketAddr,
     /// When the client connected.
     pub(crate) since: Instant,
@@ -55,7 +55,7 @@ enum AsPlain {
     Ended,
 }
 
-/// Keeps a connection among those that are open until it is dropped.
+/// A guard that keeps a connection in the list of open connections until the guard is dropped.
 #[derive(Debug)]
 pub(crate) struct OpenClient {
     clients: Arc<Clients>,
@@ -104,7 +104,7 @@ impl Clients {
         }
     }
 
-    /// How many exposed connections are open that have made a call.
+    /// The number of open plaintext connections that have made a call and that a TLS policy could refuse.
     pub fn plain_count(&self) -> u32 {
         self.plain.connection_count()
     }
@@ -133,7 +133,7 @@ impl Drop for OpenClient {
 impl Client {
     /// Records that the first bytes have arrived and the TLS handshake, if any, is done.
     pub(crate) fn opened(&self, protection: Protection) {
-        // A connection is opened once.
+        // Cannot fail: `opened` is called only once per connection.
         let _ = self.protection.set(protection);
     }
 
@@ -175,7 +175,7 @@ impl Client {
 
     /// Records a batch of messages sent to a namespace whose name is already validated.
     pub fn sends(&self, namespace: &str, items: &[PublishItem]) {
-        // A transaction publishes, too.
+        // Mark the client as a publisher here too, since the batch may come from a transaction rather than a publish call.
         self.publishes.store(true, Ordering::Relaxed);
         let namespace = namespace_or_default(namespace);
         self.lock().note(namespace, items, Instant::now());

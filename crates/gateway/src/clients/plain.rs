@@ -1,4 +1,4 @@
-//! The programs that still call without TLS. A job that runs for a second each night is gone when an operator looks, so they are remembered.
+//! The programs that still call without TLS. They are remembered after they disconnect, so that an operator also sees short nightly jobs.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -35,10 +35,10 @@ pub(crate) struct PlainCall<'a> {
 }
 
 impl PlainClients {
-    /// A plain connection makes a call, perhaps its first.
+    /// Records a call without TLS. `is_first` says whether it is the first call on its connection.
     pub(super) fn calls(&self, program: Program, call: PlainCall<'_>, is_first: bool) {
         let mut all = self.lock();
-        // Connected programs stay; the connection limit bounds them. Half of the others are evicted at once, which keeps this cheap.
+        // Evict the older half of the disconnected programs in one go, which keeps this cheap. The connection limit bounds the rest.
         if is_first
             && all.len() >= 2 * limits::PLAIN_CLIENTS_TOLD_MAX
             && all.len().is_multiple_of(limits::PLAIN_CLIENTS_TOLD_MAX)
@@ -68,7 +68,7 @@ impl PlainClients {
         seen.last = last;
     }
 
-    /// A connection that has made a call ends.
+    /// Records the end of a plaintext connection that had made at least one call.
     pub(super) fn left(&self, program: &Program) {
         if let Some(seen) = self.lock().get_mut(program) {
             seen.connections = seen.connections.saturating_sub(1);
@@ -76,7 +76,7 @@ impl PlainClients {
         }
     }
 
-    /// How many connections of these programs are open.
+    /// The total number of open connections of the programs that call without TLS.
     pub(crate) fn connection_count(&self) -> u32 {
         self.lock().values().map(|seen| seen.connections).sum()
     }

@@ -18,7 +18,7 @@ use crate::limits;
 const WAITING_MAX: usize = 2;
 
 impl Gateway {
-    /// Begins a copy that holds all that was confirmed before, for a caller with the right `backup`. A leader must be there by `deadline`.
+    /// Starts a backup that includes everything confirmed so far. Requires the right `backup`, and a leader by `deadline`.
     pub async fn backup(
         self: &Arc<Self>,
         broker: AuthorizedBroker,
@@ -69,7 +69,7 @@ impl Sending {
             Err(Some(problem)) => {
                 tracing::warn!(%problem, "a backup was not sent to its end");
                 let told = self.frames.send(Err(problem));
-                // A client that does not read does not see how its stream ended.
+                // Ignore a timeout: a client that has stopped reading simply misses the error.
                 let _ = timeout(limits::LAST_FRAMES_MAX, told).await;
             }
         }

@@ -63,7 +63,7 @@ fn destination(destination: Destination) -> v1::ClientDestination {
     }
 }
 
-/// The consumers that this node serves, by where they come from.
+/// The consumers that this node serves, grouped by client address.
 fn consumers_of(gateway: &Gateway, state: &State) -> HashMap<SocketAddr, Vec<v1::ClientConsumer>> {
     let mut found: HashMap<_, Vec<_>> = HashMap::new();
     let here = state

@@ -35,7 +35,7 @@ impl WorkerReports {
 }
 
 impl Gateway {
-    /// The cluster as this node sees it, for any caller who is let in.
+    /// The cluster as this node sees it. Any caller that passes the login check may ask.
     pub fn cluster_status(&self, caller: &Caller) -> Result<v1::GetClusterResponse, Problem> {
         caller.check_login()?;
         Ok(self.control.status(self.health()))
@@ -55,7 +55,7 @@ impl Gateway {
         self.control.change_members(broker, change, deadline).await
     }
 
-    /// Commits a TLS policy for an administrator. Returns whether the cluster had another one, or none.
+    /// Commits a TLS policy on behalf of an administrator. Returns whether the policy changed, or was set for the first time.
     pub async fn set_tls_policy(
         &self,
         broker: &AuthorizedBroker,

@@ -1,4 +1,4 @@
-//! The gate that every call of every protocol passes.
+//! Admission: the checks that every call of every protocol must pass.
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -19,19 +19,19 @@ use crate::tls::{Party, Protection};
 pub struct Call<'a> {
     /// The name of its method.
     pub method: &'a str,
-    /// What it does.
+    /// The kind of operation that the call performs.
     pub kind: CallKind,
     /// Whether the list of clients shows its client as a publisher.
     pub publishes: bool,
     /// Its credentials.
     pub presented: Presented<'a>,
-    /// Who may make it.
+    /// The access that the caller must have.
     pub need: Need,
-    /// Which nodes it needs.
+    /// Whether the call needs only this node, a quorum, or the leader.
     pub route: Route,
-    /// The limit that it counts against, if it stays open: that of publish streams, consumers or long polls.
+    /// For a long-lived call, the limit that it counts against: publish streams, consumers or long polls.
     pub slot: Option<Bound>,
-    /// Until when its login may wait.
+    /// The deadline for authenticating the call.
     pub deadline: Instant,
 }
 
@@ -42,7 +42,7 @@ pub enum Route {
     Local,
     /// A quorum. This node forwards to the leader.
     Quorum,
-    /// A quorum that this node leads.
+    /// A quorum, and this node must be the leader.
     Leader,
 }
 
@@ -76,11 +76,11 @@ impl<'a> Call<'a> {
 }
 
 impl Gateway {
-    /// Records a call in the list of clients, logs it in, and decides whether it may begin.
+    /// Records a call in the list of clients, authenticates it, and decides whether it may begin.
     ///
     /// # Errors
-    /// In this order: TLS is required; this node cannot learn the users; the login fails or lacks what the call needs; publishes are
-    /// blocked; those of [`Self::admit_work`].
+    /// In this order: TLS is required; this node has not caught up on the users; the login fails or lacks the required access; publishes are
+    /// blocked; the errors of [`Self::admit_work`].
     pub async fn admit(
         &self,
         connection: &Connection,
@@ -113,10 +113,10 @@ impl Gateway {
         })
     }
 
-    /// The last step of [`Self::admit`]. A protocol that admits a call before it reads the request calls this once it knows more.
+    /// The last step of [`Self::admit`]. A protocol that admits a call before reading its request calls this once it knows route and slot.
     ///
     /// # Errors
-    /// In this order: the quorum is lost; this node must lead and does not; it stops, and gives no slots; all slots are taken.
+    /// In this order: the quorum is lost; this node must lead and does not; a slot is needed but the node is stopping; all slots are taken.
     pub fn admit_work(&self, route: Route, slot: Option<Bound>) -> Result<Option<Share>, Problem> {
         if route != Route::Local {
             self.check_quorum()?;
@@ -150,19 +150,19 @@ impl Gateway {
         }
     }
 
-    /// The caller of a connection that has logged in and has what the call needs: nearly every call.
+    /// The fast path, which nearly every call takes: returns the connection's cached caller, if it has the access that the call requires.
     fn known_caller(&self, connection: &Connection, call: &Call<'_>) -> Option<Caller> {
         let caller = connection.login.remembered(call.presented)?;
         let passes = match call.need {
             Need::NoRight => true,
             Need::Status | Need::Rights => caller.is_let_in(),
-            // These calls are rare, and the slow path records when `anonymous` makes them.
+            // Leave these rare calls to the slow path, which records when `anonymous` makes them.
             Need::AdminOrNode | Need::Here(_) | Need::Cluster(_) => false,
         };
         (passes && self.broker.knows_users()).then_some(caller)
     }
 
-    /// The box keeps the future of every call small, and keeps each protocol from compiling the login again.
+    /// `log_in`, boxed. Boxing keeps the future of every call small, and keeps each protocol crate from compiling the login again.
     #[inline(never)]
     fn log_in_boxed<'a>(
         &'a self,
@@ -200,7 +200,7 @@ impl Gateway {
             .await
             {
                 Ok(verdict) => verdict?,
-                // The leader is silent, and the client must still learn that it needs a login.
+                // The leader did not answer in time. Check the login locally, so that the client still learns if it must log in.
                 Err(_) if self.broker.knows_users() => caller.check_login()?,
                 Err(_) => return Err(Problem::no_leader(limits::RETRY_AFTER)),
             },

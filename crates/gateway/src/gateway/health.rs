@@ -25,7 +25,7 @@ impl Gateway {
         self.readiness.subscribe()
     }
 
-    /// Checks the health until the node stops, and tells streams and calls when a loss of the quorum lasts.
+    /// Monitors this node's health until it stops. Signals streams and calls once the quorum has been lost for `QUORUM_LOST_AFTER`.
     pub(crate) async fn watch_health(&self) {
         let mut leadership = self.broker.leadership();
         let mut look = tokio::time::interval(limits::HEALTH_LOOK);

@@ -32,9 +32,9 @@ pub use stopping::{Stopping, Streams};
 pub struct GatewayParts {
     /// The broker that executes the calls.
     pub broker: Broker,
-    /// The cluster.
+    /// The id of the cluster.
     pub cluster_id: u128,
-    /// This node.
+    /// The id of this node.
     pub node_id: NodeId,
     /// Bounds of what clients may send.
     pub limits: MessageLimits,
@@ -42,11 +42,11 @@ pub struct GatewayParts {
     pub spans: Spans,
     /// The methods of all protocols, for the metrics.
     pub methods: Vec<String>,
-    /// Who is connected.
+    /// The list of connected clients.
     pub clients: Arc<Clients>,
-    /// The node's TLS.
+    /// The node's TLS certificates and policy.
     pub encryption: Encryption,
-    /// The work that needs the other nodes.
+    /// Performs the operations that need connections to the other nodes.
     pub control: Arc<dyn ClusterControl>,
 }
 
@@ -54,9 +54,9 @@ pub struct GatewayParts {
 pub struct Gateway {
     /// The broker without permission checks. Protocols get only the authorized one that [`Self::admit`] returns.
     pub(crate) broker: Broker,
-    /// The cluster.
+    /// The id of the cluster.
     pub cluster_id: u128,
-    /// This node.
+    /// The id of this node.
     pub node_id: NodeId,
     /// Bounds of what clients may send.
     pub limits: MessageLimits,
@@ -66,15 +66,15 @@ pub struct Gateway {
     pub calls: Arc<Calls>,
     /// Whether this node has lost its quorum.
     pub quorum_loss: QuorumLoss,
-    /// The progress of a stop.
+    /// The shutdown phase that this node is in.
     pub stopping: Stopping,
-    /// The tasks behind the streams of clients, for which a stop waits.
+    /// The tasks that serve client streams. Shutdown waits for them.
     pub streams: Streams,
     clients: Arc<Clients>,
     encryption: Encryption,
     control: Arc<dyn ClusterControl>,
     readiness: watch::Sender<Readiness>,
-    /// Backups that may be made at a time.
+    /// Limits the number of concurrent backups.
     backups: Arc<Semaphore>,
 }
 
@@ -104,7 +104,7 @@ impl Gateway {
         self.broker.admission()
     }
 
-    /// Where clients reach the leader, where it is another node and known.
+    /// The leader's client address, or `None` if the leader is unknown or is this node.
     pub fn leader_elsewhere(&self) -> Option<String> {
         let leader = self.broker.leadership().borrow().leader?;
         if leader == self.node_id {

@@ -45,8 +45,8 @@ impl QuorumLoss {
         let _ = lost.wait_for(|lost| *lost).await;
     }
 
-    /// Resolves at the next loss of the quorum, ignoring a current one. A call that arrives at a node without a quorum is served
-    /// anyway, or refused by the gate, which knows that nothing was done.
+    /// Resolves at the next loss of the quorum, ignoring a current one. A call that arrives during a loss needs no such signal: it either
+    /// works without a quorum, or is refused at admission, where it is certain that the call had no effect.
     pub async fn begins_anew(&self) {
         let mut lost = self.0.subscribe();
         let _ = lost.wait_for(|lost| !*lost).await;
@@ -55,7 +55,7 @@ impl QuorumLoss {
 }
 
 impl Gateway {
-    /// Refuses a call at once if it would only wait in vain for a quorum; nothing was done.
+    /// Refuses a call immediately if the quorum is lost, instead of letting it wait in vain. The refused call has had no effect.
     pub(crate) fn check_quorum(&self) -> Result<(), Problem> {
         if !self.quorum_loss.is_still(|| self.broker.health().serving) {
             return Ok(());

@@ -11,7 +11,7 @@ use tokio_util::sync::{CancellationToken, WaitForCancellationFuture};
 use super::Gateway;
 use crate::limits;
 
-/// The phases of a stop, each begun once, in this order.
+/// The phases of a shutdown. Each begins once, in the order of the fields.
 #[derive(Clone, Debug, Default)]
 pub struct Stopping {
     refuses: CancellationToken,
@@ -38,32 +38,32 @@ impl Stopping {
         self.ends.cancel();
     }
 
-    /// The first phase has begun.
+    /// Whether shutdown has begun, so that new streams and long polls are refused.
     #[inline]
     pub fn is_refusing(&self) -> bool {
         self.refuses.is_cancelled()
     }
 
-    /// Resolves when the first phase begins.
+    /// Resolves when the first shutdown phase begins: new streams and long polls are refused.
     #[inline]
     pub fn refuses(&self) -> WaitForCancellationFuture<'_> {
         self.refuses.cancelled()
     }
 
-    /// Resolves when the second phase begins.
+    /// Resolves when the second shutdown phase begins: streams finish their work in flight.
     #[inline]
     pub fn drains(&self) -> WaitForCancellationFuture<'_> {
         self.drains.cancelled()
     }
 
-    /// Resolves when the last phase begins.
+    /// Resolves when the last shutdown phase begins: streams end immediately.
     #[inline]
     pub fn ends(&self) -> WaitForCancellationFuture<'_> {
         self.ends.cancelled()
     }
 }
 
-/// The tasks behind the streams of clients, counted.
+/// Counts the running tasks that serve client streams.
 #[derive(Clone, Debug, Default)]
 pub struct Streams(Arc<watch::Sender<usize>>);
 
@@ -110,7 +110,7 @@ impl Gateway {
         self.stops(Reason::ShuttingDown, message)
     }
 
-    /// The error for a stream that a stop cuts off before everything that it accepted is answered.
+    /// The error for a stream that shutdown ends while some of its accepted requests are still unanswered.
     pub fn cut_off(&self) -> Problem {
         let message = "this node stops; whether what is not answered was done is not known: repeat it \
              at another node with the same sequences or receipts";
@@ -129,7 +129,7 @@ impl Gateway {
         }
     }
 
-    /// Where other nodes serve clients: the leader first, then those that were heard of last.
+    /// The client addresses of the other nodes: the leader first, then the most recently heard from.
     pub fn elsewhere(&self) -> Vec<String> {
         let view = self.broker.cluster();
         let silence = |id: NodeId| {

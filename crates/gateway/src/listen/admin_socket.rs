@@ -46,7 +46,7 @@ impl AdminSocket {
     pub fn bind(folder: &Path) -> io::Result<Self> {
         let path = folder.join(FILE);
         let listener = match UnixListener::bind(&path) {
-            // The path of a socket has 107 bytes at most. Linux has a short one for each open folder.
+            // A socket's path is limited to 107 bytes. On Linux, reach the folder through its short `/proc/self/fd` path instead.
             Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
                 let open = File::open(folder)?;
                 UnixListener::bind(format!("/proc/self/fd/{}/{FILE}", open.as_raw_fd()))?

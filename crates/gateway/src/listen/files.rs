@@ -1,7 +1,7 @@
-//! The open files of this process. A share of them is kept free for the log, the checkpoint and peers: clients get the rest.
+//! Manages this process's file descriptors. Some are reserved for the log, the checkpoint and peers; clients get the rest.
 //!
-//! The limit bounds the *numbers* of descriptors, and may be changed from outside at any time. So it is read each time, and what
-//! counts is how many numbers below it are free. Finding that out opens nothing.
+//! The open-file limit bounds the descriptor *numbers*, and may be changed from outside at any time. So each check reads the limit again,
+//! and counts the free numbers below it. Counting opens no file.
 
 use std::collections::BTreeMap;
 use std::os::fd::RawFd;
@@ -15,7 +15,7 @@ use crate::limits;
 /// Advice for the operator when too few open files are allowed.
 pub const ADVICE: &str = "raise the limit of open files (`ulimit -n`, `LimitNOFILE`, `prlimit`)";
 
-/// Raises the limit to what this process may have.
+/// Raises the soft limit on open files to the hard limit, and warns if the result is below `wanted`.
 pub fn raise_limit(wanted: u64) {
     let mut raised = getrlimit(Resource::Nofile);
     raised.current = raised.maximum;
@@ -55,7 +55,7 @@ impl ListenerKind {
         let left_free = match self {
             Self::Scraper if others < limits::SCRAPERS_ALWAYS => 0,
             Self::Peer if others < limits::PEERS_ALWAYS => 0,
-            // This is below the threshold at which clients are disconnected.
+            // Peers may use the reserve down to a quarter. Clients are disconnected earlier, when less than half of it is free.
             Self::Peer => share(limit) / 4,
             Self::Client | Self::Scraper => share(limit),
         };
@@ -86,7 +86,7 @@ impl ClientFiles {
             return;
         }
         let client_files = self.lock();
-        // Closing one beyond the limit would free nothing that can be used.
+        // Skip descriptors at or above the limit: their numbers cannot be reused, so closing them would not help.
         let last = client_files.range(..limit).rev().take(share - free);
         let last: Vec<_> = last.map(|(_, close)| close.clone()).collect();
         drop(client_files);
@@ -125,7 +125,7 @@ fn share(limit: RawFd) -> usize {
 
 /// Counts free descriptor numbers, up to `enough`. The kernel hands out the lowest first, so the search begins at the top.
 fn free(limit: RawFd, enough: usize) -> usize {
-    // SAFETY: the call only asks, and may do so of any number. The safe wrappers take only open descriptors.
+    // SAFETY: `F_GETFD` only reads flags, and is valid for any number, open or not. The safe wrappers take only open descriptors.
     let is_free = |number: &RawFd| unsafe { libc::fcntl(*number, libc::F_GETFD) } == -1;
     (0..limit).rev().filter(is_free).take(enough).count()
 }

@@ -1,4 +1,4 @@
-//! An accepted socket, with its place among the node's connections.
+//! An accepted socket, together with the guards that count it among the node's connections.
 
 use std::io;
 use std::net::SocketAddr;
@@ -24,7 +24,7 @@ type End = Pin<Box<dyn Future<Output = ()> + Send + Sync>>;
 
 /// A connection that ends when `kill` is cancelled, or when the other side's machine is gone.
 pub(super) struct Guarded {
-    /// Before the stream, so that it is dropped first.
+    /// Declared before `stream`, so that it is dropped before the socket is closed.
     _file: Option<ClientFile>,
     stream: TcpStream,
     killed: WhenWoken<WaitForCancellationFutureOwned>,

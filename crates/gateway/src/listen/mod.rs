@@ -33,11 +33,11 @@ pub use ticketrail_tls::ClientProtocol;
 /// The connections of a port, each ready for its protocol. Dropping this closes the port.
 pub type Incoming = BoxStream<'static, Accepted>;
 
-/// Where a connection comes from, and what it may have under way.
+/// The state of one connection: its address, publish budget, TLS status and login.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Connection {
-    /// Its other end, as this machine sees it; `None` on the admin socket.
+    /// The remote address, as this machine sees it; `None` on the admin socket.
     pub from: Option<SocketAddr>,
     /// The connection's byte budget for publishes.
     pub publish: PublishBudget,
@@ -54,20 +54,20 @@ pub struct Connection {
 pub struct ListenerConfig {
     /// The kind of caller that is served.
     pub kind: ListenerKind,
-    /// Connections at a time; more are closed.
+    /// Maximum concurrent connections; further ones are closed.
     pub connections_max: usize,
     /// Where connections are counted.
     pub counts: Arc<Connections>,
-    /// The node's TLS.
+    /// The node's TLS certificates and policy.
     pub encryption: Encryption,
-    /// The further rules of ports for clients.
+    /// Additional rules for client ports; `None` for other ports.
     pub clients: Option<ClientRules>,
 }
 
 /// The part of a [`ListenerConfig`] that only clients have.
 #[derive(Debug)]
 pub struct ClientRules {
-    /// Bytes of publishes under way on one connection.
+    /// Maximum bytes of publishes in flight on one connection.
     pub connection_bytes_max: u32,
     /// Where excess connections are counted. They are sent a refusal.
     pub admission: Arc<Admission>,
@@ -119,7 +119,7 @@ impl Acceptor {
                     }
                 }
                 Err(error) => {
-                    // Mostly out of file descriptors: asking again at once would only burn time.
+                    // The usual cause is a lack of file descriptors, so pause: an immediate retry would only spin.
                     tracing::warn!(%error, "a connection cannot be accepted");
                     tokio::time::sleep(limits::ACCEPT_PAUSE).await;
                 }

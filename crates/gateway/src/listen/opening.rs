@@ -27,9 +27,9 @@ use crate::limits;
 use crate::runtime::Cancellable;
 use crate::tls::{Encryption, Party, Protection};
 
-/// The byte with which a node begins a plain pipeline, and no other connection to a port for peers.
+/// The first byte of a plaintext pipeline connection between nodes. No other connection to a peer port starts with it.
 pub const PIPELINE_FIRST_BYTE: u8 = b'T';
-/// The time in which a refusal is sent, before its connection ends.
+/// How long a connection stays open after its certificate was refused, so that the error can be sent.
 const REFUSAL_TIME: Duration = Duration::from_secs(1);
 
 /// How the connections of a protocol begin. The client must speak first, since its first byte says whether it uses TLS.
@@ -48,7 +48,7 @@ pub struct Opening {
 }
 
 impl Opening {
-    /// A protocol without ALPN, greeting or goodbye.
+    /// An `Opening` for a protocol that has no ALPN, requires no greeting, and sends nothing to a refused client.
     pub const fn new(protocol: &'static str) -> Self {
         Self {
             protocol,
@@ -171,13 +171,13 @@ async fn open(
         if accepted.is_pipeline {
             return None;
         }
-        // The connection stays, so that its calls get a reason. Its greeting never completes, so it times out and frees its slot.
+        // Keep the connection, so that its calls get an error. Make its greeting never complete, so that it times out and frees its slot.
         accepted.greeting.as_mut()?.bytes_left = usize::MAX;
     }
     Some(accepted)
 }
 
-/// A client can show a renewed certificate only on a new connection.
+/// Resolves when the client's certificate is outdated or refused. The client must then reconnect to present a renewed one.
 async fn needs_a_new_handshake(outdated: impl Future<Output = ()>, connection: Arc<Connection>) {
     tokio::select! {
         () = outdated => {}
@@ -185,7 +185,7 @@ async fn needs_a_new_handshake(outdated: impl Future<Output = ()>, connection: A
     }
 }
 
-/// The encrypted connection, and whether it is a pipeline.
+/// Performs the TLS handshake. Returns the encrypted stream, and whether it is another node's pipeline connection.
 async fn handshake(
     guarded: Guarded,
     kind: ListenerKind,
@@ -201,7 +201,7 @@ async fn handshake(
 
 fn login(guarded: &Guarded, protection: Protection, shown: Option<ShownCertificate>) -> Login {
     let host = guarded.from.ip();
-    // Loopback is exposed where the settings say that a proxy forwards to it.
+    // A loopback connection is `Exposed`, and so not private, if the settings say that a proxy forwards to loopback.
     let is_private = match protection {
         Protection::Tls => true,
         Protection::Exempt => host.is_loopback(),

@@ -1,7 +1,7 @@
-//! Tells a machine that is gone from a program that is busy. The kernel of a busy program answers by TCP, also when nobody reads there.
+//! Distinguishes a dead remote machine from a busy remote program, whose kernel still answers TCP even if the program reads nothing.
 //!
-//! Keep-alive ends an idle connection. It is off while data is in flight, so then the kernel is asked if its retries go unanswered.
-//! `TCP_USER_TIMEOUT` would do that, too, but also ends a connection whose other side answers that its window is full.
+//! TCP keep-alive covers idle connections. It is inactive while data is in flight, so then we ask our kernel if its retries go unanswered.
+//! `TCP_USER_TIMEOUT` would detect that too, but it also ends a connection whose remote side answers that its window is full.
 
 use std::io;
 use std::pin::Pin;
@@ -20,7 +20,7 @@ const LOOKS: u32 = 6;
 pub(crate) struct TcpWatch {
     silence_max: Duration,
     next_look: Pin<Box<Sleep>>,
-    /// The waker registered with that timer. Every read asks for a check, and polling a timer costs far more than comparing wakers.
+    /// The waker registered with `next_look`. Every read calls `check`, and comparing wakers is far cheaper than polling the timer.
     woken: Waker,
 }
 
@@ -48,7 +48,7 @@ impl TcpWatch {
             return Ok(());
         }
         self.woken.clone_from(cx.waker());
-        // Unconstrained, or else a task that has used up its budget would not start the timer.
+        // Use `unconstrained`: otherwise a task that has used up its tokio budget would not register the timer.
         while Pin::new(&mut unconstrained(self.next_look.as_mut()))
             .poll(cx)
             .is_ready()
@@ -106,7 +106,7 @@ mod tests {
 
     const SILENCE_MAX: Duration = Duration::from_millis(600);
 
-    /// The client's end, and ours.
+    /// A connected pair of sockets, as (client, server).
     async fn connection() -> (TcpStream, TcpStream) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let client = TcpStream::connect(listener.local_addr().unwrap()).await;
@@ -125,7 +125,7 @@ mod tests {
     #[tokio::test]
     async fn a_machine_that_does_not_answer_is_given_up() {
         let (client, mut ours) = connection().await;
-        // The one instruction "return 0": its kernel drops all that comes.
+        // A socket filter with the single instruction "return 0", which makes the kernel drop every packet to the client.
         let deaf = [SockFilter::new(0x06, 0, 0, 0)];
         SockRef::from(&client).attach_filter(&deaf).unwrap();
         ours.write_all(b"a ping").await.unwrap();

@@ -48,7 +48,7 @@ pub(super) fn turn_away(
     });
 }
 
-/// The connection with TLS if its client begins a handshake.
+/// Wraps the connection in TLS if its client begins a handshake.
 async fn opened(
     stream: TcpStream,
     certificates: Option<Certificates>,

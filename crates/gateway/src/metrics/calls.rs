@@ -8,7 +8,7 @@ use ticketrail_proto::error::{Problem, Reason};
 use super::full_queues::FullQueues;
 use super::transactions::TransactionCounts;
 
-/// The number of status codes. All protocols count by those of [`Reason::code`], 0 to 16.
+/// The number of status codes. All protocols count calls by the codes of [`Reason::code`], 0 to 16.
 const CODES: usize = 17;
 const OK: usize = 0;
 const CANCELLED: usize = 1;
@@ -18,9 +18,9 @@ const OTHER: &str = "other";
 /// The counters of all client calls.
 #[derive(Debug)]
 pub struct Calls {
-    /// By name, ascending; the last is [`OTHER`].
+    /// The counters of each method, sorted by name, followed by [`OTHER`].
     methods: Vec<Method>,
-    /// In the order of [`Reason::ALL`].
+    /// The number of refusals for each reason, in the order of [`Reason::ALL`].
     refusals: Vec<AtomicU64>,
     /// Messages that a full queue refused.
     pub full_queues: FullQueues,
@@ -30,7 +30,7 @@ pub struct Calls {
 
 #[derive(Debug, Default)]
 struct Method {
-    /// Such as `PublisherService/Publish`.
+    /// The method's name, such as `PublisherService/Publish`.
     name: String,
     open: AtomicU64,
     ended: [AtomicU64; CODES],
@@ -67,9 +67,9 @@ impl Calls {
         }
     }
 
-    /// Counts a refusal; a call's own refusal is counted by its [`OpenCall`].
+    /// Counts a refusal. Do not call this for the final status of a call, which its [`OpenCall`] counts.
     pub fn refused(&self, reason: Reason) {
-        // The order of the enum is that of ALL.
+        // The discriminant is a valid index, since `Reason::ALL` lists the variants in declaration order.
         if let Some(count) = self.refusals.get(reason as usize) {
             count.fetch_add(1, Ordering::Relaxed);
         }

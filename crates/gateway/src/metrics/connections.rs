@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// What a listener counts.
+/// The connection counters of one listener.
 #[derive(Debug, Default)]
 pub struct Connections {
     open: AtomicU64,
@@ -28,7 +28,7 @@ impl Connections {
         self.refused.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Open now, accepted so far, refused so far.
+    /// Returns the connection counts as (currently open, total accepted, total refused).
     pub fn counts(&self) -> (u64, u64, u64) {
         let read = |count: &AtomicU64| count.load(Ordering::Relaxed);
         (read(&self.open), read(&self.accepted), read(&self.refused))

@@ -10,10 +10,10 @@ use ticketrail_core::outcome::RefusedItem;
 use super::OTHERS;
 use crate::limits;
 
-/// A namespace, and a queue in it; no queue for its quota.
+/// What was full, as (namespace, queue). The queue is `None` if the namespace's quota was the cause.
 type Name = (String, Option<String>);
 
-/// Refusal counts for the first queues and namespaces that were full; all others are summed up.
+/// Counts refused messages per full queue or namespace. Beyond `FULL_QUEUES_MAX` names, further ones are counted under `OTHERS`.
 #[derive(Debug, Default)]
 pub struct FullQueues(Mutex<BTreeMap<Name, u64>>);
 

@@ -11,5 +11,5 @@ pub(crate) use connections::OpenConnection;
 pub use full_queues::FullQueues;
 pub use transactions::TransactionCounts;
 
-/// Stands for all queues without series of their own; no queue can have this name.
+/// The metrics label shared by all queues that have no series of their own. No real queue can have this name.
 pub const OTHERS: &str = "tr.other";

@@ -8,19 +8,19 @@ use ticketrail_core::NodeId;
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 
-/// Makes spans.
+/// A no-op stand-in for the span exporter.
 #[derive(Debug)]
 pub struct Spans {}
 
-/// The messages of a batch on their way into the log.
+/// A no-op stand-in for the spans of a batch that is being published.
 #[derive(Debug)]
 pub struct Publishing {}
 
-/// What a stream has delivered and not settled.
+/// A no-op stand-in for the spans of a stream's unsettled deliveries.
 #[derive(Debug, Default)]
 pub struct Delivered {}
 
-/// Settlements on their way into the log.
+/// A no-op stand-in for the spans of settlements that are being committed.
 #[derive(Debug, Default)]
 pub struct Settling {}
 

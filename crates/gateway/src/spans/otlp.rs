@@ -1,4 +1,4 @@
-//! With the feature: spans go to a collector over OTLP, in batches, from a thread of the exporter's own.
+//! The implementation for the feature `otlp`: the exporter's own thread sends spans to a collector over OTLP, in batches.
 //! Spans that do not fit the exporter's queue are dropped; message handling never waits for the exporter.
 
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ use ticketrail_proto::v1;
 
 use crate::limits;
 
-/// Makes spans; none where no collector is given.
+/// Creates and exports spans. Does nothing if no collector is configured.
 #[derive(Debug)]
 pub struct Spans(Option<Exporter>);
 
@@ -73,7 +73,7 @@ impl Default for Settling {
 }
 
 impl Spans {
-    /// To be called inside of tokio.
+    /// Starts exporting spans to `endpoint`, if there is one. Must be called within a tokio runtime.
     ///
     /// # Errors
     /// A description of why the endpoint is invalid.
@@ -115,7 +115,7 @@ impl Spans {
         }
     }
 
-    /// A batch came in; `trace` is that of its request.
+    /// Starts tracing a received batch. `trace` is the request's trace context, used for messages without their own `traceparent`.
     pub fn publishing(&self, items: &[v1::PublishItem], trace: &Trace) -> Publishing {
         let began = SystemTime::now();
         let tracer = self.0.as_ref().map(|exporter| exporter.tracer.clone());

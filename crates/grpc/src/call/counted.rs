@@ -1,11 +1,10 @@
-//! Counts the bytes of requests before they are buffered.
+//! Charges the bytes of requests to the memory budgets before they are buffered.
 //!
-//! A gRPC message begins with five bytes, the last four of which are its length. When they have
-//! come, the share of the budgets is taken; only then do they, and what follows them, reach the
-//! decoder. A unary call that finds the budget used up is refused at once; a stream waits, unread, so that
-//! HTTP/2's flow control holds its client back. What is unread is bounded by the streams' windows
-//! ([`crate::limits::STREAM_WINDOW_BYTES`]). A message whose rest does not come holds its share for
-//! [`crate::limits::CALL_TIME_MAX`] at most: then its stream ends, as a call would.
+//! A gRPC message begins with a five-byte header that contains its length. Once the header has arrived, that many bytes are reserved
+//! from the budgets (the message's *share*); only then does the message reach the decoder. If the budget is used up, a unary call is
+//! refused at once, while a stream is left unread, so that HTTP/2's flow control holds its client back. The stream windows
+//! ([`crate::limits::STREAM_WINDOW_BYTES`]) bound the unread bytes. An incomplete message holds its share for at most
+//! [`crate::limits::CALL_TIME_MAX`]; then its stream times out, as a call would.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -25,34 +24,34 @@ use tonic::body::Body;
 
 use crate::limits;
 
-/// Compression flag and length.
+/// The size of a gRPC message header: a compression flag and the length.
 const HEADER_BYTES: usize = 5;
 
-/// The shares of a request's messages, in order. A request extension; shares that nobody takes are
-/// released when the call ends.
+/// The memory budget reserved for each of a request's messages, in order. Stored as a request extension; shares that the handler
+/// does not take are released when the call ends.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MessageShares(Arc<Ledger>);
 
 #[derive(Debug, Default)]
 struct Ledger {
     taken: Mutex<VecDeque<MessageShare>>,
-    /// Since when a message waits for its share.
+    /// When the next message began to wait for memory budget; `None` if it is not waiting.
     waiting: watch::Sender<Option<Instant>>,
 }
 
 impl MessageShares {
-    /// The shares of a request; empty unless the request came through [`count`].
+    /// The budget shares of a request's messages; empty unless the request came through [`count`].
     pub(crate) fn of<T>(request: &tonic::Request<T>) -> Self {
         let shares = request.extensions().get::<Self>();
         shares.cloned().unwrap_or_default()
     }
 
-    /// The share of the next message: to be called once for each that was decoded.
+    /// Takes the budget share of the next message. Call this once for each decoded message.
     pub(crate) fn next(&self) -> Option<MessageShare> {
         self.taken().pop_front()
     }
 
-    /// Watches since when a message has been waiting for its share.
+    /// Subscribes to the time at which a message began to wait for memory budget; the value is `None` while no message waits.
     pub(crate) fn waiting(&self) -> watch::Receiver<Option<Instant>> {
         self.0.waiting.subscribe()
     }
@@ -67,8 +66,8 @@ impl MessageShares {
     }
 }
 
-/// Counts the messages of a call to one of our services against the budgets. The returned shares are for the call's extensions
-/// and its answer.
+/// Wraps a request body so that its messages are charged to the memory budgets, unless `kind` is `None`. The caller puts the returned
+/// shares into the request's extensions, and holds them until the call is answered.
 pub(crate) fn count(
     kind: Option<CallKind>,
     body: Body,
@@ -101,18 +100,18 @@ struct Counted {
     shares: MessageShares,
     /// Bytes of the current message that are still to come.
     left: usize,
-    /// The deadline for those bytes; set while waiting for them.
+    /// The deadline for the rest of the current message; set only while waiting for it.
     whole_by: Option<Pin<Box<Sleep>>>,
     /// The bytes of a header that are here already and were not handed on.
     header: Vec<u8>,
     /// Bytes that were received but not yet passed on.
     chunk: Bytes,
-    /// The share that a message waits for.
+    /// The pending budget reservation of the next message.
     taking: Option<BoxFuture<'static, MessageShare>>,
 }
 
 impl Counted {
-    /// Returns how many bytes of the chunk may be passed on. Stops at an incomplete header, or at a message that must wait for its share.
+    /// Returns how many bytes of the chunk may be passed on. Stops at an incomplete header, or at a message that must wait for budget.
     fn admitted_bytes(&mut self) -> Result<usize, Status> {
         let mut at = 0;
         while at < self.chunk.len() {
@@ -133,10 +132,10 @@ impl Counted {
         Ok(at)
     }
 
-    /// Takes the share of a message; `false`: it must wait.
+    /// Reserves budget for a message of `length` bytes. Returns `false` if the message must wait.
     fn admit(&mut self, length: usize) -> Result<bool, Status> {
         if length > self.message_bytes_max {
-            // The decoder refuses it by its length, before anything is buffered.
+            // An oversized message needs no budget: the decoder refuses it by its length, before buffering anything.
             return Ok(true);
         }
         let Some(share) = self.budgets.try_take(length)? else {
@@ -164,7 +163,7 @@ impl Counted {
         Ok(None)
     }
 
-    /// Called when no data is ready. A partly received message must be completed in time, because it holds its share.
+    /// Called when no data is ready. Enforces the deadline of a partly received message, which holds memory budget until it is complete.
     fn poll_deadline<T>(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<T, Status>>> {
         if self.left == 0 {
             return Poll::Pending;
@@ -426,7 +425,7 @@ mod tests {
             1_000,
         );
         assert_eq!(at_once(&mut body).len(), 75);
-        // A waiting message collects the free budget until it has enough.
+        // The second message is waiting, and has already reserved the part of the connection's budget that was free.
         assert_eq!((admission.publish.used(), connection.used()), (70, 78));
         drop((body, shares));
         assert_eq!((admission.publish.used(), connection.used()), (0, 0));

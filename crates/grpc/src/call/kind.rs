@@ -2,7 +2,7 @@ use ticketrail_broker::CallKind;
 
 use super::OURS;
 
-/// What a call of this path does; `None` where it is not one of ours, such as health and reflection.
+/// The kind of the call with this path; `None` for services other than Ticketrail's own, such as health and reflection.
 pub(super) fn kind_of(path: &str) -> Option<CallKind> {
     let kind = match path.strip_prefix(OURS)? {
         "PublisherService/Publish"
@@ -51,7 +51,7 @@ pub(super) fn kind_of(path: &str) -> Option<CallKind> {
     Some(kind)
 }
 
-/// Whether the path is one of a service that gRPC itself defines, and whose clients know its statuses.
+/// Whether the path belongs to a standard gRPC service, such as health or reflection, whose clients expect the standard statuses.
 pub(super) fn is_standard(path: &str) -> bool {
     path.starts_with("/grpc.")
 }
@@ -68,7 +68,7 @@ mod tests {
                 "/ticketrail.v1.PublisherService/OpenProducer",
                 CallKind::Topology,
             ),
-            // Calls that free space go on while publishes are refused.
+            // Calls that free space must still work while publishes are refused.
             (
                 "/ticketrail.v1.DeadLetterService/DeleteDeadLetters",
                 CallKind::Topology,

@@ -33,7 +33,7 @@ pub(super) fn begin(calls: &Arc<Calls>, path: &str) -> OpenCall {
     calls.begin(path.strip_prefix(OURS).unwrap_or_default())
 }
 
-/// Watches an answer to its end.
+/// Wraps a response body, so that the call counts as open until the body ends and its final status is recorded.
 pub(super) fn watch(mut call: OpenCall, headers: &HeaderMap, body: Body) -> Body {
     note(&mut call, headers);
     Body::new(Answer { body, call })

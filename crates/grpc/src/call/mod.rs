@@ -1,4 +1,4 @@
-//! What every call of a client passes through, whatever it does.
+//! The middleware that every client call passes through.
 
 mod counted;
 mod kind;
@@ -47,10 +47,10 @@ const TIMEOUT: &str = "grpc-timeout";
 const ENCODING: &str = "grpc-encoding";
 const ACCEPT_ENCODING: HeaderName = HeaderName::from_static("grpc-accept-encoding");
 const NO_ENCODING: HeaderValue = HeaderValue::from_static("identity");
-/// Set to `1` in a request's metadata to be refused by a node that does not lead, not forwarded.
+/// A request metadata key. If it is set to `1`, a node that is not the leader refuses the request instead of forwarding it.
 const NO_FORWARD: &str = "ticketrail-no-forward";
 
-/// What the layer has found out about a call. One request extension, since each costs an allocation.
+/// The results of admitting a call. They share one request extension, since each extension costs an allocation.
 #[derive(Clone)]
 struct Admitted {
     deadline: Instant,
@@ -78,7 +78,7 @@ pub(crate) fn admitted_locally<T>(
     Ok((request.into_inner(), deadline, broker))
 }
 
-/// The slot of an admitted stream or long poll.
+/// Reserves a slot for an already admitted stream or long poll, within the limit `bound`.
 pub(crate) fn slot(gateway: &Gateway, bound: Bound) -> Result<Option<Share>, Problem> {
     gateway.admit_work(Route::Local, Some(bound))
 }
@@ -98,7 +98,7 @@ fn no_caller() -> Problem {
     Problem::new(Reason::Internal, "the call has no user; please report this")
 }
 
-/// The memory share of an answer's messages. A response extension, held until the client has read the answer.
+/// The memory budget reserved for an answer's messages. A response extension, held until the client has read the answer.
 #[derive(Clone, Debug)]
 pub(crate) struct AnswerShare(Arc<Share>);
 
@@ -161,7 +161,7 @@ impl Arrival {
         }
     }
 
-    /// Describes the call to the gate.
+    /// Builds the `Call` that `Gateway::admit` checks.
     fn describe<'a>(self, parts: &'a Parts, connection: &Connection, need: Need) -> Call<'a> {
         let method = parts.uri.path();
         Call {
@@ -274,7 +274,7 @@ where
                     refused(Problem::outcome_unknown(limits::RETRY_AFTER))
                 }
             };
-            // A call's shares are released when it is answered; streams keep their own.
+            // Release the request's memory budget now that it is answered. A stream keeps its own handle to the shares.
             drop(shares);
             Ok(finish(call, answer))
         })

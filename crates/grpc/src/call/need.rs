@@ -1,11 +1,11 @@
-//! What each call needs before its request is read. The rights on names are checked by the broker, which knows the names.
+//! The access that each call requires before its request is read. The broker later checks the rights on the resources that it names.
 
 use ticketrail_core::Right;
 use ticketrail_gateway::access::Need;
 
 const ADMIN: Need = Need::Cluster(Right::Admin);
 
-/// `None` for a health check, which anybody may make. A call that is not in the table is for administrators only.
+/// The access that the call at `path` requires; `None` for a health check, which anybody may make. Unlisted calls need an administrator.
 pub(super) fn need_of(path: &str) -> Option<Need> {
     match path.strip_prefix(super::OURS) {
         Some(call) => line(call).or(Some(ADMIN)),
@@ -15,7 +15,7 @@ pub(super) fn need_of(path: &str) -> Option<Need> {
     }
 }
 
-/// The table of calls. The frequent ones come first, since names are compared in order.
+/// Looks up the access that a call requires. Frequent calls come first, since names are compared in order.
 fn line(call: &str) -> Option<Need> {
     Some(match call {
         "PublisherService/Publish"

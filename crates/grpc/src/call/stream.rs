@@ -21,7 +21,7 @@ pub(crate) type Frames<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>
 /// The frames that wait to be written to a client. Callers keep it small: they take nothing from the broker while frames wait.
 pub(crate) struct Outbox<T> {
     sender: mpsc::Sender<Result<T, Status>>,
-    /// Resolves when the client is gone. Made once: a stream waits for it at each frame.
+    /// Resolves when the client is gone. The future is created once and reused, since a stream polls it for every frame.
     closed: WhenWoken<BoxFuture<'static, ()>>,
     waiting: VecDeque<T>,
     /// Since when frames have been waiting without progress.
@@ -63,7 +63,7 @@ impl<T: Send + 'static> Outbox<T> {
         self.waiting.push_back(frame);
     }
 
-    /// The last frame that waits, to be added to.
+    /// The newest unsent frame, so that the caller can merge more into it.
     pub(crate) fn last_mut(&mut self) -> Option<&mut T> {
         self.waiting.back_mut()
     }
@@ -97,7 +97,7 @@ impl<T: Send + 'static> Outbox<T> {
                 let permit = tokio::time::timeout_at(stuck_at, self.sender.reserve()).await;
                 let Ok(permit) = permit else {
                     tracing::info!("a client does not read what waits for it and is cut off");
-                    // This is the only place that sets the status.
+                    // Cannot fail: this is the only place that sets the status.
                     let _ = self.final_status.set(cut_off(self.patience).into_status());
                     return Err(Gone);
                 };
@@ -111,7 +111,7 @@ impl<T: Send + 'static> Outbox<T> {
         Ok(())
     }
 
-    /// Records activity of the client: it is alive, and busy with what it has read.
+    /// Restarts the slow-reader timeout, since the client has shown that it is alive and still processing earlier frames.
     pub(crate) fn heard(&mut self) {
         self.waiting_since = None;
     }
@@ -144,7 +144,7 @@ impl<T: Send + 'static> Outbox<T> {
                     .map_err(|_| Gone),
             }
         };
-        // A client that does not read does not see how its stream ended; nobody waits for it.
+        // Ignore a timeout: a client that has stopped reading simply misses the final status.
         let _ = tokio::time::timeout(limits::LAST_FRAMES_MAX, all).await;
     }
 }
@@ -163,7 +163,7 @@ pub(crate) struct Gone;
 
 /// Why a stream ends early.
 pub(crate) enum End {
-    /// The client is told this problem.
+    /// An error that is sent to the client.
     Problem(Problem),
     /// The client is gone, or reads nothing.
     Gone,
@@ -186,13 +186,13 @@ pub(crate) fn first_frame_missing() -> Problem {
     Problem::invalid_field("open", "the first frame of the stream, and only the first")
 }
 
-/// The first frame of a client, which must come soon.
+/// Waits for the client's first frame, for at most `OPEN_WAIT_MAX`.
 pub(crate) async fn first_frame<T>(frames: &mut Streaming<T>) -> Result<T, Problem> {
     let first = tokio::time::timeout(limits::OPEN_WAIT_MAX, next_frame(frames)).await;
     first.unwrap_or(Ok(None))?.ok_or_else(first_frame_missing)
 }
 
-/// The next frame of a client; `None`: it closed its side. Cancel safe.
+/// The client's next frame, or `None` if the client has closed its side of the stream. Cancel safe.
 pub(crate) async fn next_frame<T>(frames: &mut Streaming<T>) -> Result<Option<T>, Problem> {
     frames
         .message()

@@ -63,7 +63,7 @@ impl<G: Methods> Service<http::Request<Body>> for UnaryServer<G> {
     }
 }
 
-/// A method with its service, of whatever type that is.
+/// A type-erased method, bound to its service.
 struct Handler(Box<dyn Fn(Request<Bytes>) -> Answering + Send>);
 
 impl UnaryService<Bytes> for Handler {

@@ -23,7 +23,7 @@ struct Unread {
     body: Body,
     /// What is left of the last frame of the body.
     frame: Bytes,
-    /// When something was taken last.
+    /// When HTTP/2 last took a piece of the answer.
     taken_at: Instant,
     _share: Arc<Share>,
 }
@@ -117,7 +117,7 @@ mod tests {
 
     const PIECES: usize = 3;
 
-    /// An answer of some pieces, and what answers take of the memory.
+    /// Returns an answer of `PIECES` pieces, and a function that reports how much of the memory budget for answers is in use.
     async fn answer() -> (Body, impl Fn() -> u64) {
         let admission = Admission::new(AdmissionConfig::default());
         let share = admission.answer(Instant::now()).await.unwrap();

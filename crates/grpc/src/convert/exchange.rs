@@ -5,7 +5,7 @@ use ticketrail_proto::{public, v1};
 
 use super::Checked;
 
-/// The only setting of an exchange that can change, which the mask must name.
+/// Reads the new alternate exchange from an update. It is the only exchange setting that can change, and the mask must name it.
 pub(crate) fn changed_alternate(
     wire: Option<v1::ExchangeSettings>,
     mask: Option<&prost_types::FieldMask>,
@@ -32,7 +32,7 @@ pub(crate) fn changed_alternate(
     Ok(Some(wire.alternate_exchange).filter(|name| !name.is_empty()))
 }
 
-/// One step of a message's way.
+/// Converts one step of a message's route to its public form.
 pub(crate) fn route_step(step: &RouteStep) -> v1::RouteStep {
     let step = match (&step.rule, &step.to) {
         (Some(rule), to) => v1::route_step::Step::Binding(public::binding(&Binding {

@@ -1,4 +1,4 @@
-//! From the public types to those of the core and the broker, and back. Only what is particular to gRPC is checked here, such as page
+//! Conversions between the public types and those of the core and the broker. Only what is specific to gRPC is checked here, such as page
 //! tokens and masks. The broker checks the rest.
 //!
 //! Fields that belong to a later release are refused by name, never ignored.
@@ -24,7 +24,7 @@ use ticketrail_proto::{public, v1};
 
 pub(crate) type Checked<T> = Result<T, Problem>;
 
-/// The position of a change, or this node's position if nothing had to be written.
+/// The log position at which a change was written, or this node's applied position if nothing had to be written.
 pub(crate) fn position_or_applied(
     written: Option<Position>,
     broker: &AuthorizedBroker,

@@ -7,7 +7,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::Checked;
 
-/// Reads a page token, which is a prefix and the last name of the previous page. The prefix lets other text be refused.
+/// Parses a page token: a fixed prefix, followed by the last name on the previous page. Text without the prefix is refused.
 pub(crate) fn page_token(token: &str) -> Checked<Option<&str>> {
     if token.is_empty() {
         return Ok(None);
@@ -23,7 +23,7 @@ pub(crate) fn next_page_token(last: &str) -> String {
     format!("{AFTER}{last}")
 }
 
-/// Ties a page token to the tag of a queue, and to what was asked of it.
+/// A tag that ties a page token to one queue and one query. `queue` is the queue's tag, and `asked` describes the query.
 pub(crate) fn page_tag(queue: u32, asked: &str) -> String {
     format!("{queue:08x}{:08x}", queue_tag(asked, ""))
 }

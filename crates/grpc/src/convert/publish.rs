@@ -11,7 +11,7 @@ use ticketrail_proto::{public, v1};
 
 use super::Checked;
 
-/// The trace of a request.
+/// The trace context in a request's metadata.
 pub(crate) fn trace<T>(request: &tonic::Request<T>) -> Trace {
     let metadata = request.metadata();
     Trace::of(|key| metadata.get(key)?.to_str().ok())
@@ -28,8 +28,8 @@ pub(crate) fn named_producer(producer: NamedProducer<'_>) -> v1::NamedProducer {
     }
 }
 
-/// The results of an all-or-nothing batch of `count` messages. If any was refused, the error is the first refusal, as `refusal` words it,
-/// with the indexes of all refused items.
+/// The results of an all-or-nothing batch of `count` messages. If any was refused, the error is the first rejection, converted by
+/// `refusal`, with the indexes of all refused items.
 pub(crate) fn item_results(
     published: &Published,
     count: usize,
@@ -78,7 +78,7 @@ fn result(range: &AcceptedRange, place: u32) -> v1::PublishResult {
     }
 }
 
-/// Adds what became of messages of a stream to a confirm; `refusal` says why a message was refused.
+/// Adds the outcomes of the messages with these `sequences` to `confirm`. `refusal` converts a rejection into the client's error.
 pub(crate) fn confirm(
     sequences: Range<u64>,
     published: &Published,
@@ -131,7 +131,7 @@ fn refused(sequence: u64, problem: Problem) -> v1::PublishException {
     }
 }
 
-/// The frame that takes all credit from a stream.
+/// The frame that pauses a publish stream by setting its credit to zero.
 pub(crate) fn paused(pause: Pause) -> v1::PublishFlow {
     v1::PublishFlow {
         credit_messages: 0,

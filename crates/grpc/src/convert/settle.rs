@@ -4,7 +4,7 @@ use ticketrail_proto::error::Problem;
 use ticketrail_proto::public::{self, commit_position, settle_outcome};
 use ticketrail_proto::v1;
 
-/// What became of settlement frames.
+/// Converts the broker's answer to a client's settlements into a response frame.
 pub(crate) fn settled(answer: Answer) -> v1::ConsumeSettled {
     let exception = |exception: Exception| {
         let (first_delivery_id, last_delivery_id, receipt) = ids_or_receipt(exception.named);

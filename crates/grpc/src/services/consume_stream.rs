@@ -1,4 +1,4 @@
-//! One `Consume` stream: its frames as the input and the events of a [`Consumer`].
+//! Serves one `Consume` stream: passes the client's frames to a [`Consumer`], and sends the consumer's events back as frames.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,7 +50,7 @@ pub(super) async fn serve(
         Ok(opened) => opened,
         Err(problem) => return outbox.end(Err(problem)).await,
     };
-    // Releases the share of the first frame, which has been answered.
+    // Release the memory budget of the `open` frame, which has been handled.
     drop(shares.next());
     outbox.bear_silence_for(opened.lease);
     let grace = Duration::from_millis(core::SESSION_GRACE_MS);
@@ -75,7 +75,7 @@ pub(super) async fn serve(
         Ok(()) => outbox.end(Ok(())).await,
         Err(End::Problem(problem)) => outbox.end(Err(problem)).await,
         Err(End::Gone) => {
-            // A client that cancelled its call, or whose program ended in order, has closed its side; a broken connection has not.
+            // Read the remaining frames to detect a clean close: a cancel or an orderly exit closes the client's side; a broken link does not.
             while let Some(Ok(first)) = frame_at_hand(&mut stream.frames)
                 && stream.take(first) == Ok(true)
             {}
@@ -174,7 +174,7 @@ impl Stream {
         Ok(())
     }
 
-    /// Takes a frame, or the end of the client's side. Settlements that have already arrived are batched. Returns whether that side is open.
+    /// Handles a client frame (`None`: end of input), batching settlements that have already arrived. Returns whether the input is still open.
     fn take(&mut self, first: Option<v1::ConsumeRequest>) -> Checked<bool> {
         let (mut next, mut settling) = (Some(first), Settling::default());
         while let Some(Some(request)) = &next

@@ -11,7 +11,7 @@ use tonic::Response;
 use crate::call::AnswerShare;
 use crate::convert::Checked;
 
-/// Who works on the queues that a request names, as far as the caller may watch them.
+/// Lists the consumers of the requested queues, omitting the queues that the caller may not watch.
 pub(super) async fn list(
     gateway: &Gateway,
     broker: &AuthorizedBroker,
@@ -46,7 +46,7 @@ pub(super) async fn list(
     let is_complete = reports.merge(broker, take).await;
     answer.truncated = !is_complete;
     if is_one && answer.queues.is_empty() {
-        // It was deleted while the nodes were asked.
+        // The queue was deleted while the nodes' reports were being collected.
         let queue = QueueRef::new(&request.namespace, &request.queue, &request.group)?;
         return Err(queue.not_found());
     }

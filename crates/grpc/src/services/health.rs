@@ -10,11 +10,11 @@ use tonic_health::pb::health_server::{Health as HealthService, HealthServer};
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 use tonic_health::server::{HealthReporter, HealthService as TonicHealth};
 
-/// Says that the process lives, whatever the cluster does.
+/// The health service name that reports whether the process is alive, regardless of the cluster's state.
 const LIVENESS: &str = "liveness";
 /// Reports whether clients should be sent here, that is, whether the node is healthy.
 const READINESS: &str = "readiness";
-/// The names that say whether requests are served: the whole server, and each service.
+/// The health service names that report whether requests are served: `""` for the whole server, and one name per service.
 const SERVING: &[&str] = &[
     "",
     "ticketrail.v1.PublisherService",
@@ -69,7 +69,7 @@ impl HealthService for EndingHealth {
     }
 }
 
-/// The service and its reporter; nothing is served yet.
+/// Creates the health service and its reporter. Everything except liveness starts as `NOT_SERVING`.
 pub(crate) async fn health(
     gateway: &Arc<Gateway>,
 ) -> (HealthReporter, HealthServer<impl HealthService>) {

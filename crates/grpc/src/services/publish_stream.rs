@@ -1,4 +1,4 @@
-//! One `PublishStream`: its frames as the input and the events of a [`Publisher`].
+//! Serves one `PublishStream`: passes the client's frames to a [`Publisher`], and sends the publisher's events back as frames.
 
 use std::collections::VecDeque;
 use std::mem;
@@ -56,7 +56,7 @@ pub(super) async fn serve(
         leader_address: gateway.leader_elsewhere().unwrap_or_default(),
         body_bytes_max: gateway.limits.body_bytes_max as u64,
     })));
-    // Releases the share of the first frame, which has been answered.
+    // Release the memory budget of the `open` frame, which has been handled.
     drop(shares.next());
     let stream = Stream {
         publisher,
@@ -67,7 +67,7 @@ pub(super) async fn serve(
         namespace,
         traced: VecDeque::new(),
     };
-    // The budget shares are released before the last frames wait for the client.
+    // `run` consumes the stream, so its memory budget is released before `end` waits for the client to read the last frames.
     if let Ok(end) = stream.run(frames, &mut outbox).await {
         outbox.end(end).await;
     }

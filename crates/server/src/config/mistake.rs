@@ -5,7 +5,7 @@ use toml::de::Error;
 
 use super::names::{SECTIONS, setting_called};
 
-/// The same as [`toml_mistake`] for the settings of a node, which also knows where each one belongs.
+/// Like [`toml_mistake`], but for a node's settings: for a misplaced setting, the message says which section it belongs in.
 pub(super) fn in_settings(text: &str, error: &Error) -> String {
     let place = TomlLocation::of(text, error);
     match misplaced(&place, error) {
@@ -16,7 +16,7 @@ pub(super) fn in_settings(text: &str, error: &Error) -> String {
 
 fn misplaced(place: &TomlLocation<'_>, error: &Error) -> Option<String> {
     let (name, mut known) = unknown_field(error)?;
-    // Of `tls.require` in a section, `tls` is the name that is not known.
+    // Take the full key from the line: for a dotted key such as `tls.require` in a section, the error names only `tls`.
     let written = place.line.split_once('=')?.0.trim();
     let words = written.replace(['-', '.'], "_");
     let setting = setting_called(words.trim_start_matches("TICKETRAIL_"))?;

@@ -1,4 +1,4 @@
-//! `[limits]`: how much may be under way, and what must stay free.
+//! Section `[limits]`: how much work a node accepts at a time, and how much of its resources must stay free.
 
 use ticketrail_broker::{AdmissionConfig, PublishBudget};
 
@@ -7,12 +7,12 @@ use super::setting::{Setting, setting};
 use super::validated::ConfigError;
 use crate::{host, limits};
 
-/// How much may be under way on a node.
+/// The limits on concurrent work that protect a node from overload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OverloadLimits {
     /// Connections of clients.
     pub connections_max: usize,
-    /// What the broker lets in.
+    /// The limits of the broker's admission control.
     pub admission: AdmissionConfig,
 }
 
@@ -22,14 +22,14 @@ fn streams_hard(memory_bytes_max: u64) -> u32 {
     u32::try_from(windows).unwrap_or(u32::MAX)
 }
 
-/// Checks what was written; `request_bytes_max`: the largest request.
+/// Validates the configured limits and fills in the defaults. `request_bytes_max` is the size of the largest allowed request.
 pub(super) fn overload_limits(
     limits: &RawLimits,
     request_bytes_max: usize,
 ) -> Result<OverloadLimits, ConfigError> {
     let default = AdmissionConfig::default();
     let request = u32::try_from(request_bytes_max).unwrap_or(u32::MAX);
-    // One request of the largest size must fit, or it could never be taken.
+    // Each byte budget must hold a request of the maximum size, or such a request could never be admitted.
     let bytes = |setting: Setting<u32>, default: u32, least: u32, why| {
         let checked = setting.must_be(&format!("at least {least}, {why}"), |value| value >= least);
         checked.map(|value| value.unwrap_or(default.max(least)))
@@ -108,7 +108,7 @@ mod tests {
             let refused = overload_limits(&written, REQUEST).unwrap_err();
             refused.to_string()
         };
-        // Three quarters are the streams', a quarter the calls'.
+        // The budget must hold four requests: streams get three quarters of it, and single calls only one quarter.
         let publish_bytes_max = Some(4 * REQUEST as u32 - 1);
         let too_small = refused(RawLimits {
             publish_bytes_max,

@@ -35,7 +35,7 @@ pub struct Snapshots {
     pub log_bytes_kept: u64,
     /// Bytes per second of a fetch.
     pub fetch_bytes_per_second: u64,
-    /// Bytes applied until a reader is too slow.
+    /// How many bytes of entries may be applied while a snapshot is being read. A slower reader has to start again.
     pub hold_bytes_max: u64,
 }
 

@@ -50,7 +50,7 @@ pub struct TlsConfig {
     pub settings: TlsSettings,
     /// The settings that cannot change while the process runs.
     fixed: RawTls,
-    /// The settings file, for what `fixed` leaves out.
+    /// The settings file, which supplies the settings that `fixed` does not set.
     file: Option<PathBuf>,
 }
 
@@ -164,7 +164,7 @@ fn pair(
 }
 
 impl fmt::Debug for RawTls {
-    /// Without the texts, which may be keys.
+    /// Omits all fields, because they may contain private keys.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("RawTls").finish_non_exhaustive()
     }
@@ -173,7 +173,7 @@ impl fmt::Debug for RawTls {
 impl TlsConfig {
     /// Lets the running node notice changes of `[tls]` in its settings file. `flags` win over the file, as at the start.
     pub fn follow_file(&mut self, file: &Path, flags: RawTls) {
-        // A pipe cannot be read again.
+        // Watch only regular files: a pipe cannot be read a second time.
         if file.is_file() {
             (self.fixed, self.file) = (flags, Some(file.to_owned()));
         }
@@ -204,7 +204,7 @@ mod tests {
 
     use super::*;
 
-    /// A section with everything as text, and the line in the middle of its key.
+    /// Returns a `[tls]` section with inline certificates and key, and one line from the middle of that private key.
     fn section() -> (String, String) {
         let (now, hour) = (SystemTime::now(), Duration::from_secs(3_600));
         let (ca, own) = Ca::create(now - hour..now + hour).unwrap();

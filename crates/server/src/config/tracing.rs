@@ -16,7 +16,7 @@ pub struct RawTracing {
 }
 
 impl RawTracing {
-    /// The collector, if any.
+    /// Validates the section, and returns the OTLP collector's endpoint if one is set.
     pub(super) fn validate(self) -> Result<Option<String>, ConfigError> {
         const SETTING: &str = "tracing.otlp_endpoint";
         let Some(text) = self.otlp_endpoint else {

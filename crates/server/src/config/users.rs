@@ -18,7 +18,7 @@ pub struct RawUsers {
     pub admin_socket: Option<bool>,
 }
 
-/// The users of a node's settings.
+/// Section `[users]`, validated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UsersConfig {
     /// The token of the user that a new cluster begins with.

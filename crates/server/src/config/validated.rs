@@ -38,24 +38,24 @@ pub struct ServerConfig {
     pub reflection: bool,
     /// If the disk turns out to hold an older state than it once had, the node catches up from the others.
     pub catch_up: bool,
-    /// Whether an unverified disk is used without the voters that are away. None: after a wait.
+    /// Whether to use an unverified disk without waiting for absent voters. `Some(false)` waits forever; `None` waits a limited time.
     pub trust_disk: Option<bool>,
     /// The node uses its disk even if that loses confirmed messages.
     pub accept_loss: bool,
-    /// Identity of the cluster, where it was written.
+    /// The cluster's id, if the configuration sets one.
     pub cluster_id: Option<u128>,
-    /// How a node with an empty folder comes in.
+    /// How the node enters a cluster if its data folder is empty.
     pub join_mode: JoinMode,
     /// Where others reach this node.
     pub address: PeerAddress,
     /// How long this node waits for a silent leader before an election.
     pub election_timeout: Duration,
-    /// Size of the log's segments, for tests, which write less with small ones. It is no setting: a segment bounds an entry, so
+    /// Overrides the log's segment size, so that tests write less. Users cannot set this: an entry must fit into one segment, so
     /// a node with smaller segments than its leader's could be sent an entry that it cannot store.
     pub test_segment_bytes: Option<u64>,
-    /// Its TLS; none without a certificate.
+    /// The node's TLS configuration; `None` if it has no certificate.
     pub tls: Option<TlsConfig>,
-    /// Its first user and its admin socket.
+    /// The settings for the first user and the admin socket.
     pub users: UsersConfig,
     /// Bounds of what clients may send.
     pub limits: MessageLimits,
@@ -89,7 +89,7 @@ pub struct LogConfig {
 /// How a line of the log looks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogFormat {
-    /// For people.
+    /// Human-readable text.
     Text,
     /// One JSON object a line.
     Json,

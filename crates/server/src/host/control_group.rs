@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The limits of the groups that this process is in, of those that have one. `root`: where `/proc` and `/sys` are.
+/// Returns the memory limits that are set on this process's cgroups. `root` is the folder that contains `proc` and `sys`.
 pub(super) fn memory_limits(root: &Path) -> Vec<u64> {
     let read = |path: &str| fs::read_to_string(root.join(path)).unwrap_or_default();
     let (groups, mounts) = (read("proc/self/cgroup"), read("proc/self/mountinfo"));
@@ -15,7 +15,7 @@ pub(super) fn memory_limits(root: &Path) -> Vec<u64> {
 
 /// A tree of groups that is mounted.
 struct Tree<'a> {
-    /// The group that the mount point shows: in a container mostly its own.
+    /// The path of the cgroup at the root of the mount. In a container, this is usually the container's own cgroup.
     shows: &'a str,
     mounted_at: &'a str,
     is_version_1: bool,
@@ -43,7 +43,7 @@ impl<'a> Tree<'a> {
 
     /// The limits of this process's group and of its ancestors.
     fn limits(&self, root: &Path, groups: &str) -> Vec<u64> {
-        // `4:memory:/docker/1f`, and for version 2 `0::/system.slice/ticketrail.service`.
+        // Lines look like `4:memory:/docker/1f` in cgroup v1, and like `0::/system.slice/ticketrail.service` in v2.
         let group = groups.lines().find_map(|line| {
             let (controllers, group) = line.split_once(':')?.1.split_once(':')?;
             let is_this = match self.is_version_1 {
@@ -64,7 +64,7 @@ impl<'a> Tree<'a> {
         let folder: PathBuf = top.join(within);
         let folders = folder.ancestors().take_while(|one| one.starts_with(&top));
         let files = folders.flat_map(|folder| files.iter().map(|file| folder.join(file)));
-        // `max`, and a group that has no such file, limit nothing.
+        // A missing file or the value `max` means that there is no limit.
         let limit = |file: PathBuf| fs::read_to_string(file).ok()?.trim().parse().ok();
         files.filter_map(limit).collect()
     }
@@ -74,7 +74,7 @@ impl<'a> Tree<'a> {
 mod tests {
     use super::*;
 
-    /// A machine with these files.
+    /// Returns the memory limits found in a fake root folder that contains `files`, given as (path, content).
     fn limits(files: &[(&str, &str)]) -> Vec<u64> {
         let root = tempfile::tempdir().unwrap();
         for (name, text) in files {

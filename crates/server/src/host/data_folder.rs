@@ -22,14 +22,14 @@ pub(crate) async fn write(folder: &Path, name: &'static str, text: String) -> io
 /// The data folder at one moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct DataFolder {
-    /// The file system that it is on.
+    /// The free and total space of the file system that holds the data folder.
     pub(crate) space: DiskSpace,
-    /// The folders in it, by name.
+    /// The subfolders of the data folder, by name.
     pub(crate) folders: Vec<Folder>,
 }
 
 impl DataFolder {
-    /// Looks at all files. May block for as long as the disk does.
+    /// Measures the disk usage of all files under `root`. Blocks if the disk hangs.
     pub(crate) fn look(root: &Path) -> io::Result<Self> {
         Ok(Self {
             space: disk_space(root)?,

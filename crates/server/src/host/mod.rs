@@ -1,4 +1,4 @@
-//! What the machine has, what this process takes of it, and how the process logs and ends.
+//! The machine's resources, this process's use of them, and how the process logs and exits.
 
 mod control_group;
 pub(crate) mod data_folder;
@@ -13,7 +13,7 @@ use std::sync::{Mutex, PoisonError};
 /// The memory size assumed if the machine does not report it: small, to be on the safe side.
 const MEMORY_UNKNOWN: u64 = 1 << 30;
 
-/// Memory that this process may take: the machine's, or that of the control group that leaves it the least.
+/// The memory available to this process: the machine's memory or the tightest cgroup limit, whichever is smaller.
 pub(crate) fn memory_bytes() -> u64 {
     let machine = fs::read_to_string("/proc/meminfo")
         .ok()
@@ -25,7 +25,7 @@ pub(crate) fn memory_bytes() -> u64 {
 
 /// Resident memory of this process.
 pub(crate) fn resident_bytes() -> io::Result<u64> {
-    // Kept open, because memory grows just when the log is waiting for a free file descriptor.
+    // Keep the file open, so that measuring works without a free descriptor. Memory use grows precisely when the log waits for one.
     static STATUS: Mutex<Option<File>> = Mutex::new(None);
     let mut status = STATUS.lock().unwrap_or_else(PoisonError::into_inner);
     let file = match &mut *status {

@@ -1,5 +1,5 @@
-//! The standard error of a node. One thread writes to it, and nobody waits for that thread before the process ends: a standard
-//! error that is closed, full or blocked costs lines, which are counted, and nothing else.
+//! Writes a node's stderr from a dedicated thread, which no other thread waits for until the process exits.
+//! If stderr is closed, full or blocked, lines are dropped and counted, and the node keeps working.
 
 use std::collections::VecDeque;
 use std::sync::{Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -28,7 +28,7 @@ type Notice = Box<dyn Fn(u64) -> String + Send + Sync>;
 /// # Errors
 /// No thread can be started.
 pub fn start() -> io::Result<()> {
-    // A file at its size limit would end the process, and a terminal that it is in the background of would stop it.
+    // By default, SIGXFSZ (a file at its size limit) kills the process, and SIGTTOU (terminal output from the background) stops it.
     for signal in [libc::SIGXFSZ, libc::SIGTTOU] {
         // SAFETY: ignoring a signal needs no handler, and touches no memory of ours.
         unsafe { libc::signal(signal, libc::SIG_IGN) };
@@ -48,7 +48,7 @@ pub fn say(line: impl Into<Vec<u8>>) {
     CHANGED.notify_all();
 }
 
-/// Takes the last lines of the process, and waits a moment until all are written.
+/// Queues the final lines before the process exits, and waits briefly for all queued lines to be written.
 pub fn end(last: &[String]) {
     let mut waiting = lock();
     for line in last {
@@ -57,7 +57,7 @@ pub fn end(last: &[String]) {
     waiting.is_closed = true;
     CHANGED.notify_all();
     let mut waiting = wait_until_done(waiting);
-    // A slow reader gets at least why the node ended.
+    // If stderr is too slow, drop all but the last lines, which say why the node exited.
     while waiting.lines.len() > limits::LAST_LINES {
         waiting.lose_oldest();
     }
@@ -151,7 +151,7 @@ fn write_until_closed() {
     }
 }
 
-/// The descriptor itself: `io::stderr` has a lock that others would wait for, and takes a bad descriptor for a success.
+/// Writes directly to the stderr descriptor: `io::stderr` takes a lock that would block other threads, and hides `EBADF` errors.
 #[derive(Default)]
 struct Output {
     /// A line was written in part.
@@ -183,7 +183,7 @@ impl Output {
     }
 }
 
-/// Another process that shares the pipe may have made it non-blocking.
+/// Blocks until stderr is writable. Needed because another process that shares the pipe may have made it non-blocking.
 fn wait_until_writable() {
     // The next write reports any error.
     let _ = poll(&mut [PollFd::new(&stderr(), PollFlags::OUT)], None);

@@ -1,4 +1,4 @@
-//! Who may read the metrics. They name all queues, so it takes the right to watch them all.
+//! Access control for the metrics. They reveal the names of all queues, so reading them requires the `watch` right on all queues.
 
 use hyper::header::{AUTHORIZATION, HeaderMap, USER_AGENT};
 use ticketrail_broker::{Broker, OpenTo};
@@ -16,7 +16,7 @@ const ALL: RequiredRight<'static> = RequiredRight {
     group: "",
 };
 
-/// Lets `anonymous` in if it may watch everything, and else a user who may.
+/// Checks that the caller has the `watch` right on everything. No login is needed if the user `anonymous` has that right.
 pub(super) async fn check(
     broker: &Broker,
     login: &Login,

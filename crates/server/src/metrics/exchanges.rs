@@ -5,7 +5,7 @@ use ticketrail_raft::Replica;
 
 use crate::limits;
 
-/// All exchanges at about the same time.
+/// The metrics of all exchanges, gathered at roughly the same time.
 #[derive(Debug, Default)]
 pub(super) struct Exchanges {
     pub(super) count: u64,

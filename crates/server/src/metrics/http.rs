@@ -134,7 +134,7 @@ fn refused(problem: &Problem) -> Response<Body> {
 async fn metrics(sources: Arc<MetricSources>) -> Response<Body> {
     let (pieces, mut written) = mpsc::channel(limits::SCRAPE_PIECES_MAX);
     tokio::spawn(async move { sources.scrape(pieces).await });
-    // The first piece comes when everything is gathered. A scraper that waits too long gets an error.
+    // The first chunk of the response arrives only after all metrics are gathered. If that takes too long, answer with an error.
     let Ok(Some(first)) = timeout(limits::SCRAPE_WAIT_MAX, written.recv()).await else {
         return unavailable("another scrape takes too long\n");
     };
@@ -157,7 +157,7 @@ fn starting(path: &str) -> Response<Body> {
     }
 }
 
-/// The nodes that there are now, as Prometheus asks for them.
+/// Lists the cluster's current nodes in the format of Prometheus' HTTP service discovery.
 async fn targets(sources: &MetricSources) -> Response<Body> {
     let mut response = plain(StatusCode::OK, sources.targets.json(&sources.node).await);
     let kind = HeaderValue::from_static("application/json");

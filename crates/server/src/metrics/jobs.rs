@@ -1,4 +1,4 @@
-//! Work on dead letters that has not ended.
+//! Metrics for unfinished dead-letter jobs.
 
 use ticketrail_core::{JobState, State};
 
@@ -88,7 +88,7 @@ mod tests {
         })
     }
 
-    /// A message of `orders` that is in `late` now.
+    /// Commands that publish a message to `orders` and reject it, so that it moves to the dead-letter queue `late`.
     fn letter() -> Vec<Command> {
         let receive = Receive {
             namespace: namespace(),

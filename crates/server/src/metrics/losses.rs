@@ -1,4 +1,4 @@
-//! What was lost in the last quarter of an hour. Only queues that lost something have series, also beyond `metrics.queues_max`.
+//! Metrics for messages lost in the last 15 minutes. Only queues with losses get series; `metrics.queues_max` does not limit them.
 
 use ticketrail_broker::{Loss, Losses};
 use ticketrail_gateway::metrics::OTHERS;

@@ -10,7 +10,7 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
-    /// As Prometheus writes it.
+    /// The name of this metric type in Prometheus' text format.
     pub(crate) const fn as_str(self) -> &'static str {
         match self {
             Self::Counter => "counter",
@@ -46,7 +46,7 @@ macro_rules! metrics {
 }
 
 metrics! {
-    // The queues; the same on every node, to within its lag.
+    // Queues. Every node reports the same values, apart from replication lag.
     QUEUE_READY = Gauge "ticketrail_queue_ready" ["namespace", "queue"]
         "Messages that can be delivered now, or as soon as their key is free.";
     QUEUE_IN_FLIGHT = Gauge "ticketrail_queue_in_flight" ["namespace", "queue"]
@@ -256,7 +256,7 @@ metrics! {
     WAITING_BYTES = Gauge "ticketrail_waiting_bytes" []
         "Bytes of the commands that wait at this node for their outcome.";
 
-    // What this node lets in. One unit each: bytes, entries, streams or calls.
+    // This node's admission limits. Each limit has its own unit: bytes, entries, streams or calls.
     BOUND_USED = Gauge "ticketrail_bound_used" ["bound"]
         "Use of each bound of this node, in the unit of its setting; for `disk`, the used bytes of the whole file system.";
     BOUND_MAX = Gauge "ticketrail_bound_max" ["bound"]

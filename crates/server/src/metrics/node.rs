@@ -59,7 +59,7 @@ fn health_of(health: &Health, text: &mut Text) {
 
 fn raft(status: &Status, text: &mut Text) {
     let is_leader = status.leader == Some(status.node_id);
-    // A leader that no majority answers may have been replaced, and can do nothing.
+    // Report no leader without a quorum: such a leader cannot commit anything, and may already have been replaced.
     let leader = status.leader.filter(|_| has_quorum(status));
     let leads = leader == Some(status.node_id);
     text.one(&n::IS_LEADER, u8::from(leads));

@@ -27,9 +27,9 @@ pub(super) struct Numbers {
     pub(super) held_keys: u64,
     pub(super) deduplication_ids: u64,
     pub(super) paused: u64,
-    /// Milliseconds since 1970.
+    /// The timestamp of the oldest ready message, in milliseconds since 1970.
     pub(super) oldest_ready: Option<u64>,
-    /// Milliseconds of lease time.
+    /// The age of the oldest lease, in milliseconds on the replicated lease clock.
     pub(super) oldest_lease_age: u64,
     pub(super) counters: Counters,
     /// Set only for streams.
@@ -41,7 +41,7 @@ pub(super) struct Numbers {
 impl Numbers {
     pub(super) fn of(view: &QueueView<'_>) -> Self {
         let has_target = view.settings.dead_letter.is_some();
-        // A parked message that holds its key stays until an operator acts.
+        // Exclude parked messages that block their group key: they are not dead-lettered, but stay until an operator acts.
         let may_leave = view.parked.saturating_sub(view.held_keys);
         Self {
             ready: view.ready,
@@ -160,15 +160,15 @@ impl MonotonicSum {
     }
 }
 
-/// The seconds from a time of day until now, both in milliseconds; 0 without a time.
+/// The seconds from `at` to `now_ms`, which are both in milliseconds since 1970; 0 if `at` is `None`.
 pub(super) fn seconds_since(at: Option<u64>, now_ms: u64) -> f64 {
     at.map_or(0, |at| now_ms.saturating_sub(at)) as f64 / 1e3
 }
 
-/// Metrics, each with the function that reads its value at a time of day in milliseconds. Without a value there is no sample.
+/// Pairs of a metric and the function that computes it from the numbers and the wall time in milliseconds. `None` omits the sample.
 pub(super) type Readings = &'static [(&'static Metric, fn(&Numbers, u64) -> Option<f64>)];
 
-/// Makes [`Readings`] from rows of `METRIC: number`. A `?` in a number leaves the sample out.
+/// Builds [`Readings`] from rows of `METRIC: expression`. If a `?` in the expression hits `None`, the sample is omitted.
 macro_rules! readings {
     (|$numbers:ident, $now_ms:ident| $($metric:ident: $value:expr,)*) => {
         &[$((&$crate::metrics::names::$metric, |$numbers, $now_ms| {

@@ -18,7 +18,7 @@ pub(super) struct Process {
 impl Process {
     pub(super) fn read() -> Self {
         let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
-        // Parse after the process name, which may contain anything. Field 3 is the first there.
+        // Skip past the process name, which may contain any character. So `fields[0]` is field 3 of the `stat` file.
         let fields: Vec<&str> = stat
             .rsplit_once(')')
             .map(|(_, fields)| fields.split_whitespace().collect())

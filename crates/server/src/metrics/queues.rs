@@ -1,5 +1,5 @@
-//! The queues' numbers: gathered a few queues at a time, so that the state is never held for long, and
-//! shown for a bounded number of queues, the oldest; all others are summed up. Streams and groups are bounded alike, each by themselves.
+//! Queue metrics, gathered a few queues at a time so that the state is never locked for long. Only a limited number of queues,
+//! the oldest, get their own series; the rest are summed. The limit applies separately to work queues, streams and groups.
 
 use std::time::{Duration, Instant};
 
@@ -18,17 +18,17 @@ use crate::limits;
 #[derive(Debug)]
 pub(super) struct Shown {
     namespace: String,
-    /// The queue's name; for a group, the joined name.
+    /// The queue's name. For a consumer group, this combines the names of the stream and the group.
     name: QueueName,
     numbers: Numbers,
 }
 
-/// All work queues, or all streams, or all groups.
+/// The metrics of all queues of one kind: work queues, streams or consumer groups.
 #[derive(Debug, Default)]
 pub(super) struct Series {
-    /// The oldest ones.
+    /// The oldest queues, which get their own series.
     pub(super) shown: Vec<Shown>,
-    /// The sum of those that are not shown, if there are any.
+    /// The sum over the queues that are not in `shown`, if there are any.
     pub(super) others: Option<Numbers>,
     pub(super) count: usize,
 }
@@ -58,7 +58,7 @@ impl Series {
     }
 }
 
-/// All queues at about the same time.
+/// The metrics of all queues, gathered at roughly the same time.
 #[derive(Debug, Default)]
 pub(super) struct Queues {
     pub(super) work: Series,
@@ -73,12 +73,12 @@ pub(super) struct Queues {
     pub(super) sessions: usize,
     pub(super) jobs: Jobs,
     pub(super) deduplication_ids: DeduplicationIds,
-    /// The longest that the state was held.
+    /// The longest time for which gathering held the lock on the state.
     pub(super) held: Duration,
 }
 
 impl Queues {
-    /// Gathers, with series for up to `shown_max` of each kind.
+    /// Gathers the metrics of all queues. Up to `shown_max` queues of each kind get their own series.
     pub(super) async fn gather(broker: &Broker, shown_max: usize) -> Self {
         let mut queues = Self {
             now_ms: broker.wall_now_ms(),
@@ -95,7 +95,7 @@ impl Queues {
             });
             let Some(last) = page else { return queues };
             after = Some(last);
-            // Let log entries be applied: that needs the lock, and on a small machine this thread.
+            // Yield, so that log entries can be applied. Applying needs the state's lock and, on a small machine, this thread.
             tokio::task::yield_now().await;
         }
     }
@@ -206,7 +206,7 @@ mod tests {
 
     use super::super::streams::{OF_GROUPS, OF_STREAMS};
 
-    /// Ten messages for each queue. Each has these groups, and so is a stream that keeps 8 messages, if there are any.
+    /// Builds a state with 10 messages published to each queue. If `groups` is not empty, each is a stream with those groups that retains 8.
     fn state_of(queues: usize, groups: &[&str]) -> State {
         let mut state = State::new();
         let mut index = 0;
@@ -345,7 +345,7 @@ mod tests {
         assert_eq!(lag(&queues.groups.others.unwrap(), 0), Some(9_000.0 * 8.0));
     }
 
-    /// `TICKETRAIL_SCRAPE_QUEUES=100000` and `--release --nocapture` for the figures of the docs.
+    /// To reproduce the figures in the docs, run with `TICKETRAIL_SCRAPE_QUEUES=100000` and `--release --nocapture`.
     #[test]
     fn all_queues_are_counted_once_and_the_oldest_shown() {
         let count = std::env::var("TICKETRAIL_SCRAPE_QUEUES");

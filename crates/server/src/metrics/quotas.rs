@@ -6,7 +6,7 @@ use super::names as n;
 use super::text::Text;
 use crate::limits;
 
-/// Each limit that is set. Only the fullest are written.
+/// All quota limits that are set. Only those closest to being reached appear in the metrics.
 pub(super) struct Quotas(Vec<Limit>);
 
 struct Limit {

@@ -63,7 +63,7 @@ impl MetricSources {
         }
     }
 
-    /// Gathers and writes everything; ends early when nobody reads any more. One at a time.
+    /// Gathers all metrics and sends the text to `pieces`. Stops early if the scraper stops reading. Only one scrape runs at a time.
     pub(super) async fn scrape(&self, pieces: mpsc::Sender<Bytes>) {
         let mut others = self.others.lock().await;
         // An error means that the scraper is gone, so there is nobody to report it to.

@@ -1,15 +1,15 @@
-//! The series of streams and of their consumer groups. Neither has those of a work queue, so neither trips an alert that is meant for one.
+//! Metrics of streams and their consumer groups. Their names differ from those of work queues, so they trigger no work-queue alerts.
 
 use ticketrail_core::view::QueueView;
 
 use super::numbers::{Readings, readings, seconds_since};
 
-/// What a stream keeps, and may keep.
+/// A stream's current contents and its retention limits.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Kept {
     messages: u64,
     groups: u64,
-    /// Milliseconds since 1970.
+    /// The timestamp of the stream's oldest message, in milliseconds since 1970.
     oldest: Option<u64>,
     /// The size at which the stream's byte and message limits stop its growth.
     bytes_max: Option<u64>,
@@ -20,7 +20,7 @@ pub(super) struct Kept {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Lag {
     messages: u64,
-    /// Milliseconds since 1970.
+    /// The timestamp of the group's oldest pending message, in milliseconds since 1970.
     oldest: Option<u64>,
     retention_used: f64,
 }
@@ -39,7 +39,7 @@ impl Kept {
         })
     }
 
-    /// A sum has a limit only if each of its streams has.
+    /// Adds another stream's values. The total has a retention limit only if every stream in it has one.
     pub(super) fn add(&mut self, other: &Self) {
         self.messages += other.messages;
         self.groups += other.groups;
@@ -54,7 +54,7 @@ impl Kept {
 }
 
 impl Lag {
-    /// `stream` is the view of the group's stream.
+    /// Computes the lag of the consumer group `view` on its `stream`.
     pub(super) fn of(view: &QueueView<'_>, stream: &QueueView<'_>, now_ms: u64) -> Option<Self> {
         let (group, kept, limits) = (view.group?, stream.stream?, stream.settings);
         let oldest = group.oldest_pending_time.map(|time| time.0);
@@ -76,7 +76,7 @@ impl Lag {
         })
     }
 
-    /// A sum is as far behind as the last of its groups.
+    /// Adds another group's lag. Message counts are summed; the other fields take the worse of the two values.
     pub(super) fn add(&mut self, other: &Self) {
         self.messages += other.messages;
         self.oldest = self.oldest.into_iter().chain(other.oldest).min();

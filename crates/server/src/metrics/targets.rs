@@ -1,5 +1,5 @@
-//! Where the nodes serve their metrics, in the form that Prometheus asks for (`http_sd_configs`): nodes come and go without a change of its
-//! configuration.
+//! Lists the nodes' metrics addresses for Prometheus' service discovery (`http_sd_configs`), so that nodes can be added and removed
+//! without changing Prometheus' configuration.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -41,14 +41,14 @@ impl Targets {
     }
 }
 
-/// The same port on the host of another address.
+/// Combines the host of `host_of` with the port of `address`.
 pub(crate) fn on_the_port_of(address: &str, host_of: &str) -> Option<String> {
     let (_, port) = address.rsplit_once(':')?;
     let (host, _) = host_of.rsplit_once(':')?;
     Some(format!("{host}:{port}"))
 }
 
-/// Addresses are `host:port`, of which nothing has to be escaped.
+/// Formats the targets as JSON. The addresses are `host:port`, so they need no escaping.
 fn as_json(addresses: impl Iterator<Item = (NodeId, String)>) -> String {
     let target = |(node, address): (NodeId, String)| {
         format!(r#"{{"targets":["{address}"],"labels":{{"__meta_ticketrail_node_id":"{node}"}}}}"#)

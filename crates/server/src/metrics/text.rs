@@ -9,12 +9,12 @@ use super::names::{Kind, Metric};
 /// The content type of what [`Text`] makes.
 pub(crate) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-/// Text in the making. Samples of a metric must follow its [`Text::begin`].
+/// A buffer of metrics in Prometheus' text format. Call [`Text::begin`] for a metric before writing its samples.
 #[derive(Debug, Default)]
 pub(crate) struct Text(String);
 
 impl Text {
-    /// The head of a metric.
+    /// Writes the `# HELP` and `# TYPE` lines of a metric.
     pub(crate) fn begin(&mut self, metric: &Metric) {
         let Metric {
             name, kind, help, ..
@@ -57,14 +57,14 @@ impl Text {
         }
     }
 
-    /// A metric without labels, where there is a value.
+    /// Writes a metric without labels, unless `value` is `None`.
     pub(crate) fn maybe(&mut self, metric: &Metric, value: Option<impl Display>) {
         if let Some(value) = value {
             self.one(metric, value);
         }
     }
 
-    /// Writes a histogram without labels; `scale` counted units make one unit of the metric.
+    /// Writes a histogram without labels. Recorded values are divided by `scale` to convert them to the metric's unit.
     pub(crate) fn histogram(&mut self, metric: &Metric, counts: &HistogramCounts, scale: f64) {
         debug_assert_eq!(metric.kind, Kind::Histogram);
         self.begin(metric);

@@ -1,4 +1,4 @@
-//! The numbers of a node with certificates.
+//! TLS metrics, which only a node with certificates has.
 
 use ticketrail_proto::v1::{CertificateInUse, CertificateUse, NodeTls, TlsPolicy};
 

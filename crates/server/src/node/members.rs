@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::Node;
 use crate::peer::members::change;
 
-/// A joining node repeats its request until it has caught up. This many entries of the audit log are searched, to record it once.
+/// How many recent audit entries are searched for a duplicate. A joining node repeats its request, which should be audited only once.
 const REPEATS_LOOKED_FOR: usize = 16;
 
 /// Makes a change for a caller whose right the gateway has checked.
@@ -25,7 +25,7 @@ pub(crate) async fn change_for(
     let act = act(broker, wanted);
     let mut is_due =
         !changes_nothing(&node.broker, wanted) && !is_repeated(&node.broker, wanted, &act);
-    // Without a leader, the change itself soon reports that.
+    // Without a leader, do not wait for the audit entry here: `change` below soon reports the missing leader.
     let has_leader = node.broker.leadership().borrow().leader.is_some();
     if is_due && has_leader {
         is_due = !node.broker.try_to_note(act.clone(), deadline).await;
@@ -68,7 +68,7 @@ fn changes_nothing(broker: &Broker, wanted: &MemberChange) -> bool {
     }
 }
 
-/// Whether the last entry about this node is the same request of the same user.
+/// Whether the latest audit entry about the affected node records the same request by the same user.
 fn is_repeated(broker: &Broker, wanted: &MemberChange, act: &Act) -> bool {
     let look = |state: &State| {
         let lately = state.audit(u64::MAX).take(REPEATS_LOOKED_FOR);

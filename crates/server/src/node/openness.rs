@@ -1,7 +1,7 @@
-//! How open this node is: for operators, and in a file for its own next start.
+//! Reports what anonymous clients may do, and saves that in a file for the node's next start.
 //!
-//! A node that starts knows only its checkpoint until a leader tells it more, and that may be from before the cluster was closed. It
-//! serves no message meanwhile. But it tells its status and its metrics, and without the file it would tell them to anybody.
+//! Until it hears from a leader, a starting node knows only its checkpoint, which may be from before logins were required. It serves
+//! no messages during that time, but does serve its status and metrics. Without the file, it would show those to anybody.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -23,17 +23,17 @@ const WORDS: [(OpenTo, &str); 4] = [
     (OpenTo::Everything, "everything"),
 ];
 
-/// The file of one node. A cluster that was never closed in any way has none.
+/// The file in which a node stores what anonymous clients may do. It does not exist if their rights were never restricted.
 pub(crate) struct OpennessFile {
     folder: PathBuf,
     /// The value in the file, or the value that a missing file implies.
     kept: OpenTo,
-    /// What this node takes for true until it has caught up.
+    /// The level of anonymous access that this node assumes until it has caught up with the log.
     presumed: OpenTo,
 }
 
 impl OpennessFile {
-    /// `told` is the openness reported by the member through which this node joins.
+    /// Reads the file. `told` is the level of anonymous access reported by the member through which this node joins.
     pub(crate) fn open(folder: &Path, is_founded_closed: bool, told: OpenTo) -> Self {
         let kept = match fs::read_to_string(folder.join(FILE)) {
             Ok(text) => {
@@ -56,7 +56,7 @@ impl OpennessFile {
         self.presumed
     }
 
-    /// Keeps the file current, and warns once if the node starts open to others.
+    /// Keeps the file up to date. Warns once at startup if anonymous clients on other machines have any rights.
     pub(crate) async fn follow(mut self, node: SharedNode) {
         let (broker, own) = (&node.broker, node.broker.own_caller());
         let mut is_start = true;
@@ -91,7 +91,7 @@ async fn write(folder: &Path, open_to: OpenTo) -> io::Result<()> {
     data_folder::write(folder, FILE, line).await
 }
 
-/// How open a cluster is at least, by a member's answer. Releases without users say nothing.
+/// The minimum anonymous access that a member's report implies. Releases without users send no report, and are fully open.
 pub(crate) fn open_to_as_told(told: Option<&v1::Openness>) -> OpenTo {
     match told.map(|told| &told.anonymous_rights[..]) {
         Some([]) => OpenTo::Nothing,

@@ -143,7 +143,7 @@ fn words(unhealthy: Option<Unhealthy>) -> String {
     unhealthy.map(|why| why.to_string()).unwrap_or_default()
 }
 
-/// Entries that a member is not known to hold; the leader alone knows.
+/// How many entries a member lags behind the leader's log; `None` unless this node is the leader.
 fn lag_entries(status: &Status, id: NodeId, member: &Member) -> Option<u64> {
     if status.leader != Some(status.node_id) {
         return None;

@@ -21,7 +21,7 @@ use crate::limits;
 use crate::peer::members;
 
 impl PeerEndpoint {
-    /// Reports who this node is, and accepts a welcome if it is waiting for one.
+    /// Answers a `Hello` with this node's identity. If the request says that this node's disk was admitted, opens the join barrier.
     pub(super) async fn greet(&self, request: &HelloRequest) -> Result<HelloResponse, Problem> {
         if self.peers.me().has_my_number(request.header.as_ref()) {
             return Ok(self.greet_own_id());
@@ -151,8 +151,8 @@ fn disk_of(bytes: &bytes::Bytes) -> Result<DiskId, Problem> {
     disk_from(bytes).ok_or_else(|| Problem::invalid_field("disk_id", "16 bytes"))
 }
 
-/// How much of a cluster's history this node holds. The first members of a cluster write each other
-/// down as entry 0, before there is a leader.
+/// How much of the cluster's history this node holds. Entry 0 does not make it a full member: the founding nodes write that entry,
+/// the initial membership, before there is a leader.
 fn stage(replica: &Replica) -> Stage {
     let status = replica.status();
     let beyond_the_first = |index: Option<u64>| index.is_some_and(|index| index > 0);

@@ -1,5 +1,5 @@
-//! What this node asks of another one besides Raft: who it is, whether it may enter, and that the
-//! leader change the members.
+//! Requests to other nodes that are not part of Raft: asking for a peer's identity, for admission to the cluster, and for
+//! membership changes.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ use super::Peers;
 use super::pipeline::describe;
 use crate::limits;
 
-/// What another node said of itself and of this one.
+/// A peer's answer to `Hello`: its own identity, and what it knows about this node.
 #[derive(Clone, Debug)]
 pub(crate) struct Greeting {
     pub(crate) process: PeerProcess,
@@ -206,7 +206,7 @@ fn unknown() -> Problem {
 
 fn to_peer(wanted: &MemberChange) -> Change {
     match wanted {
-        // The leader asks for the disk itself.
+        // The disk id is not sent: the leader gets it directly from the new node.
         MemberChange::Add { node, address }
         | MemberChange::Other(MembersRequest::Add { node, address, .. }) => {
             Change::Add(AddMember {

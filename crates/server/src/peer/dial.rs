@@ -18,7 +18,7 @@ use tower::service_fn;
 
 use crate::limits;
 
-/// Opens the connections to one node's port for nodes.
+/// Opens connections to the peer port of one other node.
 pub(super) struct Dialer {
     pub(super) address: String,
     encryption: Encryption,
@@ -31,7 +31,7 @@ struct Fallback {
     end: CancellationToken,
 }
 
-/// A connection to another node. This node cancels a plain one itself when TLS takes over, since the other end cannot be trusted to.
+/// A connection to another node. Once TLS works, this node closes its plaintext connections itself rather than rely on the peer.
 pub(super) type Dialled = Cancellable<Stream<TcpStream>>;
 
 impl Dialer {
@@ -121,7 +121,7 @@ impl Dialer {
         })
     }
 
-    /// The token of all plain connections to this peer; `end` if this is the first.
+    /// Records a fallback to plaintext. Returns the token that cancels all plaintext connections to this peer: the existing one, or `end`.
     fn fall_back(&self, error: &HandshakeError, end: CancellationToken) -> CancellationToken {
         let why = error.to_string();
         let mut fallback = self.fallback();
@@ -179,7 +179,7 @@ async fn dial_client_port(
     Ok(Stream::plain(connect(&address).await?))
 }
 
-/// A node without TLS is no failure while the policy of that port allows plain connections.
+/// Records a failed handshake, unless the peer simply has no TLS and the policy for `port` allows plaintext.
 fn note_failure(encryption: &Encryption, port: Party, address: &str, error: &HandshakeError) {
     if error.failure() != HandshakeFailure::NotTls || encryption.refuses_plain(port) {
         encryption.handshake_failed(Party::Node, address, error);

@@ -61,7 +61,7 @@ impl PeerEndpoint {
         answer.map_err(|refusal| refused(&refusal).into_status())
     }
 
-    /// Serves a pipeline of entries to its end.
+    /// Serves a peer's `AppendEntries` requests until the connection closes.
     pub(super) async fn append(self, connection: Accepted) -> io::Result<()> {
         let (mut requests, mut answers) =
             wire::messages::<_, AppendEntriesRequest, AppendEntriesResponse>(connection);
@@ -108,8 +108,8 @@ impl PeerEndpoint {
         ended
     }
 
-    /// A pipeline of entries ended. If it was the leader's, and nobody listens at its address any more,
-    /// its process is gone: the others need not wait for its lease to end.
+    /// Handles a closed `AppendEntries` connection. If it was the leader's and nothing listens at the leader's address any more, the
+    /// leader's process is gone, so an election need not wait for the leader's lease to expire.
     async fn entries_ended(&self, sender: NodeId) {
         let lead = *self.broker.leadership().borrow();
         if lead.leader == Some(sender) && self.peers.is_gone(sender).await {

@@ -10,7 +10,7 @@ use ticketrail_raft::GROUP;
 pub(crate) struct LocalNode {
     pub(crate) cluster_id: u128,
     pub(crate) node: NodeId,
-    /// This run of its process.
+    /// Identifies the current run of the node's process; it changes at every restart.
     pub(crate) boot: BootId,
 }
 
@@ -87,7 +87,7 @@ mod tests {
             state_version_max,
         };
         assert_eq!(B.check(Some(&good)), Ok(sender(STATE_VERSION)));
-        // Release 0.1.0 does not say.
+        // Release 0.1.0 does not send `state_version_max`, so 0 is read as version 1.
         let silent = Header {
             state_version_max: 0,
             ..good.clone()

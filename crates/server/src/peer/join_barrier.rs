@@ -7,23 +7,23 @@ use tokio::sync::watch;
 pub(crate) struct JoinBarrier(watch::Sender<bool>);
 
 impl JoinBarrier {
-    /// The node takes part from now on.
+    /// Lets the node take part in Raft from now on.
     pub(crate) fn open(&self) {
         self.0.send_replace(true);
     }
 
-    /// Whether the node takes part.
+    /// Whether the node may take part in Raft.
     pub(crate) fn is_open(&self) -> bool {
         *self.0.borrow()
     }
 
-    /// Resolves when the node takes part.
+    /// Resolves once the node may take part in Raft.
     pub(crate) async fn opened(&self) {
-        // The sender is ours, so it cannot be gone.
+        // `wait_for` cannot fail, because `self` owns the channel's sender.
         let _ = self.0.subscribe().wait_for(|open| *open).await;
     }
 
-    /// Refuses while the node takes no part.
+    /// Returns an error if the node may not take part in Raft yet.
     pub(crate) fn check(&self) -> Result<(), Problem> {
         if self.is_open() {
             return Ok(());

@@ -1,4 +1,4 @@
-//! The port for other nodes. A connection to it is a pipeline, or speaks gRPC.
+//! The listener for other nodes. Each connection speaks either gRPC or our own pipeline protocol (see `wire`).
 
 use std::io;
 use std::ops::{Deref, DerefMut};
@@ -21,7 +21,7 @@ use super::PeerEndpoint;
 use super::wire::{self, Kind};
 use crate::limits;
 
-/// How the connections of other nodes begin.
+/// What the listener expects at the start of a connection from another node.
 pub(crate) const OPENING: Opening = Opening {
     greeting_bytes: limits::GREETING_BYTES,
     ..Opening::new("peer")
@@ -72,7 +72,7 @@ fn only_nodes(encryption: Encryption) -> impl Interceptor + Clone {
     }
 }
 
-/// Serves the pipelines until it is dropped, and passes the other connections on.
+/// Sorts incoming peer connections: serves pipeline connections itself until it is dropped, and yields the rest for gRPC.
 struct Demultiplexer {
     connections: Incoming,
     pipelines: JoinSet<io::Result<()>>,
@@ -144,7 +144,7 @@ mod tests {
 
     use super::*;
 
-    /// Whether a server ends the connection of somebody who greets, and then answers no ping for ten minutes.
+    /// Whether `server` disconnects a client that sends the HTTP/2 preface and then answers no ping for ten minutes.
     async fn cuts_off_who_is_silent(mut server: Server) -> bool {
         let (mut client, connection) = tokio::io::duplex(1 << 16);
         let incoming = futures::stream::iter([std::io::Result::Ok(connection)])

@@ -1,9 +1,9 @@
 //! Communication between nodes.
 //!
-//! [`Peers`] is this node's half that asks: it is the replica's [`ticketrail_raft::Transport`] and
-//! the broker's [`ticketrail_broker::Link`]. [`PeerEndpoint`] is the half that answers. What is
-//! ordered (entries, forwarded commands) goes through a [`pipeline`], a connection of its own; the rest is gRPC calls. What is
-//! asked besides Raft is in `ask`, `answer`, `workers` and `tls`; `dial` opens every connection; a node with an empty disk stays behind the [`JoinBarrier`].
+//! [`Peers`] is the client side: it is the replica's [`ticketrail_raft::Transport`] and the broker's [`ticketrail_broker::Link`].
+//! [`PeerEndpoint`] is the server side. Ordered traffic (log entries, forwarded commands) uses a [`pipeline`], which is a dedicated
+//! connection; all other traffic uses gRPC. Requests that are not part of Raft are in `ask`, `answer`, `workers` and `tls`.
+//! `dial` opens every connection. The [`JoinBarrier`] keeps a node with an empty disk out of Raft until it is admitted.
 
 mod answer;
 mod ask;

@@ -33,7 +33,7 @@ impl Pause {
         }
     }
 
-    /// Why the peer is not to be asked at `now`, if so.
+    /// If the backoff is still running at `now`, returns the error that caused it.
     pub(crate) fn blocks(&self, now: Instant) -> Option<String> {
         let state = self.state();
         let until = state.until?;
@@ -49,7 +49,7 @@ impl Pause {
         state.why = why.to_owned();
         let peer = &self.peer;
         match state.away_since {
-            // Not a warning yet: a restart looks the same.
+            // Log at info level first: the peer may just be restarting.
             None => tracing::info!(peer, why, "a peer is away"),
             Some(since) if !state.is_warned_of && now - since >= limits::AWAY_WARN => {
                 state.is_warned_of = true;

@@ -195,7 +195,7 @@ impl Peers {
         }
     }
 
-    /// Records the pressure that a peer reported for itself or any node that it leads. `short` is the node with the first shortage.
+    /// Records the resource shortages (a bit set) that a peer reported for itself or its followers. `short` is the node with the first one.
     pub(crate) fn heard_pressure(&self, node: NodeId, pressure: u32, short: Option<NodeId>) {
         if let Some(broker) = &*self.broker() {
             broker.admission().heard(node, pressure, short);
@@ -210,7 +210,7 @@ impl Peers {
             .map_or(0, |broker| broker.admission().own_pressure())
     }
 
-    /// The pressure on this node or any that it leads, and the node with the first shortage (0 for none).
+    /// Returns (bit set of the resource shortages of this node and its followers, id of the node with the first shortage or 0).
     fn pressure_of_all(&self) -> (u32, u64) {
         let broker = self.broker();
         let told = broker
@@ -242,7 +242,7 @@ impl Peers {
         let Some(link) = self.link(node) else {
             return false;
         };
-        // A process that dies closes its connections and its listener one after the other.
+        // Try several times: a dying process may close its connections a moment before it closes its listener.
         for _ in 0..limits::GONE_TRIES {
             let dialling = TcpStream::connect(&link.dialer.address);
             match timeout(limits::GONE_WAIT_MAX, dialling).await {
@@ -448,7 +448,7 @@ impl Link for Peers {
             return async { Err(LinkError::NotTaken) }.boxed();
         };
         let peers = self.clone();
-        // The pipeline answers in order, so the id is only there for people who read the traffic.
+        // The request id only helps with debugging: the pipeline matches answers to requests by their order.
         let header = Some(self.0.me.header_to(leader));
         let answer = link.forwards.call(ForwardRequest {
             header,

@@ -49,7 +49,7 @@ impl<A> Waiting<A> {
 }
 
 impl<Q: Message + 'static, A: Message + Default + 'static> PeerPipeline<Q, A> {
-    /// A pipeline and its task, which ends when the pipeline is dropped.
+    /// Creates a pipeline and spawns its task, which ends when the pipeline is dropped.
     pub(super) fn start(dialer: Arc<Dialer>, kind: Kind, pause: Arc<Pause>) -> Self {
         let (calls, waiting) = mpsc::channel(limits::PEER_CALLS_MAX);
         tokio::spawn(
@@ -68,7 +68,7 @@ impl<Q: Message + 'static, A: Message + Default + 'static> PeerPipeline<Q, A> {
         }
     }
 
-    /// Sends a request. Its place in the order is taken here, before the future is first polled.
+    /// Sends a request. Requests go out in the order of these calls, regardless of when the returned futures are first polled.
     pub(crate) fn call(
         &self,
         request: Q,
@@ -208,7 +208,7 @@ impl<Q: Message + 'static, A: Message + Default + 'static> PipelineTask<Q, A> {
     }
 }
 
-/// A status in a few words.
+/// Formats a gRPC status as its code and message.
 pub(crate) fn describe(status: &Status) -> String {
     format!("{:?}: {}", status.code(), status.message())
 }

@@ -18,9 +18,9 @@ const LATE: &str = "no answer in time";
 /// The process that answers at an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Occupant {
-    /// This run of the process.
+    /// Identifies the current run of the process; it changes at every restart.
     pub(crate) boot: BootId,
-    /// Its disk, which a copy of its folder has, too.
+    /// The process's disk id. A copy of its data folder has the same id.
     pub(crate) disk: DiskId,
 }
 
@@ -38,14 +38,14 @@ impl Peers {
         let forwarded = self.forward(target, nothing);
         let (answer, _) = tokio::join!(self.probe(client, target, false), forwarded);
         let overdue_entries = answer?.overdue_entries;
-        // An answer to any forward counts: under load, this probe waits behind many others.
+        // An answer to any forwarded request counts as success, because under load this probe is queued behind many others.
         match self.forwards_answered(target) == Some(before) {
             true => Err("commands that are sent there get no answer".to_owned()),
             false => Ok(overdue_entries),
         }
     }
 
-    /// Why a member that answers cannot reach this node. None where it can, or does not say.
+    /// Asks `member` to connect back to this node, and returns why that failed. `None` if it worked, or if `member` did not answer.
     pub(crate) async fn why_no_way_from(&self, member: NodeId) -> Option<String> {
         let answer = self.probe(self.client(member)?, member, true).await.ok()?;
         Some(answer.why_no_way_back).filter(|why| !why.is_empty())

@@ -1,4 +1,4 @@
-//! Which connections between nodes have TLS, and whether all could have it. Both halves of `CheckTls`.
+//! Finds out which connections between nodes use TLS, and whether all could. Contains the client and server sides of `CheckTls`.
 
 use futures::future::join_all;
 use ticketrail_core::NodeId;
@@ -40,7 +40,7 @@ impl Peers {
         }
     }
 
-    /// Why another member could not enforce TLS, as the rest of a sentence about it.
+    /// Why `member` cannot enforce TLS, as a phrase to follow its name ("does not answer ..."); `None` if it can.
     pub(crate) async fn why_not_ready_for_tls(
         &self,
         member: NodeId,
@@ -80,7 +80,7 @@ impl PeerEndpoint {
     }
 }
 
-/// Why this node could not enforce TLS, as the rest of a sentence about it.
+/// Why this node cannot enforce TLS, as a phrase to follow its name; `None` if it can.
 pub(crate) async fn why_not_ready(peers: &Peers, between_nodes: bool) -> Option<String> {
     let encryption = peers.encryption();
     if encryption.certificates(Party::Client).is_none() {

@@ -1,8 +1,8 @@
-//! How a pipeline looks on the wire: a TCP connection to the listener for peers that begins with an opening instead of HTTP/2's
-//! preface, which the receiver repeats; then messages of `ticketrail.peer.v1`, each behind its length.
+//! The wire format of a pipeline: a TCP connection to the peer port that starts with an *opening* (magic bytes and the pipeline's
+//! kind) instead of the HTTP/2 preface. The receiver echoes the opening. Length-prefixed `ticketrail.peer.v1` messages follow.
 //!
-//! Every log entry goes this way to each peer, and a confirm waits for it: without HTTP/2 in between an entry costs three tasks
-//! instead of nine to send, take and answer.
+//! Every log entry reaches each peer through a pipeline, and publish confirms wait for that. Without HTTP/2, sending, receiving and
+//! answering an entry involves three tasks instead of nine.
 
 use std::io;
 use std::marker::PhantomData;
@@ -19,7 +19,7 @@ use tokio_util::codec::{Decoder, Encoder, FramedRead, FramedWrite, LengthDelimit
 use super::dial::{Dialer, Dialled};
 use crate::limits;
 
-/// The bytes of an opening before the pipeline's kind.
+/// The first bytes on a pipeline connection. The pipeline's kind follows them.
 const MAGIC: [u8; 7] = *b"TRLANE1";
 const _: () = assert!(MAGIC[0] == PIPELINE_FIRST_BYTE);
 
@@ -39,7 +39,7 @@ impl Kind {
         opening
     }
 
-    /// Reads an opening and repeats it: whoever sent it knows then that its pipeline is served.
+    /// Reads a pipeline's opening bytes and echoes them, which tells the sender that the pipeline was accepted.
     pub(super) async fn accept(
         stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     ) -> io::Result<Self> {
@@ -68,7 +68,7 @@ pub(super) async fn open(dialer: &Dialer, kind: Kind) -> io::Result<Dialled> {
     }
 }
 
-/// Ends the connection when the other machine is gone without a word, as HTTP/2's pings do elsewhere.
+/// Enables TCP keep-alive, so that the connection closes if the other machine silently disappears. gRPC uses HTTP/2 pings for that.
 pub(super) fn set_keepalive(stream: &TcpStream) -> io::Result<()> {
     let socket = SockRef::from(stream);
     let keepalive = TcpKeepalive::new()
@@ -86,7 +86,7 @@ pub(super) type Incoming<S, M> = FramedRead<ReadHalf<S>, Messages<M>>;
 /// The outgoing messages of a pipeline.
 pub(super) type Outgoing<S, M> = FramedWrite<WriteHalf<S>, Messages<M>>;
 
-/// Both directions of a pipeline whose opening was sent or read.
+/// Splits a pipeline connection into incoming and outgoing messages. The opening bytes must already have been exchanged.
 pub(super) fn messages<S, I, O>(stream: S) -> (Incoming<S, I>, Outgoing<S, O>)
 where
     S: AsyncRead + AsyncWrite,

@@ -1,4 +1,4 @@
-//! A node asks the others which workers they serve. Both halves of that call.
+//! The client and server sides of `ReportWorkers`, with which a node asks the other nodes which workers they serve.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +34,7 @@ impl Peers {
         reports.into_iter().collect()
     }
 
-    /// A failure does not start the peer's backoff, since that would also delay Raft's votes.
+    /// Asks one peer for its workers. A failure does not start the peer's backoff, since that would also delay Raft's votes.
     async fn worker_report(
         &self,
         node: NodeId,

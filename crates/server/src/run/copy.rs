@@ -7,7 +7,7 @@ use super::RunError;
 use crate::limits;
 use crate::peer::Peers;
 
-/// Fails where a process with this node's number and disk answers at `address`, by which the folder knows this node.
+/// Fails if a process with this node's id and disk id answers at `address`, which is this node's address according to its data folder.
 pub(super) async fn refuse_beside_original(
     peers: &Peers,
     address: &str,

@@ -1,15 +1,15 @@
 //! How a node enters a cluster.
 //!
-//! A node whose disk holds something goes on. One with an empty disk may be new, or may have lost its
-//! disk and with it what it voted for and acknowledged; it must not vote or acknowledge again under
-//! that id. So it stays behind the join barrier (see `peer::JoinBarrier`) until one of these is sure:
+//! A node with data on its disk simply resumes. A node with an empty disk may be new, or may have lost its disk and with it
+//! the record of its votes and acknowledgements. In that case it must not vote or acknowledge again under the same id.
+//! So it stays behind the join barrier (see `peer::JoinBarrier`) until one of the following is certain:
 //!
-//! * the cluster is there, and its log has taken this id for this disk: asked of a member, where this
-//!   node is one of the configured first members and comes late; by `AddNode`, where it joins;
-//! * no cluster is there yet: a majority of the configured first members, this one included, answers
-//!   and holds nothing but, perhaps, the list of them.
+//! * The cluster exists, and its log has registered this node id for this disk. A founding member that starts late
+//!   asks a member for the registration; a joining node gets it through `AddNode`.
+//! * No cluster exists yet: a majority of the configured founding members, including this one, answer
+//!   and have stored nothing beyond the initial member list.
 //!
-//! Two cases are not detected. If a majority of the first members lose their disks together, they form a new cluster. And a first
+//! Two cases are not detected. If a majority of the founding members lose their disks together, they form a new cluster. And a founding
 //! member that loses its disk before the log has registered that disk (before it logs `serving`) is admitted again. The leader then
 //! stops when it finds that entries which the member acknowledged are gone.
 
@@ -27,13 +27,13 @@ use super::join::{self, Joining};
 use crate::limits;
 use crate::peer::{Greeting, Peers};
 
-/// How an empty node comes in.
+/// How a node with an empty disk enters the cluster.
 pub(super) enum JoinPlan {
-    /// As one of the first members.
+    /// The node is one of these founding members.
     Founding(BTreeMap<NodeId, PeerAddress>),
-    /// By asking the members.
+    /// The node asks the existing members to add it.
     Joining(Joining),
-    /// By waiting for an operator to add it.
+    /// The node waits for an operator to add it.
     Waiting { address: PeerAddress },
 }
 
@@ -69,8 +69,8 @@ async fn found_or_follow(replica: &Replica, peers: &Peers, members: BTreeMap<Nod
             }
         }
         let mut waits_for = Vec::new();
-        // Two nodes that found a cluster under one id would be granted each other's votes. And just after the founding, the log gives an
-        // id to whichever disk asks first.
+        // Make sure that no other process has this node's id and address. Two founders with the same id would receive each other's
+        // votes, and just after the founding, the log assigns an id to whichever disk asks first.
         let may_enter = match is_reached {
             Ok(true) => true,
             Ok(false) => return replica.fail(&twice(me, &own)),
@@ -109,7 +109,7 @@ async fn found_or_follow(replica: &Replica, peers: &Peers, members: BTreeMap<Nod
         if may_enter && founding * 2 > members.len() && !is_there {
             peers.join_barrier().open();
             match replica.bootstrap(members).await {
-                // Another member was quicker.
+                // `AlreadyInitialized` means that another member founded the cluster first.
                 Ok(()) | Err(BootstrapError::AlreadyInitialized) => return,
                 Err(error) => return replica.fail(&error.to_string()),
             }

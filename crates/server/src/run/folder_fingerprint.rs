@@ -1,8 +1,8 @@
-//! Whether a data folder is the very one that the last process left.
+//! Detects whether a data folder is the original that the previous process left, rather than a copy or a restored disk snapshot.
 //!
-//! Nothing in a folder can tell that, since a snapshot has all of it. So the *fingerprint* is made of what no copy takes along and no snapshot
-//! outlives: the kernel's boot, the mount, and the inodes and change times of two files. It is equal after the restart of a process or a
-//! container. It differs after a copy, a new mount, and a restart of the machine, which may have been put back meanwhile.
+//! The folder's contents cannot show that, since a snapshot reproduces them all. So the *fingerprint* uses values that survive neither
+//! a copy nor a restore: the kernel's boot id, the mount, three inode numbers, and the change time of the `seal` file. It stays the same
+//! when a process or container restarts. It changes after a copy, a remount, or a reboot, during which the machine may have been rolled back.
 
 use std::fs::{self, File};
 use std::io;
@@ -11,10 +11,10 @@ use std::path::Path;
 
 use ticketrail_proto::peer::Fingerprint;
 
-/// An empty file that is never written again. It is there while the folder is verified.
+/// An empty, never modified file whose inode and ctime go into the fingerprint. It exists only while the folder counts as verified.
 const SEAL: &str = "seal";
 
-/// Why a folder may not be the one that had this fingerprint. `record`: the file that kept it.
+/// Why `folder` may not be the one whose fingerprint was `then`; `None` if it matches. `record` is the file that stored the fingerprint.
 pub(super) fn doubt(
     folder: &Path,
     record: &Path,
@@ -33,7 +33,7 @@ pub(super) fn doubt(
     }
 }
 
-/// Seals a folder and returns its fingerprint from now on. An existing seal was found intact and is kept: the disk may be full.
+/// Creates the `seal` file and returns the folder's fingerprint. An existing `seal` has been verified, and is reused: the disk may be full.
 pub(super) fn make(folder: &Path, record: &Path) -> io::Result<Fingerprint> {
     if !folder.join(SEAL).exists() {
         File::create(folder.join(SEAL))?;
@@ -41,7 +41,7 @@ pub(super) fn make(folder: &Path, record: &Path) -> io::Result<Fingerprint> {
     fingerprint(folder, record)
 }
 
-/// Removes the seal, so that no fingerprint matches any more. This needs no disk space.
+/// Removes the `seal` file, so that no earlier fingerprint matches any more. This works on a full disk.
 pub(super) fn remove(folder: &Path) -> io::Result<()> {
     match fs::remove_file(folder.join(SEAL)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -51,7 +51,7 @@ pub(super) fn remove(folder: &Path) -> io::Result<()> {
 
 fn fingerprint(folder: &Path, record: &Path) -> io::Result<Fingerprint> {
     let seal = fs::metadata(folder.join(SEAL))?;
-    // The record changes all the time, so a tool that copies only what differs makes it anew.
+    // Include the inode of `record`: that file changes constantly, so even a tool that copies only changed files recreates it.
     let others = [
         fs::metadata(record)?.ino(),
         fs::metadata(folder.join("log"))?.ino(),

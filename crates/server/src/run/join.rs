@@ -1,5 +1,5 @@
-//! `--join`: a node with a new id asks the members to take it in, and to make it a voter when it has
-//! caught up. All of it can be repeated: after a crash the next start goes on where this one was.
+//! `--join`: a node with a new id asks the members to add it, and to promote it to voter once it has caught up.
+//! Every step can be repeated, so after a crash the next start resumes the join.
 
 use std::path::PathBuf;
 
@@ -37,7 +37,7 @@ pub(super) struct Joining {
     pub(super) folder: PathBuf,
 }
 
-/// The identity of the cluster that is to be joined and how open it is, from the first member that answers.
+/// Returns the id of the cluster to join and its level of anonymous access, as reported by the first member that answers.
 pub(super) async fn cluster_id(
     endpoints: &[String],
     node: NodeId,
@@ -101,7 +101,7 @@ fn not_without_tls(endpoint: &str, encryption: &Encryption) -> String {
     )
 }
 
-/// The id of the cluster that has this node as a member, if a node at one of these client addresses reports that at once.
+/// Asks each of the client `endpoints` once, with a short timeout. Returns the id of a cluster that lists `node` as a member.
 pub(super) async fn cluster_of(
     endpoints: impl Iterator<Item = &str>,
     node: NodeId,
@@ -115,7 +115,7 @@ pub(super) async fn cluster_of(
         let is_member = seen.nodes.iter().any(|member| member.node_id == node.0);
         let id: [u8; 16] = seen.cluster_id[..].try_into().ok()?;
         if is_member {
-            // If this node cannot follow the policy, the members refuse it and say why.
+            // Ignore the result: if this node cannot follow the cluster's TLS policy, the members will refuse it and say why.
             encryption.inherit(seen.tls.as_ref());
         }
         is_member.then_some(u128::from_be_bytes(id))
@@ -123,7 +123,7 @@ pub(super) async fn cluster_of(
     join_all(asked).await.into_iter().flatten().next()
 }
 
-/// Brings this node into the cluster, and among the voters if it is to be.
+/// Adds this node to the cluster, and then has it promoted if it is meant to be a voter.
 pub(super) async fn join(replica: &Replica, peers: &Peers, joining: Joining) {
     let (me, endpoints) = (peers.me().node, &joining.endpoints);
     let to_vote = joining.folder.join(TO_VOTE);
@@ -144,7 +144,8 @@ pub(super) async fn join(replica: &Replica, peers: &Peers, joining: Joining) {
         };
         async move { client.add_node(as_node(me, request)).await }
     };
-    // Each welcome tells where the members are now, which a node that waits for a snapshot learns in no other way.
+    // Repeat `AddNode` until the leader is reachable. Each time, the leader sends the members' current addresses, which a node
+    // that is waiting for a snapshot cannot learn in any other way.
     let mut is_told = false;
     loop {
         if !until_done(replica, peers, endpoints, "join the cluster", add).await {
@@ -198,7 +199,8 @@ async fn reaches_leader(replica: &Replica, peers: &Peers, is_told: &mut bool) ->
     false
 }
 
-/// Asks the members in turn until one answers OK; `false` when none ever will, which fails the replica.
+/// Asks the members in turn until one answers OK. Returns `false` on a permanent refusal, which also fails the replica unless
+/// this node is already a member and only lacks a login.
 async fn until_done<T, F: Future<Output = Result<T, Status>>>(
     replica: &Replica,
     peers: &Peers,
@@ -227,7 +229,7 @@ async fn until_done<T, F: Future<Output = Result<T, Status>>>(
                     ));
                     return false;
                 }
-                // This node joined while the cluster needed no login, and asks again at each start.
+                // Not fatal: this node joined before the cluster required logins, and only repeats its request at each start.
                 Some(Reason::NotLoggedIn) if replica.is_initialized() => {
                     tracing::info!(
                         "this node has no login, and does not ask to {what}: an administrator can do that for it"

@@ -1,4 +1,4 @@
-//! Measures memory and disk: for the broker, which decides what they are enough for, and for monitoring.
+//! Measures memory and disk use, for the broker's admission control and for monitoring.
 
 use std::path::{Path, PathBuf};
 use std::sync::PoisonError;
@@ -21,7 +21,7 @@ struct Measured {
 pub(super) async fn measure(node: SharedNode, data_dir: PathBuf, stop: CancellationToken) {
     let mut look = tokio::time::interval(limits::MEASURE_EVERY);
     look.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    // A failure to measure is logged once each time it begins.
+    // Whether the last measurement failed. Only the first failure in a row is logged.
     let mut unknown = false;
     let mut looked_at: Option<Instant> = None;
     loop {
@@ -31,7 +31,7 @@ pub(super) async fn measure(node: SharedNode, data_dir: PathBuf, stop: Cancellat
         }
         let folder = data_dir.clone();
         let scan_files = looked_at.is_none_or(|at| at.elapsed() >= limits::DATA_FOLDER_LOOK_EVERY);
-        // A disk that hangs must not hang anything else.
+        // Measure on a blocking thread, so that a hanging disk does not stall other tasks.
         let measured = tokio::task::spawn_blocking(move || measured(&folder, scan_files)).await;
         let measured = measured.unwrap_or_else(|error| Err(std::io::Error::other(error)));
         match measured {

@@ -15,9 +15,9 @@ use crate::config::{JoinMode, ServerConfig};
 use crate::limits;
 use crate::peer::Peers;
 
-/// The id of the cluster that the folder belongs to, or is to belong to. Until a node has taken part in a cluster, its folder follows
-/// the settings, so that mistakes can be corrected. Sets `open_to` to the openness reported by the member through which this node
-/// joins.
+/// Returns the id of the cluster that the data folder belongs to, or will belong to. Until the node has taken part in a cluster, the
+/// settings override the folder's identity, so that mistakes can be corrected. Sets `open_to` to the level of anonymous access
+/// reported by the member through which this node joins.
 pub(super) async fn cluster_id(
     config: &ServerConfig,
     encryption: &Encryption,
@@ -53,7 +53,7 @@ pub(super) async fn cluster_id(
     }
 }
 
-/// The cluster that the settings name. `before` is the one that they named at the previous start.
+/// Returns the cluster id that the settings imply. `before` is the id that they implied at the previous start.
 async fn wanted(
     config: &ServerConfig,
     encryption: &Encryption,

@@ -62,7 +62,7 @@ pub enum RunError {
         /// The cluster id in the configuration.
         given: u128,
     },
-    /// The cluster that is to be joined is another one.
+    /// The cluster at the `join` endpoints has a different id than the configured one.
     #[error("the members to join are of cluster {found:032x}, `cluster_id` says {given:032x}")]
     JoinsOther {
         /// The cluster id that the members report.
@@ -73,10 +73,10 @@ pub enum RunError {
     /// What is on the disk cannot be used.
     #[error(transparent)]
     Storage(#[from] StorageError),
-    /// The node cannot go on from what is on the disk.
+    /// The node cannot start; the text says why.
     #[error("{0}")]
     Start(String),
-    /// The process may not open all files of the data folder.
+    /// The limit on open files is too low to open all files of the data folder.
     #[error(
         "too few open files to start ({limit}), and nothing is damaged: {}. It came as far as: {failed}",
         files::ADVICE
@@ -94,7 +94,7 @@ pub enum RunError {
 
 /// The sockets of a node, bound before anything else, so that a port in use is reported at once.
 pub struct Listeners {
-    /// For clients, each with its protocol. They share `limits.connections_max` and the budgets.
+    /// The client ports, each with its protocol. They share `limits.connections_max` and the node's budgets.
     pub clients: Vec<Port>,
     /// For other nodes.
     pub peers: TcpListener,
@@ -121,8 +121,8 @@ async fn bind(address: &str) -> Result<TcpListener, RunError> {
     })
 }
 
-/// Runs a node until `shutdown` resolves, then stops it: leadership is handed over, streams are sent
-/// to other nodes, calls are answered; all within `stop.timeout_ms` and a moment. Clients speak `protocol`.
+/// Runs a node until `shutdown` resolves, then stops it: hands over leadership, redirects client streams to other nodes, and
+/// answers pending calls. Stopping takes at most slightly longer than `stop.timeout_ms`. Clients speak `protocol`.
 ///
 /// # Errors
 /// When the node cannot start, or must stop by itself; see [`RunError`].
@@ -147,11 +147,10 @@ pub async fn run_on(
     run_with(config, listeners, Machine::default(), shutdown).await
 }
 
-/// Opens the disk of a folder.
+/// A function that opens a folder as a [`Disk`].
 pub type DiskOf = Arc<dyn Fn(&Path) -> io::Result<Arc<dyn Disk>> + Send + Sync>;
 
-/// The machine under a node: the seam at which tests put a disk that fails, a clock that is wrong
-/// and a state that goes wrong.
+/// The environment that a node runs in. Tests replace it to inject disk failures, a wrong clock or a corrupted state.
 #[derive(Clone)]
 pub struct Machine {
     /// Opens the disks of log and snapshots.
@@ -173,7 +172,7 @@ impl Default for Machine {
     }
 }
 
-/// As [`run_on`], on a machine that is not the real one.
+/// Like [`run_on`], but with the disk and clock of the given [`Machine`], for tests.
 ///
 /// # Errors
 /// As [`run`].
@@ -206,7 +205,7 @@ fn start(
     Box::pin(Running::start(config, listeners, machine))
 }
 
-/// Whichever part of the start hit the limit on open files, the remedy is the same.
+/// Turns any startup error caused by the limit on open files into [`RunError::TooFewFiles`], which explains the remedy.
 fn with_its_cause(error: RunError) -> RunError {
     match is_out_of_files(&error) {
         true => RunError::TooFewFiles {

@@ -1,7 +1,7 @@
-//! A node that has moved, and leads after its start, writes its new address into the log itself. A single voter always does.
+//! If a node starts with a new address and becomes the leader (as a single voter always does), it writes that address into the log.
 //!
-//! Both the settings and `ticketrail cluster add` set addresses, and the later one wins. So a file in the data folder keeps what the
-//! settings said at the last start.
+//! Both the settings and `ticketrail cluster add` set addresses, and the later change wins. To detect a change in the settings, a file
+//! in the data folder keeps the addresses that were configured at the last start.
 
 use std::path::PathBuf;
 
@@ -18,10 +18,10 @@ use crate::limits;
 use crate::peer::Peers;
 use crate::peer::members::addresses::{leads_here, set_own};
 
-/// Two lines: where the settings said that the node is reached, and where it listened.
+/// The file with the addresses configured at the last start: one line for the advertised addresses, one for the listen addresses.
 const FILE: &str = "addresses";
 
-/// Where the settings say that this node is.
+/// This node's addresses according to its settings.
 pub(super) struct OwnAddress {
     address: PeerAddress,
     listens: PeerAddress,
@@ -44,7 +44,7 @@ impl OwnAddress {
         }
     }
 
-    /// Waits for a leader. If that is this node, and it has moved, tells the cluster.
+    /// Waits for a leader. If this node is the leader and its address has changed, writes the new address into the log.
     pub(super) async fn tell(self, broker: Broker, peers: Peers) {
         let before = fs::read_to_string(self.folder.join(FILE))
             .await
@@ -84,7 +84,7 @@ impl OwnAddress {
         let Some(known) = known_as_leader(status) else {
             return Ok(());
         };
-        // `0.0.0.0` says nothing of where a node is.
+        // Keep the known address if the configured one is a wildcard such as `0.0.0.0`.
         let pick = |own: &str, known: &str| if is_reachable(own) { own } else { known }.to_owned();
         let wanted = PeerAddress {
             peer: pick(&self.address.peer, &known.peer),
@@ -96,14 +96,14 @@ impl OwnAddress {
         let has_moved = match before.trim_end().split_once('\n') {
             Some((address, _)) if self.is_given => address != line(&self.address),
             Some((_, listens)) => listens != line(&self.listens),
-            // The folder is of an earlier release, or was restored.
+            // No previous addresses are stored: the folder comes from an earlier release, or was restored.
             None => match (self.is_given, is_alone(status)) {
                 (true, true) => true,
                 (false, false) => false,
                 _ => leads_here(peers, &known.peer).await.is_err(),
             },
         };
-        // A single voter skips the check: behind some routers it cannot reach itself, and a wrong address cuts no voter off.
+        // A single voter skips `leads_here`: behind some routers it cannot reach itself, and a wrong address cuts no other voter off.
         if has_moved && (is_alone(status) || leads_here(peers, &wanted.peer).await.is_ok()) {
             let deadline = Instant::now() + limits::JOIN_WAIT_MAX;
             set_own(broker, peers, &wanted, deadline).await?;
@@ -114,7 +114,7 @@ impl OwnAddress {
     }
 }
 
-/// Warns if the node's recorded address does not lead to it. Nobody else would notice that before the cluster is to grow.
+/// Warns if a single voter cannot be reached at its recorded address. Otherwise that would go unnoticed until a node tries to join.
 async fn warn_if_lost(status: &Status, peers: &Peers) {
     if let Some(known) = known_as_leader(status).filter(|_| is_alone(status))
         && let Err(why) = leads_here(peers, &known.peer).await

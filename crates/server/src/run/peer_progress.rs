@@ -1,7 +1,7 @@
-//! The file `past` of a data folder: the folder's fingerprint (`folder_fingerprint`), what the other members are known to have acknowledged, and which of
-//! them the cluster went on without.
+//! The file `past` in the data folder. It stores the folder's fingerprint (`folder_fingerprint`), the entries that the other members
+//! are known to have acknowledged, and which absent members the cluster stopped waiting for.
 //!
-//! It is written over in place and not synced. An older content is still true, and one that cannot be read only makes the node ask the others.
+//! The file is overwritten in place and not synced. Stale content is still valid, and if it is unreadable, the node asks its peers.
 
 use std::fs::{self, File};
 use std::io;
@@ -22,8 +22,8 @@ use crate::limits;
 
 const FILE: &str = "past";
 
-/// Reads the file. Call this before anything else changes the folder. A folder in doubt loses its seal at once, since later writes
-/// would erase the evidence.
+/// Reads the file `past`. Call this before anything else changes the data folder. If the folder's fingerprint does not match, its `seal`
+/// file is removed at once, since later writes would erase the evidence of the mismatch.
 pub(super) fn read(config: &ServerConfig, cluster_id: u128) -> Past {
     let (folder, path) = (&config.data_dir, config.data_dir.join(FILE));
     let mut past = Past {
@@ -37,7 +37,7 @@ pub(super) fn read(config: &ServerConfig, cluster_id: u128) -> Past {
         accept_loss: config.accept_loss,
         ..Past::default()
     };
-    // A new folder, or one of a release that kept no such file.
+    // The file is missing if the folder is new, or comes from a release that did not write it.
     if !path.exists() {
         return past;
     }
@@ -49,13 +49,13 @@ pub(super) fn read(config: &ServerConfig, cluster_id: u128) -> Past {
     past.acknowledged = record.acknowledged;
     past.absences = record.absences;
     if past.doubt.is_some() {
-        // The keeper retries, and reports a failure.
+        // Ignore errors: `ProgressKeeper` retries the removal, and reports a failure.
         let _ = folder_fingerprint::remove(folder);
     }
     past
 }
 
-/// Keeps the file up to date, a last time when it is dropped.
+/// Keeps the file `past` up to date from a background thread, and writes it one last time when dropped.
 pub(super) struct ProgressKeeper {
     stop: mpsc::SyncSender<()>,
     thread: Option<JoinHandle<()>>,
@@ -71,7 +71,7 @@ impl ProgressKeeper {
             written: None,
             has_failed: false,
         };
-        // Before the node serves: a process that is killed at once leaves a sealed folder, too.
+        // Write once before the node serves, so that the fingerprint is stored even if the process is killed right away.
         writer.run_once();
         let (stop, stopped) = mpsc::sync_channel(1);
         let thread = thread::Builder::new()
@@ -131,7 +131,7 @@ impl Writer {
                     .create(true)
                     .truncate(false)
                     .open(&path)?;
-                // Without this file the folder would pass for one of an older release.
+                // Make the file's name durable: without the file, the folder would be mistaken for one from an older release.
                 File::open(&self.folder)?.sync_all()?;
                 self.file.insert(file)
             }
@@ -158,7 +158,7 @@ impl Writer {
     }
 }
 
-/// Encodes a checksum seeded with the cluster id, the length, and the record. In the file, the rest of a longer record may follow.
+/// Encodes a checksum (seeded with the cluster id), the length and the record. In the file, leftovers of an older, longer record may follow.
 fn encode(record: &PastRecord, cluster_id: u128) -> Vec<u8> {
     let bytes = record.encode_length_delimited_to_vec();
     [

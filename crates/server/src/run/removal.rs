@@ -16,8 +16,8 @@ use super::enter::{is_gone, used};
 use crate::limits;
 use crate::peer::Peers;
 
-/// While no leader is heard of, asks the members whether this node is still one; fails the replica if not. `own`: where `bootstrap`
-/// says that this node is reached.
+/// While this node hears from no leader, asks its peers whether it is still a member, and fails the replica if not.
+/// `own` is this node's address in the `bootstrap` setting.
 pub(super) async fn watch(
     replica: Replica,
     peers: Peers,
@@ -36,7 +36,7 @@ pub(super) async fn watch(
         let leads = status.leader == Some(status.node_id);
         let silence = status.leader_contact_ms_ago.map(Duration::from_millis);
         let is_led = silence.is_some_and(|silence| silence < limits::LEADER_SILENCE_MAX);
-        // Until the node has entered the cluster, `enter` handles this.
+        // Skip the check while there is a leader, or while the node is still joining (`enter` does the check then).
         if leads || is_led || !peers.join_barrier().is_open() {
             continue;
         }
@@ -58,7 +58,7 @@ pub(super) async fn watch(
             continue;
         };
         if known == *own {
-            // If this node is reachable there, the others have no leader, which is reported anyway.
+            // Warn only if this node is unreachable at its address. Otherwise the cluster has no leader, which is reported elsewhere.
             if let Err(why) = peers.is_reached_at(&own.peer).await {
                 told.again(|| {
                     tracing::warn!(
@@ -70,7 +70,7 @@ pub(super) async fn watch(
             }
             continue;
         }
-        // The cluster has since been given another address (`ticketrail cluster add`): `bootstrap` is for the first start.
+        // Keep the recorded address if it works: `ticketrail cluster add` has changed it, and `bootstrap` is only for the first start.
         if peers.is_reached_at(&known.peer).await == Ok(true) {
             continue;
         }

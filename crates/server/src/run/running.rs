@@ -62,7 +62,7 @@ impl Running {
         }
         let restart_check = RestartCheck::new(&config, &encryption);
         peer_tasks.spawn(until(stop_peers.clone(), Arc::clone(&restart_check).run()));
-        // Bound first, like the other listeners, and served at once, since the next steps may take long.
+        // Start the metrics listener early, since the following startup steps may take a long time.
         if let Some(address) = &config.metrics.listen {
             let listener = super::bind(address).await?;
             let counts = Arc::clone(&scrapers);
@@ -231,7 +231,7 @@ impl Running {
         };
         running.serve_peers(listeners.peers, Arc::clone(&sources.peers));
         running.watch(&config, files, policy_file, openness);
-        // Set once, here.
+        // This cannot fail: `started` is set nowhere else.
         let _ = started.set(Arc::new(sources));
         running.enter(plan);
         Ok(running)
@@ -337,7 +337,7 @@ impl Running {
         {
             tracing::warn!("raft did not end in time");
         }
-        // Spans that are not exported by then are dropped.
+        // Spans that are not exported within the timeout are dropped.
         let _ = timeout(limits::ABORT_WAIT_MAX, self.gateway.spans.stop()).await;
         self.node.peers.close();
         Err(RunError::Failed(reason))

@@ -12,7 +12,7 @@ pub(crate) use report::describe;
 pub(crate) use restart_check::RestartCheck;
 pub(crate) use watch::{follow_policy, reload_certificates};
 
-/// A policy as the command line, the log and the data folder write it.
+/// The name of a TLS policy, as used on the command line, in log output and in the data folder.
 fn word(policy: TlsPolicy) -> &'static str {
     match policy {
         TlsPolicy::AllowPlain => "allow-plain",

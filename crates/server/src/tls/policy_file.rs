@@ -1,7 +1,7 @@
-//! The policy that this node enforced last, in a file of its data folder.
+//! Stores the TLS policy that this node last enforced in a file in its data folder.
 //!
-//! The log has the policy, but a node that starts knows only its checkpoint until a leader tells it more. Without this file it would
-//! accept strangers meanwhile. And a node whose settings have lost their `[tls]` would serve its data to anybody.
+//! The policy is in the log, but a starting node knows only its checkpoint until it hears from a leader. Without this file, it would accept
+//! unauthenticated connections until then. And a node whose `[tls]` section was removed would serve its data to anybody.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -16,7 +16,7 @@ const FILE: &str = "tls-policy";
 const BY_CLUSTER: &str = "cluster";
 const BY_SETTINGS: &str = "settings";
 
-/// The file of one node. Its line is the cluster's id, the policy, and who set it.
+/// A node's TLS policy file. Its single line holds the cluster id, the policy, and whether the cluster or the settings set the policy.
 #[derive(Clone, Debug)]
 pub(crate) struct PolicyFile {
     folder: PathBuf,
@@ -79,7 +79,7 @@ impl PolicyFile {
         Ok(file)
     }
 
-    /// `None` also for the file of another cluster.
+    /// Reads the stored policy. Returns `None` if the file is missing or belongs to another cluster.
     pub(super) fn read(&self) -> io::Result<Option<StoredPolicy>> {
         let text = match fs::read_to_string(self.folder.join(FILE)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),

@@ -5,7 +5,7 @@ use ticketrail_tls::{Certificate, Certificates, Use};
 
 use crate::limits;
 
-/// The part that follows from the certificates alone.
+/// Builds the part of a node's TLS report that depends only on its certificates.
 pub(crate) fn describe(certificates: &Certificates) -> v1::NodeTls {
     v1::NodeTls {
         between_nodes: certificates.is_between_nodes(),

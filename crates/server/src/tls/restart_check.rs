@@ -1,4 +1,4 @@
-//! Whether this node would come back after a restart, with its settings file and certificates as they are now. `cluster can-stop` asks.
+//! Checks whether this node could restart with its current settings file and certificates. `cluster can-stop` uses the result.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ pub(crate) struct RestartCheck {
 impl RestartCheck {
     pub(crate) fn new(config: &ServerConfig, encryption: &Encryption) -> Arc<Self> {
         Arc::new(Self {
-            // A pipe cannot be read again.
+            // Check only regular files: a pipe cannot be read a second time.
             file: config.file.clone().filter(|(path, _)| path.is_file()),
             running: config.tls.clone(),
             encryption: encryption.clone(),
@@ -61,7 +61,7 @@ impl RestartCheck {
     /// The certificates with which the node would start. It blocks.
     fn check(&self) -> Result<Option<Certificates>, String> {
         let next = self.read().map_err(|error| match error {
-            // Every user may see this, and a value may be a secret.
+            // Omit the setting's value: it may be a secret, and any user can see this message.
             ConfigError::Invalid { setting, must, .. } => format!("`{setting}` must be {must}"),
             other => other.to_string(),
         })?;

@@ -1,4 +1,4 @@
-//! The tasks of a node with certificates. Neither ends by itself.
+//! Two endless background tasks of a node with TLS: one reloads the certificates, the other follows the cluster's TLS policy.
 
 use std::time::SystemTime;
 
@@ -63,7 +63,7 @@ fn warn_of_expiry(certificates: &Certificates) {
     let now = SystemTime::now();
     for (used_for, certificate) in certificates.in_use() {
         let (subject, end) = (&certificate.subject, certificate.not_after);
-        // cert-manager and certbot renew when a third is left.
+        // Never warn before the last quarter of the lifetime: cert-manager and certbot renew when a third is left.
         let life = end
             .duration_since(certificate.not_before)
             .unwrap_or_default();
@@ -98,7 +98,7 @@ fn warn_of_expiry(certificates: &Certificates) {
     }
 }
 
-/// Enforces the policy that the log has, and keeps it in its file.
+/// Enforces the TLS policy from the replicated log, and saves it in `file`.
 pub(crate) async fn follow_policy(encryption: Encryption, broker: Broker, file: PolicyFile) {
     let Some(config) = encryption.config() else {
         return;

@@ -1,4 +1,4 @@
-//! The calls of `ClusterService` that change the members, and the one that watches.
+//! The `ClusterService` calls that change the membership, and `WatchCluster`.
 
 use std::pin::Pin;
 use std::time::Duration;

@@ -9,7 +9,7 @@ use tonic::Request;
 use crate::call::admitted;
 use crate::convert::{self, Checked};
 
-/// Where a page begins: the queue's incarnation, and an offset in it.
+/// Where a page begins, as (queue id, offset). The id distinguishes the queue from an earlier one of the same name.
 type PageStart = (QueueId, Offset);
 
 pub(super) async fn summarize(

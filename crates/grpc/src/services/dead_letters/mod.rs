@@ -75,7 +75,7 @@ impl DeadLetterService for DeadLetters {
         let replacement = Replacement::new(id, request.offset.map(Offset), request.keep_times)?;
         let missing = || Problem::invalid_field("message", "given");
         let message = request.message.ok_or_else(missing)?;
-        // A replacement that reached no queue would be lost, along with the dead letter.
+        // The replacement must reach a queue; otherwise both it and the dead letter would be lost.
         let is_mandatory = true;
         let body_bytes_max = self.0.limits.body_bytes_max;
         let message = NewMessage::new(

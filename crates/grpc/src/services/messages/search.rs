@@ -14,7 +14,7 @@ use tonic::{Request, Response};
 use crate::call::{AnswerShare, admitted};
 use crate::convert::{self, Checked};
 
-/// Bytes of an answer that are reserved for all but the matches, mostly for the page token, which lists queues.
+/// Bytes of an answer reserved for everything except the matches: mostly for the page token, which lists queues.
 const SPARE_BYTES: usize = 8 << 10;
 /// How long a full page waits for its share of the budget for answers.
 const SHARE_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -45,8 +45,8 @@ pub(super) async fn search(
         }
     };
     let searched = broker.search(scope, text, rest, deadline, take).await?;
-    // The share is taken after the search, because consumers use the same budget and must not wait for a search. Until here, the limit on
-    // concurrent searches bounds the memory.
+    // Reserve memory budget only after the search, because consumers use the same budget and must not wait for a search. Up to this point,
+    // the limit on concurrent searches bounds the memory.
     let until = deadline.min(Instant::now() + SHARE_WAIT_MAX);
     let mut share = broker.admission().answer(until).await?;
     share.shrink_to(bytes);

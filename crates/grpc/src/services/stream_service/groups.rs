@@ -25,7 +25,7 @@ pub(super) fn page(found: Vec<v1::Group>, size: usize) -> v1::ListGroupsResponse
     page
 }
 
-/// The token of the page after this group. Names may contain any separator that can be printed, so it begins with a length.
+/// The token of the page after this group. It starts with the stream name's length, since names may contain any printable separator.
 fn page_token(stream: &str, group: &str) -> String {
     format!("{}:{stream}:{group}", stream.len())
 }

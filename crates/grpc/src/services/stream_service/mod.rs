@@ -129,7 +129,7 @@ impl StreamService for Streams {
         let _slot = if asked.wait().is_zero() {
             None
         } else {
-            // A stopping node refuses the long poll. After an empty answer the reader would call again at once, in a loop.
+            // A stopping node refuses the long poll here. If it sent an empty answer instead, the reader would retry in a tight loop.
             slot(&self.0, Bound::LongPolls)?
         };
         let page = broker.read_stream(asked, deadline).await?;

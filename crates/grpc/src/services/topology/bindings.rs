@@ -1,4 +1,4 @@
-//! Bindings, and what they do with a message.
+//! Lists bindings, and explains how they route a message.
 
 use prost::Message as _;
 use ticketrail_broker::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES, FIELD_BYTES, PAGE_DEFAULT};
@@ -14,7 +14,7 @@ use super::Topology;
 use crate::call::admitted;
 use crate::convert::{self, Checked};
 
-/// Bytes that an explained route needs beside its hops: 1,000 names, and a binding with all the headers that it may have.
+/// Bytes reserved in a route explanation for everything except its steps: 1,000 names, and one binding with the maximum of headers.
 const BESIDE_HOPS_BYTES: usize = 512 << 10;
 
 pub(super) async fn list(

@@ -1,4 +1,4 @@
-//! `ticketrail.v1.TopologyService`. `bindings` has the two calls that must cut their answers to size.
+//! `ticketrail.v1.TopologyService`. The two calls that must truncate their answers to a size limit are in `bindings`.
 
 mod bindings;
 

@@ -1,4 +1,4 @@
-//! The audit log, as clients ask for it and get it.
+//! Converts audit log requests and entries from and to their public form.
 
 use ticketrail_broker::{AuditPage, AuditQuery, check};
 use ticketrail_core::AuditRow;

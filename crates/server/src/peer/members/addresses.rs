@@ -1,4 +1,4 @@
-//! What the leader makes sure of before an address changes, or a node gets a vote.
+//! The leader's checks before it changes a member's address or promotes a learner to voter.
 
 use ticketrail_broker::{Broker, MembersAnswer, MembersRequest};
 use ticketrail_core::NodeId;
@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use crate::config::is_reachable;
 use crate::peer::{Occupant, Peers};
 
-/// Gives the leader itself new addresses, which must lead to it.
+/// Changes the leader's own addresses, after checking that the leader can be reached there.
 pub(super) async fn move_leader(
     broker: &Broker,
     peers: &Peers,
@@ -61,7 +61,7 @@ pub(crate) async fn set_own(
     broker.change_members(request, deadline).await
 }
 
-/// Whether an address leads to this very process, or why not.
+/// Checks that the process answering at `address` is this one. The error says why not.
 pub(crate) async fn leads_here(peers: &Peers, address: &str) -> Result<(), String> {
     match peers.occupant(peers.me().node, address).await? == peers.as_occupant() {
         true => Ok(()),
@@ -84,7 +84,7 @@ pub(super) async fn check_no_copy(
     check_old_address_is_left(peers, node, &known.peer, new).await
 }
 
-/// Refuses a vote to a learner that cannot reach this leader: a majority would count on a node that serves nobody.
+/// Refuses to promote a learner that cannot reach this leader: the quorum would rely on a node that cannot serve clients.
 pub(super) async fn check_way_back(
     broker: &Broker,
     peers: &Peers,

@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::limits;
 use crate::peer::Peers;
 
-/// Makes a change through whoever leads; also when the leader hands over because of it.
+/// Makes a membership change through the current leader. Retries if leadership moves, which the change itself may cause.
 pub(crate) async fn change(
     broker: &Broker,
     peers: &Peers,
@@ -38,10 +38,10 @@ pub(crate) async fn change(
             Err(problem) if matches!(problem.reason(), Reason::NotLeader | Reason::NoLeader) => {}
             made => return made,
         }
-        // Nothing was done. The leader will be known soon.
+        // The change was not made. Wait briefly for a new leader, then retry.
         let until = deadline.min(Instant::now() + LOOK_AGAIN);
         let _ = timeout_at(until, leadership.changed()).await;
-        // A node that has known no leader for too long reports that: the client can ask other nodes.
+        // Give up if no leader has been known for too long, so that the client can try another node.
         let now = Instant::now();
         let hopeless = leader.is_none() && now >= leader_until;
         if now >= deadline || hopeless {
@@ -53,10 +53,10 @@ pub(crate) async fn change(
 /// Pause before the leader is looked for again.
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
-/// How long a leader may be unknown: longer than an election.
+/// How long a membership change waits for a leader to become known. Longer than an election takes.
 const LEADER_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// Makes a change, as the leader.
+/// Makes a membership change on this node, which must be the leader.
 pub(crate) async fn change_here(
     broker: &Broker,
     peers: &Peers,
@@ -93,10 +93,10 @@ pub(crate) async fn change_here(
     Ok(answer)
 }
 
-/// Refuses a node whose program would stop at the first entry that it does not understand.
+/// Refuses a node whose software is too old for the cluster's state version: it would stop at the first entry that it cannot read.
 ///
 /// # Errors
-/// `INVALID_FIELD`, upon which a node that asks to join stops and tells it, also one of release 0.1.0.
+/// `INVALID_FIELD`, which makes a joining node (even one of release 0.1.0) stop and report the error.
 pub(crate) fn check_version(broker: &Broker, process: PeerProcess) -> Result<(), Problem> {
     let version = broker.replica().with_state(State::version);
     let (node, known) = (process.node, process.state_version_max);

@@ -8,7 +8,7 @@ use super::*;
 
 const LEADER: NodeId = NodeId(2);
 
-/// Node 1, which knows where the leader is, and the leader's listener.
+/// Returns the `Peers` of node 1, and a listener at the address that node 1 has for the leader.
 async fn peers() -> (Peers, TcpListener) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
