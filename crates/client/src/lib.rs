@@ -365,7 +365,7 @@
 //! The generated traits for servers gain a method with each new call. Take [`Bytes`], [`CancellationToken`], [`Code`] and [`prost_types`]
 //! from this crate: a newer release may depend on newer versions of theirs.
 #![deny(missing_docs, rustdoc::broken_intra_doc_links)]
-// Programs spawn these futures, and no signature shows that they may.
+// Users spawn this crate's futures, so they must stay `Send`, which `async fn` signatures do not enforce.
 #![cfg_attr(not(test), warn(clippy::future_not_send))]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
@@ -433,7 +433,7 @@ pub use transport::login::Login;
 pub use users::LoginActivity;
 pub use worker::{Failure, Job, JobReport, Worker};
 
-/// The generated types of package `ticketrail.v1`, which the thin calls take and return.
+/// The generated types of the protobuf package `ticketrail.v1`, which some client methods take and return directly.
 pub use ticketrail_api::v1 as proto;
 
 /// Whose leases [`Client::end_leases`] ends.

@@ -1,4 +1,4 @@
-//! Consuming without a stream: take some messages, settle them by receipt, look without taking.
+//! Consuming with single calls instead of a `Consume` stream: receive messages, settle them by receipt, or peek at them.
 
 use std::time::Duration;
 
@@ -60,15 +60,15 @@ impl Wanted {
         self
     }
 
-    /// Asks again for what an earlier call with this id was given, in case its answer was lost with the
-    /// whole process. Within one call the client does that by itself.
+    /// Sets the id of this attempt. A later call with the same id gets the same deliveries, which recovers an answer lost in a process crash.
+    /// Retries within one call reuse their id automatically.
     #[must_use]
     pub fn attempt_id(mut self, id: impl Into<String>) -> Self {
         self.attempt_id = Some(id.into());
         self
     }
 
-    /// A name for people, up to 255 bytes, which [`Client::list_consumers`] shows. Calls with the same name, from the same program and
+    /// Sets the display name that [`Client::list_consumers`] shows: up to 255 bytes. Calls with the same name, from the same program and
     /// host, count as one consumer.
     #[must_use]
     pub fn name(mut self, name: impl Into<String>) -> Self {
@@ -83,8 +83,8 @@ impl Wanted {
         self
     }
 
-    /// Sets the maximum of messages for one [key](crate::Message::group_key): 1..1,000; default 1. Work on them in their order. If one
-    /// fails or is released, the leases of those behind it end.
+    /// Sets the maximum number of messages per [key](crate::Message::group_key): 1..1,000; default 1. Process a key's messages in order.
+    /// If one fails or is released, the leases of the key's later messages end.
     #[must_use]
     pub fn key_prefetch(mut self, messages: u32) -> Self {
         self.key_prefetch = Some(messages);
@@ -93,13 +93,13 @@ impl Wanted {
 }
 
 impl Client {
-    /// Takes messages from a queue, perhaps none. A lost answer is requested again, so no lease is left without a holder.
+    /// Leases messages from a queue; the result may be empty. A lost answer is requested again, so no lease is left without a holder.
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`, `INVALID_FIELD`, `GROUP_REQUIRED`, `GROUP_NOT_FOUND`, `NOT_A_STREAM`; and what any call may end with: see
-    /// [`Error`](crate::Error). Cancelled, it may leave messages leased to nobody until their leases end, unless it is repeated with its
-    /// [`attempt_id`](Wanted::attempt_id).
+    /// `QUEUE_NOT_FOUND`, `INVALID_FIELD`, `GROUP_REQUIRED`, `GROUP_NOT_FOUND`, `NOT_A_STREAM`; and the errors common to all calls: see
+    /// [`Error`](crate::Error). A cancelled call may leave messages leased to nobody until their leases end, unless you repeat the call with
+    /// the same [`attempt_id`](Wanted::attempt_id).
     pub async fn receive(&self, queue: impl Into<String>, wanted: Wanted) -> Result<Vec<Delivery>> {
         if wanted.key_prefetch > Some(1) {
             self.check_field("key_prefetch").await?;
@@ -133,13 +133,13 @@ impl Client {
             .collect())
     }
 
-    /// Settles leases by their receipts, each on its own; one outcome per item, in their order. More than 1,000 go in
-    /// several calls, one after the other; after an error some of these may be done, and all may be repeated.
+    /// Settles leases by their receipts, independently of each other. Returns one outcome per item, in order. More than 1,000 items are
+    /// split into sequential calls. After an error some items may already be settled, but it is safe to retry all of them.
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`; `INVALID_FIELD` if a receipt is not from this queue: then nothing in its call of up to 1,000 is settled;
-    /// and what any call may end with: see [`Error`](crate::Error).
+    /// `QUEUE_NOT_FOUND`; `INVALID_FIELD` if a receipt is not from this queue: then nothing in its batch of up to 1,000 is settled;
+    /// and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn settle(
         &self,
         queue: impl Into<String>,
@@ -231,11 +231,11 @@ impl Client {
         self.settle(queue, items).await
     }
 
-    /// As [`settle`](Client::settle), for receipts of an unknown queue, or of several: each receipt identifies its queue.
+    /// As [`settle`](Client::settle), without a queue name. Each receipt identifies its queue, so the receipts may be from several queues.
     ///
     /// # Errors
     ///
-    /// As [`settle`](Client::settle); but where a queue is gone the outcome says so. Nodes of release 0.1.0 refuse it.
+    /// As [`settle`](Client::settle), except that a deleted queue is reported in the item's outcome. Nodes of release 0.1.0 refuse this call.
     pub async fn settle_by_receipt(
         &self,
         items: impl IntoIterator<Item = (Receipt, Settlement)>,
@@ -270,7 +270,7 @@ impl Client {
         }
         let offsets = filter.map_or_else(Vec::new, |filter| filter.offsets.clone());
         let mut page = self.call(Repeat::Always, request).await?;
-        // A node of release 0.2.0 ignores the filter's offsets.
+        // Filter by offset here as well, because a node of release 0.2.0 ignores the filter's offsets.
         page.messages
             .retain(|message| offsets.is_empty() || offsets.contains(&message.offset));
         Ok(page)

@@ -27,9 +27,9 @@ pub struct Transaction {
 pub struct Transacted {
     /// One result for each message, in their order.
     pub published: Vec<Published>,
-    /// It had been committed before: by an earlier call, or by an attempt of this one whose answer was lost.
+    /// Whether the transaction was already committed: by an earlier call, or by an attempt of this call whose answer was lost.
     pub duplicate: bool,
-    /// Where it was committed. For a duplicate, a later position.
+    /// The log position at which the transaction was committed. For a duplicate, this is later than the original commit.
     pub position: Option<v1::CommitPosition>,
 }
 
@@ -44,7 +44,7 @@ impl Transaction {
         self.settle(receipt, Settlement::Ack)
     }
 
-    /// Settles a delivery in any way but [`Settlement::Extend`]. A transaction has up to 1,000 settlements, each of another message.
+    /// Settles a delivery in any way except [`Settlement::Extend`]. A transaction has up to 1,000 settlements, each for a different message.
     pub fn settle(self, receipt: &Receipt, settlement: Settlement) -> Self {
         self.settle_because(receipt, settlement, "")
     }
@@ -72,10 +72,10 @@ impl Transaction {
         self.publish(Publication::to_queue(queue, message))
     }
 
-    /// Lets you repeat the call itself, also from another process. The id has 1 to 128 bytes.
+    /// Sets an idempotency key of 1 to 128 bytes, so that you can safely repeat the call, even from another process.
     ///
-    /// The cluster remembers the id for 5 minutes, which stand still while it has no leader. Within that time the same transaction gets
-    /// its first answer. After that it is refused if it has a settlement, and stored again if it has none.
+    /// The cluster remembers the id for 5 minutes, not counting time without a leader. Within that time a repeated transaction gets the
+    /// original answer. Later, a repeat is refused if it has a settlement; otherwise its messages are stored again.
     pub fn request_id(mut self, id: impl Into<String>) -> Self {
         self.request_id = Some(id.into());
         self
@@ -111,7 +111,7 @@ impl Client {
     ///
     /// `TRANSACTION_REFUSED`: [`refused_settlements`](Error::refused_settlements) and
     /// [`refused_publications`](Error::refused_publications) name each wrong item. `INVALID_FIELD`, `REQUEST_ID_REUSED`, `OVERLOADED`;
-    /// `NOT_YET` until the cluster is upgraded to release 0.3.0; and what any call may end with: see [`Error`].
+    /// `NOT_YET` until the cluster is upgraded to release 0.3.0; and the errors common to all calls: see [`Error`].
     pub async fn transact(&self, transaction: Transaction) -> Result<Transacted> {
         let request_id = transaction.request_id.unwrap_or_else(random_id);
         if request_id.is_empty() {

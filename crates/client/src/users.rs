@@ -16,22 +16,22 @@ use crate::topology::PAGE_SIZE;
 /// How long one node may take to report its login activity.
 const NODE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// What the nodes have seen of logins since their start. Each counts for itself.
+/// The logins that each node has recorded since it started. Each node keeps its own counts.
 #[derive(Debug, Clone, Default)]
 pub struct LoginActivity {
     /// The answer of each node, by its id.
     pub nodes: Vec<v1::GetLoginActivityResponse>,
-    /// The members that did not answer.
+    /// The ids of the cluster members that did not answer.
     pub silent: Vec<u64>,
 }
 
 impl Client {
-    /// Creates a user. Only this answer has its token.
+    /// Creates a user. The user's token is returned only in this response, and cannot be retrieved later.
     ///
     /// # Errors
     ///
-    /// `USER_EXISTS`, `TOO_MANY_USERS`, `INVALID_FIELD`; `NOT_YET` until all nodes run release 0.3.0; and what any call may end with: see
-    /// [`Error`](crate::Error). Not repeated where the outcome is unknown.
+    /// `USER_EXISTS`, `TOO_MANY_USERS`, `INVALID_FIELD`; `NOT_YET` until all nodes run release 0.3.0; and the errors common to all calls: see
+    /// [`Error`](crate::Error). The call is not retried if its outcome is unknown.
     pub async fn create_user(
         &self,
         request: v1::CreateUserRequest,
@@ -44,7 +44,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `USER_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
+    /// `USER_NOT_FOUND`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn user(&self, name: impl Into<String>) -> Result<v1::User> {
         let request = v1::GetUserRequest { name: name.into() };
         let answer = self.call_newer(USER_CALL, Repeat::Always, request);
@@ -55,7 +55,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// What any call may end with: see [`Error`](crate::Error).
+    /// The errors common to all calls: see [`Error`](crate::Error).
     pub async fn users(&self) -> Result<Vec<v1::User>> {
         all_pages(|page_token| async {
             let request = v1::ListUsersRequest {
@@ -72,7 +72,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `USER_NOT_FOUND`, `LAST_ADMIN`, `WOULD_LOCK_OUT`, `INVALID_FIELD`; and what any call may end with: see [`Error`](crate::Error).
+    /// `USER_NOT_FOUND`, `LAST_ADMIN`, `WOULD_LOCK_OUT`, `INVALID_FIELD`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn update_user(
         &self,
         request: v1::UpdateUserRequest,
@@ -80,24 +80,24 @@ impl Client {
         self.call_newer(USER_CALL, Repeat::Always, request).await
     }
 
-    /// Deletes a user. `anonymous` stays, and loses all its rights.
+    /// Deletes a user. Deleting `anonymous` only removes all its rights.
     ///
     /// # Errors
     ///
-    /// `USER_NOT_FOUND`, `LAST_ADMIN`, `WOULD_LOCK_OUT`; and what any call may end with: see [`Error`](crate::Error).
-    /// Not repeated where the outcome is unknown.
+    /// `USER_NOT_FOUND`, `LAST_ADMIN`, `WOULD_LOCK_OUT`; and the errors common to all calls: see [`Error`](crate::Error).
+    /// The call is not retried if its outcome is unknown.
     pub async fn delete_user(&self, name: impl Into<String>) -> Result<v1::DeleteUserResponse> {
         let request = v1::DeleteUserRequest { name: name.into() };
         self.call_newer(USER_CALL, Repeat::IfNothingDone, request)
             .await
     }
 
-    /// Gives a user another secret. Only this answer has the token.
+    /// Adds a secret to a user. A new token is returned only in this response, and cannot be retrieved later.
     ///
     /// # Errors
     ///
-    /// `USER_NOT_FOUND`, `LAST_ADMIN`, `INVALID_FIELD`; and what any call may end with: see [`Error`](crate::Error).
-    /// Not repeated where the outcome is unknown.
+    /// `USER_NOT_FOUND`, `LAST_ADMIN`, `INVALID_FIELD`; and the errors common to all calls: see [`Error`](crate::Error).
+    /// The call is not retried if its outcome is unknown.
     pub async fn add_secret(&self, request: v1::AddSecretRequest) -> Result<v1::AddSecretResponse> {
         self.call_newer(USER_CALL, Repeat::IfNothingDone, request)
             .await
@@ -107,7 +107,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `USER_NOT_FOUND`, `SECRET_NOT_FOUND`, `LAST_ADMIN`; and what any call may end with: see [`Error`](crate::Error).
+    /// `USER_NOT_FOUND`, `SECRET_NOT_FOUND`, `LAST_ADMIN`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn end_secret(&self, request: v1::EndSecretRequest) -> Result<v1::User> {
         let answer = self.call_newer(USER_CALL, Repeat::Always, request);
         Ok(answer.await?.user.unwrap_or_default())
@@ -117,7 +117,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `USER_NOT_FOUND`, `INVALID_FIELD`; and what any call may end with: see [`Error`](crate::Error).
+    /// `USER_NOT_FOUND`, `INVALID_FIELD`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn explain_access(
         &self,
         user: impl Into<String>,
@@ -134,7 +134,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `INVALID_FIELD`; and what any call may end with: see [`Error`](crate::Error).
+    /// `INVALID_FIELD`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn audit_page(
         &self,
         request: v1::ListAuditEntriesRequest,
@@ -147,7 +147,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// What any call may end with, if no node answers: see [`Error`](crate::Error).
+    /// The errors common to all calls, if no node answers: see [`Error`](crate::Error).
     pub async fn login_activity(&self, user: &str) -> Result<LoginActivity> {
         // Ask one node first, so that a refusal is returned as an error and does not look like the silence of all nodes.
         let mut nodes = vec![self.activity_of_one_node(user).await?];
@@ -162,7 +162,7 @@ impl Client {
         let others: Vec<Self> = others.collect();
         let asked = join_all(others.iter().map(|one| one.activity_of_one_node(user))).await;
         nodes.extend(asked.into_iter().flatten());
-        // Behind a balancer, two endpoints may lead to one node.
+        // Remove duplicate answers: behind a load balancer, two endpoints may lead to the same node.
         nodes.sort_by_key(|node| node.node_id);
         nodes.dedup_by_key(|node| node.node_id);
         let heard: BTreeSet<u64> = nodes.iter().map(|node| node.node_id).collect();

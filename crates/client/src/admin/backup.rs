@@ -13,7 +13,7 @@ use crate::client::{Client, DECODE_BYTES_MAX};
 use crate::error::{Error, Result};
 use crate::transport::pool::Pick;
 
-/// Longest wait for the next frame. The first comes when the node has written its state to a file.
+/// The longest wait for a backup frame. It is generous because the node writes its state to a file before sending the first frame.
 const FRAME_WAIT_MAX: Duration = Duration::from_secs(120);
 
 /// A backup in progress. It is complete only when [`Backup::next`] has reported its end.
@@ -31,16 +31,16 @@ pub struct Backup {
 pub enum BackupPart {
     /// The next bytes of the state.
     State(Bytes),
-    /// The next bodies, by log index and payload.
+    /// The next message bodies, as (log index, payload).
     Bodies(Vec<(u64, Bytes)>),
 }
 
 impl Client {
-    /// Asks one node, once, for a copy that holds all that was confirmed before. Give the client one
-    /// endpoint to choose the node: a follower has more time for it.
+    /// Requests a backup of everything confirmed so far from a single node, without retries. To choose the node, give the client
+    /// only that endpoint; a follower is less busy than the leader.
     ///
     /// # Errors
-    /// `OVERLOADED` where the node makes a backup already; no leader; no answer.
+    /// `OVERLOADED` if the node is already making a backup; no leader; no answer.
     pub async fn backup(&self) -> Result<Backup> {
         let pool = &self.shared.pool;
         let pick = pool.pick(Instant::now());

@@ -1,7 +1,7 @@
 //! Filters on the offsets or failures of dead letters, in a cluster that may have older nodes.
 //!
-//! A node of release 0.2.0 ignores these fields, and would take each dead letter that matches the rest of a request. So until all nodes
-//! are upgraded, a request with offsets is sent only if the rest selects the same dead letters, and one with failures is refused.
+//! A node of release 0.2.0 ignores these fields, and would act on every dead letter that matches the other conditions. So until all nodes are
+//! upgraded, an offset filter is sent only if its other conditions select the same dead letters, and a failure filter is refused.
 
 use ticketrail_api::v1::{MessageFilter, PeekRequest};
 

@@ -6,14 +6,14 @@ use std::collections::hash_map::Entry;
 
 use ticketrail_api::v1;
 
-/// The most different reasons that a group keeps, as on one page.
+/// The maximum number of distinct failure reasons kept per group of dead letters; the same limit as in a single page.
 const FAILURE_REASONS_MAX: usize = 10;
 
 /// Counts of the dead letters of a queue.
 #[derive(Debug, Clone, Default, PartialEq)]
 #[non_exhaustive]
 pub struct DeadLetterSummary {
-    /// The counts by the queue that gave the messages up last and by reason, largest first.
+    /// The counts, grouped by reason and by the queue that last dead-lettered the message, largest group first.
     pub groups: Vec<v1::DeadLetterGroup>,
     /// How many of the dead letters are held by consumers. No job touches those.
     pub in_flight: u64,
@@ -30,7 +30,7 @@ impl DeadLetterSummary {
 #[derive(Debug, Default)]
 pub(crate) struct Pages {
     summary: DeadLetterSummary,
-    /// The place of each group, by its queue, consumer group, reason, kind of failure and pattern. There may be as many groups as letters.
+    /// Maps (queue, consumer group, reason, failure kind, pattern) to an index in `summary.groups`, which may have one group per dead letter.
     places: HashMap<(String, String, i32, i32, String), usize>,
 }
 

@@ -1,4 +1,4 @@
-//! Dead letters: how many there are and why, and what becomes of them.
+//! The calls that summarize, delete and replace dead letters, and that undo a redrive.
 
 use ticketrail_api::v1;
 
@@ -10,12 +10,12 @@ use crate::publish::{Publication, Published};
 use crate::streams::ConsumerGroup;
 
 impl Client {
-    /// Counts the dead letters of a queue that fit a filter, or all, by where they come from and why: those that other queues sent to it,
-    /// and those that are parked in it. To see them, use [`peek`](Client::peek) with `dead_letters_only`.
+    /// Counts a queue's dead letters by source and reason, optionally filtered. This covers both the dead letters sent to it by other queues
+    /// and the messages parked in it. To read them, use [`peek`](Client::peek) with `dead_letters_only`.
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`, `INVALID_FIELD`; and what any call may end with: see [`Error`](crate::Error).
+    /// `QUEUE_NOT_FOUND`, `INVALID_FIELD`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn summarize_dead_letters(
         &self,
         queue: impl Into<String>,
@@ -72,7 +72,7 @@ impl Client {
     /// # Errors
     ///
     /// `QUEUE_NOT_FOUND` and `EXCHANGE_NOT_FOUND`, also for the target: then nothing has moved; `INVALID_FIELD`, `TOO_MANY_JOBS`; and
-    /// what any call may end with: see [`Error`](crate::Error). Not repeated where the outcome is unknown: [`jobs`](Client::jobs) tells
+    /// the errors common to all calls: see [`Error`](crate::Error). The call is not retried if its outcome is unknown: [`jobs`](Client::jobs) tells
     /// whether it began. This also applies to the next two calls.
     pub async fn redrive(&self, mut request: v1::RedriveDeadLettersRequest) -> Result<v1::Job> {
         request.namespace = self.namespace.clone();
@@ -84,11 +84,11 @@ impl Client {
         Ok(response.job.unwrap_or_default())
     }
 
-    /// Begins to delete the dead letters of a queue that fit a filter, or all, for good.
+    /// Starts a job that permanently deletes a queue's dead letters: those that match `filter`, or all if there is no filter.
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`, `INVALID_FIELD`, `TOO_MANY_JOBS`; and as [`redrive`](Client::redrive).
+    /// `QUEUE_NOT_FOUND`, `INVALID_FIELD`, `TOO_MANY_JOBS`; and those of [`redrive`](Client::redrive).
     pub async fn delete_dead_letters(
         &self,
         queue: impl Into<String>,
@@ -97,12 +97,12 @@ impl Client {
         self.group(queue, "").delete_dead_letters(filter).await
     }
 
-    /// Begins to take back the messages of a redrive that have not been delivered since. If the redrive still runs, it should be
-    /// [cancelled](Client::cancel_job) first.
+    /// Starts a job that undoes a redrive, by moving back its messages that have not been delivered since. If the redrive is still running,
+    /// [cancel](Client::cancel_job) it first.
     ///
     /// # Errors
     ///
-    /// `JOB_NOT_FOUND`, `TOO_MANY_JOBS`; and as [`redrive`](Client::redrive).
+    /// `JOB_NOT_FOUND`, `TOO_MANY_JOBS`; and those of [`redrive`](Client::redrive).
     pub async fn undo_redrive(&self, job_id: u64) -> Result<v1::Job> {
         let request = v1::UndoRedriveRequest {
             namespace: self.namespace.clone(),
@@ -112,14 +112,14 @@ impl Client {
         Ok(response.job.unwrap_or_default())
     }
 
-    /// Publishes a message in the place of a dead letter, which is gone then, in the same command: to send it again with another body, headers or
-    /// key. [`Publication::to_queue`] with an empty name sends it to the queue that gave the dead letter up last.
+    /// Atomically deletes a dead letter and publishes a replacement, for example with a corrected body, headers or key.
+    /// [`Publication::to_queue`] with an empty name sends the replacement to the queue that last dead-lettered the message.
     ///
     /// # Errors
     ///
-    /// `DEAD_LETTER_NOT_FOUND`: it is not there any more, or a consumer holds it; where the [outcome is
-    /// unknown](crate::Error::is_outcome_unknown), too, an earlier attempt may have taken its place. `INVALID_FIELD`: several letters have this
-    /// id, and [`correct_dead_letter`](Client::correct_dead_letter) names one. Those of [`Client::publish`].
+    /// `DEAD_LETTER_NOT_FOUND`: the dead letter is gone, or a consumer holds it. If the error also has an [unknown
+    /// outcome](crate::Error::is_outcome_unknown), an earlier attempt may have replaced it. `INVALID_FIELD`: several dead letters have this
+    /// id; use [`correct_dead_letter`](Client::correct_dead_letter) to pick one. Also the errors of [`Client::publish`].
     pub async fn replace_dead_letter(
         &self,
         queue: impl Into<String>,
@@ -131,12 +131,12 @@ impl Client {
             .await
     }
 
-    /// Replaces exactly the letter that [`peek`](Client::peek) showed, also where other letters have its id. The new message has the
-    /// letter's time to live and delay, which do not begin again.
+    /// Replaces the exact dead letter that [`peek`](Client::peek) returned, even if others share its id. The new message inherits the
+    /// dead letter's time to live and delay, and neither is restarted.
     ///
     /// # Errors
     ///
-    /// Those of [`replace_dead_letter`](Client::replace_dead_letter); `NOT_YET` where other letters have its id and the cluster is not
+    /// Those of [`replace_dead_letter`](Client::replace_dead_letter); `NOT_YET` if other dead letters share the id and the cluster is not
     /// upgraded.
     pub async fn correct_dead_letter(
         &self,
@@ -175,7 +175,7 @@ impl ConsumerGroup {
         self.summarize(filter, true).await
     }
 
-    /// Begins to discard the group's parked messages that fit a filter, or all. The stream keeps them for other groups.
+    /// Starts a job that discards the group's parked messages, optionally filtered. The stream keeps them for other groups.
     ///
     /// # Errors
     ///
@@ -192,8 +192,8 @@ impl ConsumerGroup {
         Ok(response.job.unwrap_or_default())
     }
 
-    /// Publishes a message in the place of a parked one. With an empty name for its queue, this group alone gets it, under the
-    /// old one's offset. If the publication names the stream, all its groups get it as a new message.
+    /// Replaces a parked message with a new one. If the publication's queue name is empty, only this group gets the replacement, at the
+    /// old message's offset. If the publication names the stream, all groups of the stream get it as a new message.
     ///
     /// # Errors
     ///
@@ -278,7 +278,7 @@ impl ConsumerGroup {
             message: item.message,
             ..letter
         };
-        // The second one of two attempts finds no dead letter: nothing is published twice.
+        // Safe to retry: a second attempt no longer finds the dead letter, so nothing is published twice.
         let response = self.client.call(Repeat::Always, request).await?;
         Ok(Published {
             message_id: response.message_id,

@@ -11,21 +11,21 @@ use crate::error::Result;
 
 const CHECK: &str = "/grpc.health.v1.Health/Check";
 
-/// What is asked of a node's health.
+/// The kind of health check to run on a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HealthOf {
     /// The node is ready for clients: it serves, and has caught up.
     Readiness,
-    /// The process lives, with or without a majority.
+    /// The node's process is running, whether or not the cluster has a quorum.
     Liveness,
 }
 
 impl Client {
-    /// Whether the node that answers is healthy. A client of one endpoint asks that node.
+    /// Whether the node that answers the call is healthy. To check a particular node, use a client with only that endpoint.
     ///
     /// # Errors
     ///
-    /// `CONNECT_FAILED` and its like when no node answers in time.
+    /// `CONNECT_FAILED` or another connection error, if no node answers in time.
     pub async fn health(&self, of: HealthOf) -> Result<bool> {
         let service = match of {
             HealthOf::Readiness => "readiness".to_owned(),

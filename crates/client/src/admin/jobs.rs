@@ -1,4 +1,4 @@
-//! Jobs: work on many dead letters, which goes on when the client or a node dies.
+//! Jobs: bulk operations on dead letters, which keep running even if the client or a node dies.
 
 use std::time::Duration;
 
@@ -15,11 +15,11 @@ const POLL_PAUSE_FIRST: Duration = Duration::from_millis(50);
 const POLL_PAUSE_MAX: Duration = Duration::from_secs(1);
 
 impl Client {
-    /// Shows a job. The last 1,000 of a cluster are remembered.
+    /// Returns the current state of a job. The cluster remembers its last 1,000 jobs.
     ///
     /// # Errors
     ///
-    /// `JOB_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
+    /// `JOB_NOT_FOUND`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn job(&self, job_id: u64) -> Result<v1::Job> {
         let request = v1::GetJobRequest {
             namespace: self.namespace.clone(),
@@ -33,7 +33,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `NAMESPACE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
+    /// `NAMESPACE_NOT_FOUND`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn jobs(&self) -> Result<Vec<v1::Job>> {
         all_pages(|page_token| async {
             let request = v1::ListJobsRequest {
@@ -70,7 +70,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `JOB_NOT_FOUND`, `JOB_ENDED`; and what any call may end with: see [`Error`](crate::Error).
+    /// `JOB_NOT_FOUND`, `JOB_ENDED`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn pause_job(&self, job_id: u64) -> Result<v1::Job> {
         let request = v1::PauseJobRequest {
             namespace: self.namespace.clone(),
@@ -98,7 +98,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// As [`pause_job`](Client::pause_job). Not repeated where the outcome is unknown, since an ended job refuses it.
+    /// As [`pause_job`](Client::pause_job). The call is not retried if its outcome is unknown, since an ended job refuses it.
     pub async fn cancel_job(&self, job_id: u64) -> Result<v1::Job> {
         let request = v1::CancelJobRequest {
             namespace: self.namespace.clone(),

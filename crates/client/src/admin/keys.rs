@@ -1,4 +1,4 @@
-//! The keys that wait in a queue or a consumer group.
+//! Lists the message keys (`group_key`) that have messages waiting in a queue or a consumer group.
 
 use ticketrail_api::v1;
 
@@ -35,7 +35,7 @@ impl Client {
     /// # Errors
     ///
     /// `QUEUE_NOT_FOUND`, `GROUP_REQUIRED`, `GROUP_NOT_FOUND`, `NOT_A_STREAM`, `INVALID_FIELD`; `NOT_YET` from nodes older than release
-    /// 0.3.0; and what any call may end with: see [`Error`](crate::Error).
+    /// 0.3.0; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn list_keys(
         &self,
         mut request: v1::ListKeysRequest,

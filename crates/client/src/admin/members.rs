@@ -12,16 +12,16 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// What any call may end with: see [`Error`](crate::Error).
+    /// The errors common to all calls: see [`Error`](crate::Error).
     pub async fn clients(&self) -> Result<v1::ListClientsResponse> {
         self.call(Repeat::Always, v1::ListClientsRequest {}).await
     }
 
-    /// Makes a running node with an empty disk a learner, or sets the addresses of a member.
+    /// Adds a running node with an empty disk to the cluster as a learner, or updates the addresses of an existing member.
     ///
     /// # Errors
     ///
-    /// `NODE_ID_USED`, `NODE_UNREACHABLE`, `CHANGE_IN_PROGRESS`, `TOO_MANY_NODES`; and what any call may end with: see [`Error`](crate::Error).
+    /// `NODE_ID_USED`, `NODE_UNREACHABLE`, `CHANGE_IN_PROGRESS`, `TOO_MANY_NODES`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn add_node(
         &self,
         node_id: u64,
@@ -41,7 +41,7 @@ impl Client {
     /// # Errors
     ///
     /// `NODE_NOT_FOUND`, `NODE_LAGS`, `NODE_UNREACHABLE`, `NO_MAJORITY`, `CHANGE_IN_PROGRESS`;
-    /// and what any call may end with: see [`Error`](crate::Error).
+    /// and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn promote_node(&self, node_id: u64) -> Result<v1::PromoteNodeResponse> {
         let request = v1::PromoteNodeRequest { node_id };
         self.call(Repeat::Always, request).await
@@ -51,17 +51,17 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `NODE_NOT_FOUND`, `NO_MAJORITY`, `CHANGE_IN_PROGRESS`; and what any call may end with: see [`Error`](crate::Error).
+    /// `NODE_NOT_FOUND`, `NO_MAJORITY`, `CHANGE_IN_PROGRESS`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn demote_node(&self, node_id: u64) -> Result<v1::DemoteNodeResponse> {
         let request = v1::DemoteNodeRequest { node_id };
         self.call(Repeat::Always, request).await
     }
 
-    /// Removes a node for good, up or down.
+    /// Permanently removes a node from the cluster, whether or not it is running.
     ///
     /// # Errors
     ///
-    /// `NODE_NOT_FOUND`, `NO_MAJORITY`, `CHANGE_IN_PROGRESS`; and what any call may end with: see [`Error`](crate::Error).
+    /// `NODE_NOT_FOUND`, `NO_MAJORITY`, `CHANGE_IN_PROGRESS`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn remove_node(&self, node_id: u64) -> Result<v1::RemoveNodeResponse> {
         let request = v1::RemoveNodeRequest { node_id };
         self.call(Repeat::Always, request).await
@@ -71,8 +71,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `NODE_NOT_FOUND`, `NOT_A_VOTER`, `NODE_LAGS`, `TRANSFER_FAILED`; and what any call may end with: see [`Error`](crate::Error).
-    /// Not repeated where the outcome is unknown.
+    /// `NODE_NOT_FOUND`, `NOT_A_VOTER`, `NODE_LAGS`, `TRANSFER_FAILED`; and the errors common to all calls: see [`Error`](crate::Error).
+    /// The call is not retried if its outcome is unknown.
     pub async fn transfer_leadership(
         &self,
         node_id: u64,
@@ -86,7 +86,7 @@ impl Client {
     /// # Errors
     ///
     /// `TLS_NOT_READY` if the policy would lock out a member or this client; `NOT_YET` until all nodes run release 0.3.0;
-    /// and what any call may end with: see [`Error`](crate::Error).
+    /// and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn set_tls_policy(&self, policy: v1::TlsPolicy) -> Result<v1::SetTlsPolicyResponse> {
         let request = v1::SetTlsPolicyRequest {
             policy: policy.into(),

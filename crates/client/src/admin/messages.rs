@@ -1,4 +1,4 @@
-//! Single messages of any queue: finding them, their past, and an operator's calls on them.
+//! Operator calls on individual messages: finding them, listing their history, and deleting, moving or replacing them.
 
 use ticketrail_api::v1;
 
@@ -35,7 +35,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`, `INVALID_FIELD`; `NOT_YET` from nodes older than release 0.3.0; and what any call may end with: see
+    /// `QUEUE_NOT_FOUND`, `INVALID_FIELD`; `NOT_YET` from nodes older than release 0.3.0; and the errors common to all calls: see
     /// [`Error`](crate::Error).
     pub async fn search_messages(
         &self,
@@ -52,7 +52,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `NOT_YET` from nodes older than release 0.3.0; and what any call may end with: see [`Error`](crate::Error).
+    /// `NOT_YET` from nodes older than release 0.3.0; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn message_events(&self, message_id: u64) -> Result<v1::ListMessageEventsResponse> {
         let request = v1::ListMessageEventsRequest {
             namespace: self.namespace.clone(),
@@ -68,7 +68,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`, `INVALID_FIELD`; `NOT_YET` until the cluster is upgraded to release 0.3.0; and what any call may end with: see
+    /// `QUEUE_NOT_FOUND`, `INVALID_FIELD`; `NOT_YET` until the cluster is upgraded to release 0.3.0; and the errors common to all calls: see
     /// [`Error`](crate::Error).
     pub async fn delete_messages(
         &self,

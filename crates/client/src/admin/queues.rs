@@ -8,12 +8,12 @@ use crate::error::Result;
 use crate::streams::ConsumerGroup;
 
 impl Client {
-    /// Removes the ready messages of a queue for good, and the delayed ones on request. A stream loses all that it keeps, for all
-    /// its groups.
+    /// Permanently removes a queue's ready messages, and optionally its delayed ones. Purging a stream removes all its retained messages,
+    /// for all its groups.
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
+    /// `QUEUE_NOT_FOUND`; and the errors common to all calls: see [`Error`](crate::Error).
     /// Not retried if the outcome is unknown: new messages may have arrived since.
     pub async fn purge_queue(
         &self,
@@ -32,7 +32,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
+    /// `QUEUE_NOT_FOUND`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn queue_stats(&self, queue: impl Into<String>) -> Result<v1::QueueStats> {
         self.group(queue, "").stats().await
     }
@@ -42,7 +42,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`; `NOT_YET` from nodes older than release 0.3.0; and what any call may end with: see [`Error`](crate::Error).
+    /// `QUEUE_NOT_FOUND`; `NOT_YET` from nodes older than release 0.3.0; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn list_consumers(
         &self,
         mut request: v1::ListConsumersRequest,
@@ -55,12 +55,12 @@ impl Client {
         self.call_newer(what, Repeat::Always, request).await
     }
 
-    /// Lists the holders of a queue's messages, largest first: consumers, and programs that received them by a call. Returns up to
-    /// 1,000 holders, and their total number.
+    /// Lists who holds leases on a queue's messages, most messages first: streaming consumers, and callers of `receive`. Returns up to
+    /// 1,000 holders, and the total number of holders.
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
+    /// `QUEUE_NOT_FOUND`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn lease_holders(&self, queue: impl Into<String>) -> Result<v1::ListLeasesResponse> {
         self.group(queue, "").lease_holders().await
     }
@@ -83,7 +83,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
+    /// `QUEUE_NOT_FOUND`; and the errors common to all calls: see [`Error`](crate::Error).
     /// Not retried if the outcome is unknown: the holders may have received other messages since. Call again to end the rest.
     pub async fn end_leases(
         &self,
@@ -97,7 +97,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
+    /// `QUEUE_NOT_FOUND`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn pause_queue(&self, queue: impl Into<String>) -> Result<v1::PauseQueueResponse> {
         self.group(queue, "").pause().await
     }
@@ -106,14 +106,14 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
+    /// `QUEUE_NOT_FOUND`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn resume_queue(&self, queue: impl Into<String>) -> Result<v1::ResumeQueueResponse> {
         self.group(queue, "").resume().await
     }
 }
 
 impl ConsumerGroup {
-    /// Stops the deliveries of this group. Other groups go on, and so does retention.
+    /// Pauses deliveries to this group. Other groups and the stream's retention are not affected.
     ///
     /// # Errors
     ///

@@ -24,15 +24,15 @@ use crate::transport::pool::Pick;
 use crate::transport::retry::{Backoff, Failover};
 use crate::transport::tls::TlsFailures;
 
-/// The timeout of a repeatable call's first attempt. It doubles after each timeout, since the request may be large and the line slow.
+/// The timeout of a retryable call's first attempt. It doubles after each timeout, since the request may be large and the network slow.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(4);
-/// How long the answer may come after the deadline that the server was told.
+/// How long the client keeps waiting for a response beyond the deadline that it sent to the server.
 const ANSWER_GRACE: Duration = Duration::from_millis(250);
 /// The time that must be left to retry after `RESOURCE_EXHAUSTED`, capped at a quarter of the call's timeout.
 /// A retry that times out would turn a certain refusal into an unknown outcome.
 const LAST_ATTEMPT_TIME: Duration = Duration::from_millis(500);
-/// How long after an attempt with an unknown outcome a request id is still sent. The cluster forgets it after 5 minutes, and would then
-/// store the messages again.
+/// How long a call with a request id may be retried after an attempt with an unknown outcome. The cluster forgets the id after 5 minutes,
+/// and a later retry would store the messages twice.
 const REQUEST_ID_KNOWN_FOR: Duration = Duration::from_secs(240);
 
 /// When a call may be repeated.
@@ -40,15 +40,15 @@ const REQUEST_ID_KNOWN_FOR: Duration = Duration::from_secs(240);
 pub(crate) enum Repeat {
     /// The call is idempotent.
     Always,
-    /// The client has added a request id. Like `WithOwnRequestId`, but not if the cluster has no room for more ids.
+    /// This library generated the request id. Like `WithOwnRequestId`, but not retried if the cluster refuses it for having too many ids.
     WithRequestId,
     /// The caller has chosen a request id. The call is repeated only while the cluster is sure to remember that id.
     WithOwnRequestId,
-    /// Only after failures that surely did nothing.
+    /// The call is retried only after failures that are known to have had no effect.
     IfNothingDone,
 }
 
-/// A call without the types of its messages, so that all calls share the code of their attempts.
+/// A type-erased gRPC method, so that all calls share one copy of the retry code.
 #[derive(Clone, Copy)]
 struct Method {
     request_name: &'static str,
@@ -56,7 +56,7 @@ struct Method {
     decode: fn(Response<Bytes>) -> std::result::Result<Answer, Status>,
 }
 
-/// A `Response` of the call's own type.
+/// A type-erased `Response`, which the caller downcasts to the call's response type.
 type Answer = Box<dyn Any + Send>;
 
 impl Method {
@@ -83,7 +83,7 @@ impl Client {
         self.call_waiting(repeat, Duration::ZERO, request)
     }
 
-    /// As `call`, for a request that the server may hold back for `wait` on purpose.
+    /// Like `call`, for a long poll: the server may take up to `wait` longer to respond.
     pub(crate) async fn call_waiting<Q: Unary>(
         &self,
         repeat: Repeat,
@@ -117,7 +117,7 @@ impl Client {
         Ok(*answer.downcast().expect("`decode` above has made it"))
     }
 
-    /// Boxed and not inlined, so that the attempts are compiled once, and not by each crate that makes a call.
+    /// Runs a call with retries. Boxed and not inlined, so that the retry loop is compiled once rather than in every calling crate.
     #[inline(never)]
     fn start(
         &self,
@@ -131,7 +131,7 @@ impl Client {
         Box::pin(self.attempt(repeat, wait, request, send).instrument(span))
     }
 
-    /// Makes the attempts of a call through `send`, which tests replace.
+    /// Runs a call's retry loop, making each attempt with `send`. Tests pass in a fake `send`.
     pub(crate) async fn attempt<Q, R, F, Fut>(
         &self,
         repeat: Repeat,
@@ -192,7 +192,7 @@ fn name_of<Q>() -> &'static str {
     path.rsplit("::").next().unwrap_or(path)
 }
 
-/// The attempts of one call.
+/// The retry state of one call.
 struct Attempts<'a> {
     client: &'a Client,
     repeat: Repeat,
@@ -237,7 +237,7 @@ impl<'a> Attempts<'a> {
         }
     }
 
-    /// Which node to ask, and how long it may take.
+    /// Starts an attempt, and returns the node to send it to and its timeout.
     fn begin(&mut self) -> Result<(Pick, Duration)> {
         let now = Instant::now();
         let left = self.deadline.saturating_duration_since(now);
@@ -255,7 +255,7 @@ impl<'a> Attempts<'a> {
         Ok((self.client.shared.pool.pick(now), timeout))
     }
 
-    /// How long to pause before the next attempt, or the error if there should be none.
+    /// Records a failed attempt. Returns the pause before the next attempt, or the final error if the call is not to be retried.
     fn failed(&mut self, pick: &Pick, error: Error) -> Result<Duration> {
         let now = Instant::now();
         let shared = &self.client.shared;
@@ -275,7 +275,7 @@ impl<'a> Attempts<'a> {
             self.unreachable.insert(pick.index);
         } else {
             self.unreachable.remove(&pick.index);
-            // The last attempt often times out before the node can return the same error again.
+            // Do not overwrite `NO_LEADER` with a connection error: the last attempt often times out before the node can repeat it.
             let has_no_leader = self
                 .answered
                 .as_ref()
@@ -302,7 +302,7 @@ impl<'a> Attempts<'a> {
         let is_hopeless = self.tls_failures.everywhere(shared.pool.len()).is_some();
         let wants_to = self.may_repeat(&error) && in_time && !is_down && !is_hopeless;
         let (endpoint, reason) = (&*pick.endpoint, error.reason());
-        // A connection that is refused is no load for a node, so it takes nothing from the budget.
+        // A refused connection puts no load on a node, so retrying after one is not charged to the retry budget.
         let again = wants_to && (next_at_once || is_unreachable || shared.budget.take(now));
         if again {
             tracing::debug!(endpoint, reason, pause_ms = millis(pause), "trying again");

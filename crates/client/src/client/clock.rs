@@ -1,4 +1,4 @@
-//! The cluster's clock, by which ages are counted: the clock of this machine may be days off.
+//! The cluster's clock. Ages are computed from it, because the local clock may be days off.
 
 use std::time::{Duration, Instant, SystemTime};
 
@@ -12,7 +12,7 @@ const MONTHS: [&str; 12] = [
     "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",
 ];
 
-/// The cluster's time as a node reported it. It keeps running, except while this machine sleeps: ask again after a long wait.
+/// The cluster's time as a node reported it, advanced locally since. It stalls while this machine sleeps, so refetch it after a long wait.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Clock {
     told: SystemTime,
@@ -20,7 +20,7 @@ pub struct Clock {
 }
 
 impl Clock {
-    /// A clock that shows this time now.
+    /// Creates a running clock that starts at `time`.
     pub fn showing(time: SystemTime) -> Self {
         Self {
             told: time,
@@ -33,19 +33,19 @@ impl Clock {
         SystemTime::try_from(seen.time_now?).ok().map(Self::showing)
     }
 
-    /// What time it is.
+    /// The cluster's current time.
     pub fn now(&self) -> SystemTime {
         self.told + self.told_at.elapsed()
     }
 
-    /// How long ago a time was; zero where it is still to come.
+    /// The time elapsed since `time`; zero if `time` is in the future.
     pub fn since(&self, time: &Timestamp) -> Duration {
         let time = SystemTime::try_from(*time).ok();
         let since = time.and_then(|time| self.now().duration_since(time).ok());
         since.unwrap_or_default()
     }
 
-    /// How long it is until a time; zero where it is past.
+    /// The time remaining until `time`; zero if `time` is in the past.
     pub fn until(&self, time: &Timestamp) -> Duration {
         let time = SystemTime::try_from(*time).ok();
         let until = time.and_then(|time| time.duration_since(self.now()).ok());
@@ -81,10 +81,10 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// What any call may end with: see [`Error`](crate::Error).
+    /// The errors common to all calls: see [`Error`](crate::Error).
     pub async fn clock(&self) -> Result<Clock> {
         let told = Clock::of(&self.cluster().await?);
-        // The fallback is needed only behind a proxy that drops the `date` of a node of release 0.2.0.
+        // Fall back to the local clock. That happens only with a 0.2.0 node behind a proxy that strips the `date` header.
         Ok(told.unwrap_or_else(|| Clock::showing(SystemTime::now())))
     }
 }
@@ -103,7 +103,7 @@ pub(crate) fn with_time(
     answer
 }
 
-/// Reads `Fri, 25 Dec 2026 18:24:54 GMT`.
+/// Parses an HTTP date, such as `Fri, 25 Dec 2026 18:24:54 GMT`.
 fn http_date(text: &str) -> Option<Timestamp> {
     let [_, day, month, year, time, "GMT"] = text.split(' ').collect::<Vec<_>>()[..] else {
         return None;

@@ -13,15 +13,15 @@ use super::Client;
 use super::call::Repeat;
 use crate::error::{Error, Result};
 
-/// How the `NOT_YET` error for an older cluster names the calls about users.
+/// The description of user management calls in the `NOT_YET` error for a cluster that is not upgraded.
 pub(crate) const USER_CALL: &str = "a call about users";
 
 impl Client {
-    /// Fails with `NOT_YET`, which names `labels`, until the cluster is upgraded.
+    /// Checks that the cluster is upgraded, and otherwise fails with a `NOT_YET` error about `labels`.
     ///
-    /// It reads the labels of the namespace that always exists. `GetCluster` would not do: it answers from one node's state without waiting,
-    /// so a new cluster or a node that lags would look like an old one. Only an upgraded cluster has users, so a login
-    /// that names one answers the question, too, and so does a missing right.
+    /// The check reads the labels of the `default` namespace. `GetCluster` is unsuitable: it answers from one node's local state,
+    /// so a new cluster or a lagging node would look old. Only an upgraded cluster has users, so a recognized login
+    /// or a permission error also proves the upgrade.
     pub(crate) async fn check_upgraded(&self) -> Result<()> {
         let has_users = &self.shared.has_users;
         if has_users.load(Relaxed) || self.is_logged_in().await? {
@@ -47,7 +47,7 @@ impl Client {
     ) -> Result<v1::UpdateLabelsResponse> {
         let answer = self.call(Repeat::Always, request);
         answer.await.map_err(|error| match error.code() {
-            // An older node does not know the call, and cannot say why.
+            // An older node reports only an unknown method, so replace that with an error that mentions the upgrade.
             Code::Unimplemented => not_yet("`labels`")
                 .with_field("labels")
                 .with_outcome_unknown(error.is_outcome_unknown()),
@@ -75,7 +75,7 @@ impl Client {
         }
     }
 
-    /// Fails with `NOT_YET` if a request names a group and the cluster is not upgraded. An older node would act on the work queue itself.
+    /// Fails with `NOT_YET` if `group` is set and the cluster is not upgraded. An older node would ignore the group and act on the queue.
     pub(crate) async fn check_group(&self, group: &str) -> Result<()> {
         match group.is_empty() || self.is_upgraded().await? {
             true => Ok(()),
@@ -83,7 +83,7 @@ impl Client {
         }
     }
 
-    /// Fails with `NOT_YET`, which names this field of a request, until the cluster is upgraded. A positive answer is cached.
+    /// Fails with a `NOT_YET` error about the request's `field` unless the cluster is upgraded. Success is cached.
     pub(crate) async fn check_field(&self, field: &str) -> Result<()> {
         let is_known = &self.shared.knows_newer_fields;
         if !is_known.load(Relaxed) && !self.is_upgraded().await? {
@@ -121,8 +121,8 @@ impl Client {
         }
     }
 
-    /// Makes a call that is new in release 0.3.0. After an older node the next one is asked, since a cluster has both during an upgrade.
-    /// If all are older, it fails with `NOT_YET` and a sentence about `what`.
+    /// Makes a call that is new in release 0.3.0. If a node is too old for it, tries the next, since releases are mixed during an upgrade.
+    /// If all nodes are too old, fails with a `NOT_YET` error that names `what`.
     pub(crate) async fn call_newer<Q: Unary + Clone>(
         &self,
         what: &str,
@@ -140,7 +140,7 @@ impl Client {
         let mut outcome_unknown = false;
         for _ in 0..self.shared.pool.len() {
             match call().await {
-                // A refusal that names a field comes from a node that knows the call.
+                // `Unimplemented` without a field means that the node is too old for the call. With a field, the node knows the call.
                 Err(error) if error.code() == Code::Unimplemented && error.field().is_none() => {
                     outcome_unknown |= error.is_outcome_unknown();
                 }
@@ -153,7 +153,7 @@ impl Client {
     }
 }
 
-/// The refusal of something that only an upgraded cluster does.
+/// The `NOT_YET` error for the feature `what`, which needs an upgraded cluster.
 pub(crate) fn not_yet(what: &str) -> Error {
     let text = format!(
         "{what} must wait until the cluster is upgraded: `ticketrail cluster status` says what it waits for"
@@ -170,13 +170,13 @@ mod tests {
     use tonic::{Response, Status};
     use tonic_types::{ErrorDetails, StatusExt};
 
-    /// What a node of release 0.2.0 answers.
+    /// The status that a node of release 0.2.0 returns for an unknown method.
     fn no_such_method() -> Status {
         let details = ErrorDetails::with_error_info("NOT_YET", "ticketrail", []);
         Status::with_error_details(Code::Unimplemented, "no such method", details)
     }
 
-    /// The answer of a cluster of three nodes, of which the first `older` that are asked do not know the call; and how many were asked.
+    /// Calls a fake three-node cluster in which the first `older` nodes tried lack the method. Returns (result, number of nodes tried).
     async fn asked(older: u32) -> (Result<()>, u32) {
         let client = ClientOptions::new().connect_lazy(["http://127.0.0.1:1,2,3"]);
         let (client, calls) = (client.unwrap(), Cell::new(0));

@@ -1,4 +1,4 @@
-//! The nodes, the namespace, the CA and the login that the environment names. The command line and the other clients read the same variables.
+//! Reads the nodes, namespace, CA and login from environment variables. The command line and the other clients use the same variables.
 
 use ticketrail_tls::Pem;
 
@@ -8,7 +8,7 @@ use crate::transport::endpoints;
 use crate::transport::login::{Login, variable};
 use crate::transport::tls::{Ca, invalid_ca};
 
-/// The first of these that is set names the nodes.
+/// The environment variables that list the nodes, in order of precedence.
 const ENDPOINTS_VARIABLES: [&str; 2] = ["TICKETRAIL_NODES", "TICKETRAIL_ENDPOINTS"];
 const NAMESPACE_VARIABLE: &str = "TICKETRAIL_NAMESPACE";
 const CA_VARIABLE: &str = "TICKETRAIL_CA";
@@ -78,7 +78,7 @@ impl ClientOptions {
 mod tests {
     use super::*;
 
-    /// The endpoints and the namespace. The client is never used, so it connects to nothing.
+    /// Builds a client from `variables`, and returns its (endpoints, namespace). The client is lazy, so it never connects.
     fn read(options: ClientOptions, variables: &[(&str, &str)]) -> Result<(String, String)> {
         let client = options.connect_by(|name| {
             let found = variables.iter().find(|(key, _)| *key == name);

@@ -1,4 +1,4 @@
-//! What a producer or consumer has learned from its failed attempts since its last stream.
+//! Tracks a producer's or consumer's failed attempts to open a stream, since it last had one.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ impl FailedStreams {
         }
     }
 
-    /// What to report for the last error. One node's answer says more than another's silence.
+    /// Picks the error to report: `last`, unless that is just a missing response and a running node returned an error earlier.
     pub(crate) fn cause(&self, last: &Error) -> Error {
         match &self.answer {
             Some((_, answer)) if last.is_silence() => answer.clone(),
@@ -35,7 +35,7 @@ impl FailedStreams {
         }
     }
 
-    /// The timeout is short at first, since a node may be frozen. After one timeout, it allows for a busy node's slow TLS handshake.
+    /// The timeout for opening a stream. It starts short, in case a node is frozen; after a timeout it allows for a slow TLS handshake.
     pub(crate) fn open_timeout(&self, client: &Client) -> Duration {
         match self.has_timed_out && client.is_encrypted() {
             true => client.timeout.clamp(OPEN_TIMEOUT, BUSY_OPEN_TIMEOUT),

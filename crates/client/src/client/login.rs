@@ -9,14 +9,14 @@ use crate::error::Result;
 use crate::transport::login::Login;
 
 impl ClientOptions {
-    /// Logs in, in place of an earlier login and of that of the environment.
+    /// Sets the login, overriding any earlier login and any from the environment.
     #[must_use]
     pub fn login(mut self, login: Login) -> Self {
         self.login = Some(login);
         self
     }
 
-    /// Logs in as that client does, or not at all if it does not. Use it beside [`tls_of`](Self::tls_of).
+    /// Copies the login of `client`, or clears the login if `client` has none. Use it together with [`tls_of`](Self::tls_of).
     #[must_use]
     pub fn login_of(mut self, client: &Client) -> Self {
         self.login = client.login().cloned();
@@ -55,7 +55,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `NOT_LOGGED_IN` for a wrong login; `NOT_YET` from nodes older than release 0.3.0; and what any call may end with: see
+    /// `NOT_LOGGED_IN` for a wrong login; `NOT_YET` from nodes older than release 0.3.0; and the errors common to all calls: see
     /// [`Error`](crate::Error).
     pub async fn who_am_i(&self) -> Result<v1::WhoAmIResponse> {
         let request = v1::WhoAmIRequest {};

@@ -27,13 +27,13 @@ use crate::transport::pool::Pool;
 use crate::transport::retry::RetryBudget;
 use crate::transport::tls::TlsOptions;
 
-/// How long a call may take with all its retries, unless said otherwise.
+/// The default timeout of a call, including all its retries.
 const CALL_TIMEOUT: Duration = Duration::from_secs(15);
 /// The default time to retry while no endpoint accepts a connection. It is short, since the cluster is then down, not failing over.
 pub(crate) const UNREACHABLE_MAX: Duration = Duration::from_secs(4);
 /// The cap on timeouts. Unlike `Duration::MAX`, 30 years can be added to any clock, and sent as a deadline.
 pub(crate) const FOR_EVER: Duration = Duration::from_secs(30 * 365 * 24 * 60 * 60);
-/// The largest answer that is accepted; above what the server sends, so that it is the server that refuses.
+/// The maximum response size that the client decodes. It is above the server's own limit, so that size errors come from the server.
 pub(crate) const DECODE_BYTES_MAX: usize = 20 * 1024 * 1024;
 
 /// A connection to a cluster. Cheap to clone; clones share their connections.
@@ -66,11 +66,11 @@ pub(crate) struct Shared {
     pub(crate) budget: RetryBudget,
     /// The retry budget for streams, which are reopened more slowly when it is spent.
     pub(crate) stream_budget: RetryBudget,
-    /// The cluster has said that it knows the fields of release 0.3.0. An upgrade is never taken back.
+    /// Whether the cluster is known to support the fields of release 0.3.0. Safe to cache, because an upgrade is never undone.
     pub(crate) knows_newer_fields: AtomicBool,
-    /// The cluster has recognized the login, or has denied a permission.
+    /// Whether the cluster is known to support users, because it has recognized the login or denied a permission.
     pub(crate) has_users: AtomicBool,
-    /// The hashes of the overridden settings that were logged.
+    /// Hashes of the setting overrides that were already logged, so that each is logged only once.
     pub(crate) logged_overrides: Mutex<HashSet<u64>>,
 }
 
@@ -82,8 +82,8 @@ pub struct ClientOptions {
     pub namespace: String,
     /// How long a call may take with all its retries, from the first attempt; 15 s by default. Waiting for messages comes on top.
     pub timeout: Duration,
-    /// How long a call retries while no endpoint accepts a connection, as in a restart of all nodes; within the timeout. It is 4 s by
-    /// default, and follows [`timeout()`](Self::timeout()) unless it is set itself. With zero each endpoint is tried once.
+    /// How long a call retries while no endpoint accepts a connection, as when all nodes restart. The call's timeout still applies. Defaults
+    /// to 4 s, or to the value passed to [`timeout()`](Self::timeout()). With zero, each endpoint is tried once.
     pub unreachable_max: Duration,
     is_unreachable_max_set: bool,
     pub(crate) tls: TlsOptions,
@@ -128,7 +128,7 @@ impl ClientOptions {
         self
     }
 
-    /// Sets how long a call goes on while no endpoint accepts a connection.
+    /// Sets how long a call keeps retrying while no endpoint accepts a connection.
     #[must_use]
     pub fn unreachable_max(mut self, unreachable_max: Duration) -> Self {
         self.unreachable_max = unreachable_max;
@@ -226,7 +226,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// What any call may end with: see [`Error`].
+    /// The errors common to all calls: see [`Error`].
     pub async fn cluster(&self) -> Result<v1::GetClusterResponse> {
         let (path, request) = (v1::GetClusterRequest::PATH, v1::GetClusterRequest {});
         let answer = self.call_path(path, Repeat::Always, Duration::ZERO, request);
@@ -243,7 +243,7 @@ impl Client {
     /// Adds the list of endpoints to the last error, after none of them has answered.
     pub(crate) fn none_answered(&self, last: Error) -> Error {
         let endpoints: Vec<_> = self.endpoints().collect();
-        // After a failed handshake, that node did answer.
+        // Keep the error as it is for a single endpoint, or after a TLS failure, where "none answered" would be untrue.
         if endpoints.len() == 1 || last.reason() == TLS_FAILED {
             return last;
         }

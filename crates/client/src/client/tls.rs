@@ -35,8 +35,8 @@ impl ClientOptions {
         self
     }
 
-    /// Connects as that client does: without TLS, or with its CAs and its server name. Use it for a second client of the same cluster.
-    /// The login is no part of this: see [`login_of`](Self::login_of).
+    /// Copies the TLS settings of `client`: its CAs and server name, or no TLS at all. Use it for a second client of the same cluster.
+    /// The login is not copied: see [`login_of`](Self::login_of).
     #[must_use]
     pub fn tls_of(mut self, client: &Client) -> Self {
         self.tls = TlsOptions {
@@ -46,7 +46,7 @@ impl ClientOptions {
         self
     }
 
-    /// For the other crates of Ticketrail. It may change in any release.
+    /// Sets a ready-made TLS connector. Intended only for Ticketrail's own crates; it may change in any release.
     #[doc(hidden)]
     #[must_use]
     pub fn tls_connector(mut self, connector: Connector) -> Self {
@@ -54,7 +54,7 @@ impl ClientOptions {
         self
     }
 
-    /// Whether an endpoint without a scheme is one with TLS.
+    /// Whether endpoints without a scheme should use TLS.
     pub(crate) fn wants_tls(&self) -> bool {
         let tls = &self.tls;
         let has_certificate = matches!(self.login, Some(Login::Certificate { .. }));
@@ -63,7 +63,7 @@ impl ClientOptions {
 }
 
 impl Client {
-    /// Whether its connections use TLS. All of them do, or none.
+    /// Whether this client uses TLS. Either all its connections do, or none.
     pub fn is_encrypted(&self) -> bool {
         self.shared.pool.dialer().connector().is_some()
     }

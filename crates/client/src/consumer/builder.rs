@@ -16,11 +16,11 @@ use crate::error::{Error, Result};
 
 /// The default maximum of unsettled deliveries.
 const PREFETCH: u32 = 100;
-/// How long a handler may work on a message, unless said otherwise.
+/// The default limit on how long a handler may work on one message.
 const JOB_TIMEOUT: Duration = Duration::from_secs(60 * 60);
-/// How long handlers may take to end when their worker stops, unless said otherwise.
+/// The default time that running handlers get to finish when their worker stops.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(15);
-/// How long a handler may go on after its message was taken away. That lets it finish, or notice `Job::lease_lost`.
+/// How long a handler may keep running after an operator revokes its lease, so that it can finish or notice `Job::lease_lost`.
 const REVOKED_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Makes a [`Consumer`], which is a stream of deliveries, or a [`Worker`](crate::Worker), which calls a handler with each.
@@ -102,8 +102,8 @@ impl Client {
 }
 
 impl ConsumerBuilder {
-    /// Consumes a stream as a member of this consumer group, which must [exist](Client::declare_group). A stream needs it, and a work
-    /// queue refuses it. The group's settings then stand for the queue's.
+    /// Consumes a stream as a member of this consumer group, which must [exist](Client::declare_group). A group is required for a stream, and
+    /// not allowed for a work queue. The group's settings apply in place of the queue's.
     #[must_use]
     pub fn group(mut self, group: impl Into<String>) -> Self {
         self.group = group.into();
@@ -114,11 +114,11 @@ impl ConsumerBuilder {
     /// publish to it and bind it, but not consume it. If the name is empty, the cluster generates one, which
     /// [`Consumer::queue`] returns: see [`Client::exclusive_consumer`].
     ///
-    /// The queue lives as long as the session of the consumer, which it takes along to other nodes. Where no node can be reached for
-    /// longer than the session's grace (5 s), both end, and the consumer gets another queue, without bindings: [`ConsumedQueue::replaced`]
-    /// reports that.
+    /// The queue lives as long as the consumer's session, which survives reconnects to other nodes. If no node is reachable for longer than
+    /// the session's grace period (5 s), the session and the queue end. The consumer then gets a new queue without bindings, which
+    /// [`ConsumedQueue::replaced`] reports.
     ///
-    /// Opening it is refused with `ALREADY_EXISTS` where there is such a queue, and with `NOT_YET` while the cluster is being upgraded from
+    /// Starting the consumer fails with `ALREADY_EXISTS` if the queue name is taken, and with `NOT_YET` while the cluster is being upgraded from
     /// release 0.1.0.
     #[must_use]
     pub fn exclusive(mut self, exclusive: bool) -> Self {
@@ -126,33 +126,33 @@ impl ConsumerBuilder {
         self
     }
 
-    /// The most unsettled deliveries that this consumer holds: 1..10,000. The default of a plain stream is 100.
+    /// The maximum number of unsettled deliveries that this consumer holds: 1..10,000. The default for a [`Consumer`] is 100.
     ///
-    /// By default the prefetch of a [`Worker`](crate::Worker) follows its work. It begins at the [`concurrency`](Self::concurrency), so that no
-    /// message waits behind slow handlers while another process is idle. It grows by up to 256 messages and 16 MiB while handlers
-    /// are so quick that they would wait for the cluster. When a message has waited a second for a handler, the worker releases
-    /// all that wait, without using up a delivery, and begins again at the concurrency.
+    /// By default a [`Worker`](crate::Worker) adapts its prefetch. It starts at the [`concurrency`](Self::concurrency), so that no message
+    /// waits behind slow handlers while another process is idle. It grows by up to 256 messages and 16 MiB if handlers are so fast
+    /// that they would otherwise wait for the cluster. Once a message has waited a second for a handler, the worker releases
+    /// all waiting messages, without counting those deliveries, and resets the prefetch to the concurrency.
     #[must_use]
     pub fn prefetch(mut self, prefetch: u32) -> Self {
         self.prefetch = Some(prefetch);
         self
     }
 
-    /// The most bytes of unsettled deliveries that this consumer holds, at least 1. A larger message comes alone. By default
-    /// there is no limit, except on a [`prefetch`](Self::prefetch) that has grown by itself.
+    /// The maximum total bytes of this consumer's unsettled deliveries, at least 1. A larger message is delivered on its own. By default
+    /// there is no limit, except for a worker whose [`prefetch`](Self::prefetch) has grown automatically.
     #[must_use]
     pub fn prefetch_bytes(mut self, bytes: u64) -> Self {
         self.prefetch_bytes = Some(bytes);
         self
     }
 
-    /// The most messages of one [key](crate::Message::group_key) that this consumer holds: 1..1,000; default 1. More than 1 saves a round
-    /// trip for each message of a busy key. If one of them fails or is released, the leases of those behind it end, without using up a
-    /// delivery.
+    /// The maximum number of messages with one [key](crate::Message::group_key) that this consumer holds: 1..1,000; default 1. A higher value
+    /// saves a round trip per message of a busy key. If a message fails or is released, the leases on the key's later messages end too,
+    /// and those deliveries are not counted.
     ///
-    /// A [`Worker`](crate::Worker) runs the messages of a key one after the other, and does not begin those behind one that failed. Its
-    /// [`prefetch`](Self::prefetch) is then fixed: by default this number times the [`concurrency`](Self::concurrency), up to 10,000.
-    /// With a plain stream, the order is your task.
+    /// A [`Worker`](crate::Worker) handles a key's messages one at a time, and does not start those after a failed one. With this option its
+    /// [`prefetch`](Self::prefetch) is fixed: by default this number times the [`concurrency`](Self::concurrency), up to 10,000.
+    /// With a [`Consumer`], you must process each key's messages in order yourself.
     #[must_use]
     pub fn key_prefetch(mut self, messages: u32) -> Self {
         self.key_prefetch = Some(messages);
@@ -173,70 +173,69 @@ impl ConsumerBuilder {
         self
     }
 
-    /// Extends every lease that is held until its [`Leased`](crate::Leased) is settled or dropped, so that work may take
-    /// longer than a lease; off where unset. A [`handle`](Self::handle)r's leases are always extended.
+    /// Keeps extending each lease until its [`Leased`](crate::Leased) is settled or dropped, so that work may take longer than
+    /// one lease. Off by default. A worker started with [`handle`](Self::handle) always extends its leases.
     #[must_use]
     pub fn auto_extend(mut self, auto_extend: bool) -> Self {
         self.auto_extend = auto_extend;
         self
     }
 
-    /// A name for people, up to 255 bytes, which [`Client::list_consumers`] and `ticketrail queue show` show.
+    /// A human-readable name of up to 255 bytes, shown by [`Client::list_consumers`] and `ticketrail queue show`.
     #[must_use]
     pub fn name(mut self, name: impl Into<String>) -> Self {
         self.name = name.into();
         self
     }
 
-    /// How long the consumer may be without a stream before it ends, also at its start. By default it tries for ever.
+    /// How long the consumer keeps trying to connect or reconnect before it gives up. By default it tries forever.
     #[must_use]
     pub fn give_up_after(mut self, duration: Duration) -> Self {
         self.give_up_after = duration;
         self
     }
 
-    /// Whether starting waits for a cluster that is away, as a service should; on by default. Without it, starting fails as a call
-    /// does, within the client's [`timeout`](crate::ClientOptions::timeout). That suits a tool for which a person waits.
+    /// Whether starting waits for an unreachable cluster; on by default, which suits a service. If off, starting fails like any other
+    /// call, within the client's [`timeout`](crate::ClientOptions::timeout), which suits an interactive tool.
     #[must_use]
     pub fn wait_for_ready(mut self, wait_for_ready: bool) -> Self {
         self.wait_for_ready = wait_for_ready;
         self
     }
 
-    /// How many calls of a [`handle`](Self::handle)r may run at a time: 1..10,000; 1 where unset, which keeps the
-    /// order of the queue. A [`prefetch`](Self::prefetch) below it bounds them further. A plain stream does not
-    /// look at this.
+    /// How many calls of the [handler](Self::handle) may run at once: 1..10,000. The default, 1, preserves the
+    /// queue's order. A lower [`prefetch`](Self::prefetch) limits the calls further. This option applies only to workers.
     #[must_use]
     pub fn concurrency(mut self, concurrency: u32) -> Self {
         self.concurrency = concurrency;
         self
     }
 
-    /// How long a [`handle`](Self::handle)r may work on one message; an hour where unset, and zero is no limit. One that has
-    /// not ended by then is dropped where it waits, and its message given back as failed: a job that hangs would keep its
-    /// message for ever, since leases are extended while handlers run. A plain stream does not look at this.
+    /// How long a [handler](Self::handle) may work on one message; one hour by default, and zero means no limit. On timeout the handler is
+    /// cancelled at its current `.await`, and its message is nacked. Without a limit a hung handler would hold its message
+    /// forever, since leases are extended while handlers run. This option applies only to workers.
     ///
-    /// See [`drain_timeout`](Self::drain_timeout) for work that outlives a dropped handler.
+    /// See [`drain_timeout`](Self::drain_timeout) for work that outlives a cancelled handler.
     #[must_use]
     pub fn job_timeout(mut self, timeout: Duration) -> Self {
         self.job_timeout = timeout;
         self
     }
 
-    /// How long a [`Worker`](crate::Worker) that stops waits for handlers that run; 15 s where unset. Those that have not ended by
-    /// then are dropped where they wait, and their messages are released without using up a delivery. Whoever ends the
-    /// process should allow 11 s more, for the settlements: 26 s where unset, within the 30 s that Kubernetes gives. A plain
-    /// stream does not look at this.
+    /// How long a stopping [`Worker`](crate::Worker) waits for running handlers; 15 s by default. Handlers still running after that are
+    /// cancelled at their current `.await`, and their messages are released without counting the delivery. Before killing the process,
+    /// allow 11 s more for the settlements: 26 s in all by default, within Kubernetes' 30 s grace period.
+    /// This option applies only to workers.
     ///
-    /// What a handler gave to `spawn_blocking` or to a task of its own outlives it, while its message may already be
-    /// worked on elsewhere.
+    /// Work that a handler passed to `spawn_blocking` or to its own task is not cancelled, and may still be running when another
+    /// consumer gets the message.
     #[must_use]
     pub fn drain_timeout(mut self, timeout: Duration) -> Self {
         self.drain_timeout = timeout;
         self
     }
 
-    /// How long a handler may go on after `ticketrail lease end` took its message; 2 s by default. Then it is dropped where it waits.
+    /// How long a handler may keep running after `ticketrail lease end` revoked its lease, before it is cancelled; 2 s by default.
     #[must_use]
     pub fn revoked_timeout(mut self, timeout: Duration) -> Self {
         self.revoked_timeout = timeout;
@@ -258,18 +257,18 @@ impl ConsumerBuilder {
         self
     }
 
-    /// Slows a [`Worker`](crate::Worker) down after this many different messages in a row have failed. An outage of a dependency then
-    /// does not use up the deliveries of the whole queue. Off by default.
+    /// Slows a [`Worker`](crate::Worker) down once `messages` different messages in a row have failed, so that an outage of a dependency
+    /// does not exhaust the delivery attempts of every message in the queue. Off by default.
     ///
-    /// One handler starts per wait. The wait begins at the start of `waits`, and doubles with each further message that fails, up to
-    /// their end. The backoff is over when a handler succeeds, rejects its message or postpones it.
+    /// While backing off, the worker pauses before starting each handler. The pause begins at `waits.start()` and doubles with each further
+    /// failed message, up to `waits.end()`. The backoff ends when a handler succeeds, rejects its message or postpones it.
     #[must_use]
     pub fn failure_backoff(mut self, messages: u32, waits: RangeInclusive<Duration>) -> Self {
         self.failure_backoff = Some((messages, waits));
         self
     }
 
-    /// Opens the stream, and returns when the queue is known to exist. It waits for a cluster that is away, and logs that.
+    /// Opens the stream, and returns once the queue is known to exist. If the cluster is unreachable, logs that and keeps waiting.
     ///
     /// # Errors
     ///
@@ -287,7 +286,7 @@ impl ConsumerBuilder {
             _ => self.transacts.then(|| not_yet("a transaction")),
         };
         let consumer = self.open_stream(adaptive).await?;
-        // This check comes after opening, which waits for an unreachable cluster. If the check gets no answer, the start continues.
+        // Check the cluster's version only now, because opening is what waits out an outage. If the check itself fails, start anyway.
         if let Some(refusal) = newer
             && matches!(client.is_upgraded().await, Ok(false))
         {
@@ -316,7 +315,7 @@ impl ConsumerBuilder {
         };
         match is_open.await {
             Ok(Ok(())) => {
-                // The first queue does not count as a replacement.
+                // Mark the initial queue name as seen, so that `replaced` does not report it.
                 consumer.queue = ConsumedQueue::new(names);
                 Ok(consumer)
             }

@@ -4,7 +4,7 @@ use std::fmt;
 
 use tokio::sync::watch;
 
-/// The queue of a consumer. Only an [exclusive](crate::ConsumerBuilder::exclusive) one ever gets another.
+/// The queue that a consumer reads from. It can change only for an [exclusive](crate::ConsumerBuilder::exclusive) consumer.
 #[derive(Clone)]
 pub struct ConsumedQueue(watch::Receiver<String>);
 
@@ -20,8 +20,8 @@ impl ConsumedQueue {
         self.0.borrow().clone()
     }
 
-    /// Waits until the queue has ended with its session, and gives the name of the one that took its place; `None` after the end of the
-    /// consumer. What was in the old queue is gone, and so are its bindings.
+    /// Waits until an exclusive queue is replaced because its session ended, and returns the new queue's name; `None` once the consumer
+    /// has ended. The old queue's messages and bindings are lost.
     ///
     /// This is cancel safe: the next call reports the replacement.
     pub async fn replaced(&mut self) -> Option<String> {

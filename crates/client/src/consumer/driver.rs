@@ -27,9 +27,9 @@ use crate::transport::pool::Pick;
 use crate::transport::retry::{Backoff, Failover};
 use crate::transport::tls::TlsFailures;
 
-/// How long settling by receipt may delay the next stream. The session expires if that stream opens too late.
+/// The longest that reconnecting waits for pending settlements to be sent by receipt. Waiting too long would let the session expire.
 const SETTLE_FIRST_MAX: Duration = Duration::from_secs(2);
-/// How long the settlements of a call that reached no node wait for the next attempt.
+/// The pause before retrying a settle call that no node could handle.
 const SETTLE_PAUSE: Duration = Duration::from_millis(200);
 /// How long the server may take to drain and end a stream.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -45,7 +45,7 @@ pub(super) struct Driver {
     /// Whether an earlier attempt has opened a stream, or may have.
     has_tried: bool,
     lease: Duration,
-    /// Settlements by receipt that are on their way.
+    /// The in-flight unary calls that settle deliveries by receipt, outside the stream.
     by_receipt: JoinSet<()>,
     outage: Outage,
     failed: FailedStreams,
@@ -56,9 +56,9 @@ pub(super) struct Driver {
 enum End {
     /// The handle is closed, and everything is settled.
     Closed,
-    /// Connect again.
+    /// The stream failed with this error, and the consumer should reconnect.
     Broken(Error),
-    /// The node is stopping and has answered all requests: move the session to another node. Also used for a new token.
+    /// Reconnect at once and resume the session: either the node is stopping and has answered all requests, or the login token changed.
     Left,
     /// The consumer ends with this error.
     Fatal(Error),
@@ -86,7 +86,7 @@ impl Driver {
         }
     }
 
-    /// Not inlined, so that the task is compiled once, with this crate's optimisation, and not by each crate that starts one.
+    /// Spawns the driver task. Not inlined, so that it is compiled once, at this crate's optimisation level, not in every calling crate.
     #[inline(never)]
     pub(super) fn spawn(self, span: tracing::Span) -> tokio::task::JoinHandle<()> {
         tokio::spawn(tracing::Instrument::instrument(self.run(), span))
@@ -125,7 +125,7 @@ impl Driver {
                 return self.finish(Some(error)).await;
             }
             if self.shared.lock().closing {
-                // No more deliveries are wanted; only the pending settlements are still sent, by receipt.
+                // The consumer is closing, so do not reconnect. Just send the pending settlements, by receipt.
                 self.settle_by_receipt(DRAIN_TIMEOUT).await;
                 return self.finish(None).await;
             }
@@ -147,7 +147,7 @@ impl Driver {
         }
         let queue = &*self.shared.queue();
         let error = error.map(|error| match self.fails_fast() {
-            // The caller is waiting for this error, as it would for the result of a call.
+            // No need to add the queue's name: the caller gets this error directly, as the result of starting the consumer.
             true => error,
             false => error.with_queue(queue),
         });
@@ -156,7 +156,7 @@ impl Driver {
             tracing::error!(queue, group, %error, reason = error.reason(), "consumer ended");
         }
         if let (Some(opened), Some(error)) = (self.opened.take(), &error) {
-            // The builder returns this error itself.
+            // The consumer never started, so pass the error to the builder, which returns it.
             let _ = opened.send(Err(error.clone()));
         }
         self.shared.end(error);
@@ -207,7 +207,7 @@ impl Driver {
             let overdue_in = self.release_overdue(session);
             self.extend(session);
             if session.leaving_since.is_some() {
-                // Unsent settlements go to the next node; this node answers those already sent.
+                // The node is stopping. Wait for it to answer the settlements already sent, and keep unsent ones for the next node.
                 if session.has_left() || !self.shared.lock().ledger.is_waiting() {
                     return End::Left;
                 }
@@ -240,7 +240,7 @@ impl Driver {
             session.stop(Stopped::Settles).await?;
             self.shared.lock().ledger.release_buffer();
         }
-        // Credit also goes before the settlements: a consumer that lowers it and releases messages wants no replacements.
+        // Send the credit before the settlements, so that messages released after lowering it are not replaced by new deliveries.
         let credit = self.shared.lock().credit();
         let next_frame = self.shared.lock().ledger.unanswered_frames().end;
         session.set_credit(credit, next_frame).await?;
@@ -257,7 +257,7 @@ impl Driver {
         let unanswered = state.ledger.unanswered_frames();
         let is_released = state.release_overdue(session.applied_credit(unanswered.start));
         if !is_released && unanswered.is_empty() {
-            // The answer to an extension will show that the lower credit is applied.
+            // Credit frames get no reply, so extend the leases now: the reply to that proves that the lower credit has been applied.
             session.next_extension = now;
         }
         None
@@ -293,14 +293,14 @@ impl Driver {
         Ok(())
     }
 
-    /// Starts settling by receipt the deliveries that this stream does not know. Returns `false` if there are none.
+    /// Starts a unary call that settles, by receipt, the deliveries with no id on the current stream. Returns `false` if there are none.
     fn call_by_receipt(&mut self) -> bool {
         let Some(call) = self.shared.lock().ledger.next_call() else {
             return false;
         };
         let client = self.options.client.clone();
         let queue = match self.options.exclusive {
-            // Receipts may be of a queue that has ended.
+            // Name no queue: the receipts may belong to an earlier exclusive queue that no longer exists.
             true => String::new(),
             false => self.options.queue.clone(),
         };
@@ -309,7 +309,7 @@ impl Driver {
         true
     }
 
-    /// Settles by receipt what no stream has confirmed, before the leases are sent again.
+    /// Sends unconfirmed settlements by receipt and waits up to `at_most`, so that the next stream does not redeliver their messages.
     async fn settle_by_receipt(&mut self, at_most: Duration) {
         if !self.call_by_receipt() {
             return;
@@ -442,7 +442,7 @@ fn log_lost_leases(shared: &Shared, lost: &v1::ConsumeLeaseLost, transacts: bool
     }
     let reason = lost.reason().as_str_name();
     match lost.reason() {
-        // This client settled it, after a stream broke.
+        // Not worth a warning: this client settled the messages itself, by receipt, after a stream broke.
         v1::LeaseLostReason::SettledElsewhere => {
             tracing::debug!(queue, group, leases, reason, "leases lost")
         }

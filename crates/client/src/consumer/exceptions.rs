@@ -4,7 +4,7 @@ use ticketrail_api::v1::{self, SettleOutcome};
 
 use crate::error::{Error, Result};
 
-/// The exceptions for frames that are not answered yet.
+/// The per-delivery settlement exceptions that the node has reported for frames that are not fully answered yet.
 #[derive(Debug, Default)]
 pub(super) struct Exceptions(Vec<v1::SettleException>);
 

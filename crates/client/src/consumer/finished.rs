@@ -1,7 +1,7 @@
-//! The newest settlements that were confirmed.
+//! Remembers the most recently confirmed settlements.
 //!
-//! If a settlement is committed just after its session has moved to another stream, the lease is delivered again there, before all
-//! newer ones. This record recognizes those deliveries. To keep settling cheap, it is indexed only for a while after a move.
+//! If a settlement commits just after its session has moved to a new stream, the node delivers that lease again on the new stream, ahead of
+//! newer ones. This record detects such repeats. To keep settling cheap, its lookup index exists only for a while after a move.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -10,7 +10,7 @@ use crate::data::settlement::Settlement;
 
 /// How many settlements are remembered: as many as a consumer can hold.
 const FINISHED_MAX: usize = 10_000;
-/// How many deliveries are looked up after a move: twice as many as a consumer can hold.
+/// How many deliveries are checked for repeats after the session moves to a new stream: twice as many as a consumer can hold.
 const LOOKUPS_MAX: usize = 2 * FINISHED_MAX;
 
 #[derive(Debug, Default)]

@@ -8,16 +8,16 @@ use crate::error::{Error, Result};
 
 /// The state of a [`Consumer`](crate::Consumer) or [`Worker`](crate::Worker), for a health check. It is cheap to clone.
 ///
-/// A web server beside a worker should not look healthy while nobody works on its orders.
+/// Use it so that a service does not report itself healthy while its worker has stopped processing messages.
 #[derive(Clone)]
 pub struct ConsumerHealth(pub(super) Arc<Shared>);
 
 impl ConsumerHealth {
-    /// Succeeds while the consumer has a stream and takes messages. It asks no node. Use it for a readiness probe.
+    /// Succeeds while the consumer is connected and accepting messages. Makes no network call. Use it for a readiness probe.
     ///
     /// # Errors
     ///
-    /// Why it has no stream at the moment, or why it has ended. `CLOSED` after the program stopped it.
+    /// The reason why the consumer is disconnected or has ended; `CLOSED` after the program stopped it.
     pub fn check(&self) -> Result<()> {
         let state = self.0.lock();
         match &state.trouble {

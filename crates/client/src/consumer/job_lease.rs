@@ -20,7 +20,7 @@ pub(crate) struct JobLease {
     pub(crate) begun: Instant,
     /// Gets the cluster's answer to the settlement: see [`JobLease::answered`].
     watcher: Option<oneshot::Sender<Result<Settled>>>,
-    /// Any settlement is sent, even if the lease is known to be lost.
+    /// Whether to send every kind of settlement even after the lease is lost. Otherwise only acks and rejects are sent then.
     pub(crate) always_sends: bool,
 }
 
@@ -49,7 +49,7 @@ impl JobLease {
         answered
     }
 
-    /// Whether the lease is still valid. The cluster is asked, with an extension, if `is_in_doubt` or if the lease is not on the current stream.
+    /// Whether the lease is still valid. If `is_in_doubt`, or if the lease is not on the current stream, finds out by trying to extend it.
     pub(crate) async fn is_current(&self, is_in_doubt: bool) -> bool {
         let (is_held, is_on_stream, lease) = {
             let ledger = &mut self.shared().lock().ledger;
@@ -64,7 +64,7 @@ impl JobLease {
         matches!(extended.await, Ok(SettleOutcome::Ok))
     }
 
-    /// Waits for the end of the lease. `true`, after `grace` more, if an operator has taken the message away.
+    /// Waits for the lease to end, and returns whether an operator revoked it. If so, waits a further `grace` before returning.
     pub(crate) async fn is_revoked(&self, grace: Duration) -> bool {
         let watcher = self
             .shared()
@@ -80,7 +80,7 @@ impl JobLease {
         true
     }
 
-    /// Lets go of a lease that had ended before its handler was called.
+    /// Discards, without settling, a lease that ended before its handler was called.
     pub(crate) fn skip(mut self) {
         self.lease.settled = true;
         let ledger = &mut self.lease.shared.lock().ledger;
@@ -105,7 +105,7 @@ impl JobLease {
             outcome.map(Settled::without_fate),
         );
         drop(state);
-        // The prefetch may have changed.
+        // Wake the driver, since recording the handler's time may have changed the adaptive prefetch.
         self.lease.shared.asked.notify_one();
     }
 

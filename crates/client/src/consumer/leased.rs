@@ -29,7 +29,7 @@ pub struct Leased {
     lease: Lease,
 }
 
-/// The right to settle a delivery. Dropped without being used, it lets go of the lease, which then ends by itself.
+/// The right to settle a delivery. If it is dropped unsettled, the lease is no longer extended, and eventually expires.
 pub(super) struct Lease {
     pub(super) key: Key,
     pub(super) receipt: Receipt,
@@ -89,21 +89,21 @@ impl Leased {
         self.settle(Settlement::Release)
     }
 
-    /// Returns the message to its old place after this time (0..1 year, whole milliseconds), uncounted. While the cluster is being
-    /// upgraded from release 0.1.0 it is back at once.
+    /// Returns the message to its old place after `delay` (0..1 year, whole milliseconds), without counting the delivery.
+    /// The delay is ignored while the cluster is being upgraded from release 0.1.0.
     pub fn release_after(self, delay: Duration) -> Settling {
         self.settle(Settlement::ReleaseAfter(delay))
     }
 
-    /// Settles the delivery. [`Settlement::Extend`] only gives up this handle, and the message stays leased.
-    /// A duration that is out of bounds settles nothing, and is answered with `INVALID_FIELD`.
+    /// Settles the delivery. With [`Settlement::Extend`], this handle is still consumed, but the message stays leased.
+    /// An out-of-bounds duration settles nothing, and fails with `INVALID_FIELD`.
     pub fn settle(mut self, settlement: Settlement) -> Settling {
         self.lease.settled = settlement.check().is_ok();
         self.lease.settle_soon(settlement, "")
     }
 
-    /// As [`settle`](Self::settle), with a reason as in [`nack_because`](Self::nack_because). Only a nack and a reject have a reason;
-    /// that of other settlements is left out.
+    /// Like [`settle`](Self::settle), with a reason as in [`nack_because`](Self::nack_because).
+    /// The reason is ignored unless the settlement is a nack or a reject.
     pub fn settle_because(mut self, settlement: Settlement, reason: impl Display) -> Settling {
         let reason = reason.to_string();
         self.lease.settled = settlement.check().is_ok();
@@ -115,11 +115,11 @@ impl Leased {
         self.lease.settle_soon(Settlement::Extend(lease), "")
     }
 
-    /// A token that is cancelled when the lease is lost: stop that work, since somebody else may begin with it.
+    /// A token that is cancelled when the lease is lost. Stop working on the message then, since another consumer may receive it.
     ///
-    /// It is cancelled when the cluster says so, when the session could not be taken along to another node, when the
-    /// consumer ended, or when the lease was neither extended nor renewed in time and no node is there to ask. It is not
-    /// cancelled by a settlement.
+    /// The token is cancelled when the cluster reports the loss, when the session cannot be resumed on another node, when the
+    /// consumer ends, or when the lease runs out with no extension or renewal while no node is reachable.
+    /// Settling the delivery does not cancel it.
     pub fn lease_lost(&self) -> CancellationToken {
         self.lease.shared.lease_lost(&self.lease.receipt)
     }

@@ -17,7 +17,7 @@ use crate::data::delivery::Receipt;
 #[derive(Debug, Default)]
 pub(super) struct Leases {
     held: HashMap<Bytes, Held>,
-    /// How long a lease lasts that is granted or renewed on the current stream.
+    /// The duration of leases granted or renewed on the current stream.
     duration: Duration,
     renewals: Renewals,
     /// When to call [`Leases::overdue`] next; `None` if no lease is watched.
@@ -27,10 +27,10 @@ pub(super) struct Leases {
 #[derive(Debug)]
 struct Held {
     key: Key,
-    /// The lease's own end, as far as the client knows. It may last longer: by a renewal, or because the
-    /// cluster's time stands still without a leader.
+    /// When the lease expires, as far as the client knows. It may really last longer, because of an implicit renewal,
+    /// or because the cluster's lease clock stops while there is no leader.
     end: Instant,
-    /// Created when the lease is first watched.
+    /// The token to cancel when the lease is lost. Created when the lease is first watched.
     lost: Option<CancellationToken>,
     /// See [`Leases::watch_revocation`].
     revoked: Option<oneshot::Sender<()>>,
@@ -102,7 +102,7 @@ impl Leases {
             if !keep {
                 held.notify_lost();
                 if revoked && let Some(watcher) = held.revoked.take() {
-                    // The handler may have ended.
+                    // Ignore a send error: the handler may already have finished.
                     let _ = watcher.send(());
                 }
             }

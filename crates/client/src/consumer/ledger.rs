@@ -1,8 +1,8 @@
-//! What a consumer holds, and which settlements are on their way: pure bookkeeping across streams.
+//! Tracks a consumer's deliveries and pending settlements across streams. Does no IO.
 //!
-//! The user holds a delivery by a *key*, which never changes. On each stream the same lease has another
-//! `delivery_id`; its receipt ties the two. A settlement of a delivery that the current stream knows travels
-//! on it; any other goes by its receipt in a call of its own.
+//! The user holds a delivery by a *key*, which never changes. The same lease has a different `delivery_id` on each stream,
+//! and is matched to its key by its receipt. A delivery that has an id on the current stream is settled on that stream;
+//! any other is settled by receipt, in a separate unary call.
 
 mod releases;
 
@@ -38,14 +38,14 @@ pub(super) struct PendingSettlement {
     pub(super) asked: Instant,
 }
 
-/// A call that settles by receipt what the current stream does not know.
+/// A unary call that settles, by receipt, deliveries that have no id on the current stream.
 #[derive(Debug)]
 pub(super) struct Call {
     pub(super) number: u64,
     pub(super) items: Vec<(Receipt, Settlement, String)>,
 }
 
-/// Who wants to know what became of a settlement.
+/// The recipient of a settlement's outcome.
 #[derive(Debug)]
 pub(super) enum Asker {
     /// A caller, who may have stopped waiting.
@@ -54,7 +54,7 @@ pub(super) enum Asker {
     Worker,
     /// A worker that counts the outcome and also waits for it.
     WaitingWorker(oneshot::Sender<Result<Settled>>),
-    /// A worker whose drain interrupted the handler.
+    /// A stopping worker that interrupted the handler when its drain timeout ran out.
     Drain,
     None,
 }
@@ -77,7 +77,7 @@ pub(super) struct Ledger {
     /// The settlements by receipt that are in flight, by the number of the call.
     calls: HashMap<u64, Vec<PendingSettlement>>,
     finished: Finished,
-    /// The deliveries that a transaction settles. The stream reports their leases as lost.
+    /// The deliveries being settled by a transaction. The stream will report their leases as lost, which is expected.
     expected_ends: HashSet<Key>,
     summary: WorkSummary,
     /// Delayed releases are sent without their delay, because the cluster is not fully upgraded from release 0.1.0.
@@ -125,8 +125,8 @@ impl Ledger {
         first_end
     }
 
-    /// Buffers a delivery, unless its settlement was confirmed before: a session that moved before that
-    /// settlement was committed gets such leases again. Then the settlement is only repeated.
+    /// Buffers a new delivery. If its settlement was already confirmed, resends that settlement instead:
+    /// the node redelivers a lease when the session moves to a new stream before the settlement commits.
     fn new_lease(&mut self, delivery: v1::Delivery, now: Instant, end: Instant) -> Key {
         self.next_key += 1;
         let key = self.next_key;
@@ -156,7 +156,7 @@ impl Ledger {
     ) -> Option<(Key, Delivery)> {
         let waiting = || self.buffer.iter().map(|(_, delivery, _)| delivery);
         let chosen = waiting().position(is_chosen)?;
-        // A handler on another thread may have freed the key after the search had passed the key's first message.
+        // Take the oldest message with the chosen group key: another thread may have freed the key after the search skipped that message.
         let group_key = self.buffer[chosen].1.group_key();
         let of_that_key = |other: &Delivery| group_key.is_some() && other.group_key() == group_key;
         let place = waiting().take(chosen).position(of_that_key);
@@ -178,7 +178,7 @@ impl Ledger {
         self.pending.push_back(entry);
     }
 
-    /// The user let go of a delivery without settling it: it is not extended any more.
+    /// Stops tracking and extending a delivery that the user dropped without settling.
     pub(super) fn forget(&mut self, key: Key, receipt: &Receipt) {
         self.leases.forget(receipt);
         self.leave_stream(key);
@@ -195,7 +195,7 @@ impl Ledger {
         self.expected_ends.insert(key);
     }
 
-    /// How many of these leases are still worked on or waiting, and not being settled.
+    /// Counts the lost leases in `delivery_ids` whose loss is unexpected: those still held and not being settled by a transaction.
     pub(super) fn unexpected_ends(&self, delivery_ids: &[u64]) -> usize {
         let keys = delivery_ids.iter().filter_map(|id| self.keys.get(id));
         keys.filter(|key| !self.expected_ends.contains(key)).count()
@@ -207,7 +207,7 @@ impl Ledger {
         }
     }
 
-    /// Records that leases ended on the server. Those that the user has not taken are never shown.
+    /// Records that leases ended on the server. Their deliveries are dropped if still buffered, so the user never sees them.
     pub(super) fn lost(&mut self, delivery_ids: &[u64], revoked: bool) {
         let lost: HashSet<Key> = delivery_ids
             .iter()
@@ -220,8 +220,8 @@ impl Ledger {
         self.buffer.retain(|(key, ..)| !lost.contains(key));
     }
 
-    /// Extends all leases on this stream that are not being settled, including buffered ones. Settlements renew
-    /// those, but work may take longer than a lease, and a node of release 0.1.0 renews nothing.
+    /// Extends all leases on this stream that are not being settled, including buffered ones. The implicit renewal by earlier settlements is
+    /// not enough: one job may take longer than a lease, and a node of release 0.1.0 does not renew.
     pub(super) fn extend_all(&mut self, lease: Duration) {
         let settling: HashSet<Key> = self.pending.iter().map(|entry| entry.key).collect();
         let on_stream = &self.on_stream;
@@ -238,7 +238,7 @@ impl Ledger {
         self.pending.extend(pending);
     }
 
-    /// The ranges of the next frame; empty where there is nothing to send on this stream.
+    /// Takes the pending settlements for the next frame, as ranges; empty if there is nothing to send on this stream.
     pub(super) fn next_frame(&mut self) -> Vec<v1::SettleRange> {
         let mut frame = Vec::new();
         let mut kept = VecDeque::new();
@@ -268,7 +268,7 @@ impl Ledger {
         ranges
     }
 
-    /// Takes the settlements of deliveries that the current stream does not know: they go by receipt.
+    /// Takes the pending settlements of deliveries that have no id on the current stream, to be sent by receipt in a unary call.
     pub(super) fn next_call(&mut self) -> Option<Call> {
         let (stay, go): (VecDeque<_>, VecDeque<_>) = self
             .pending
@@ -334,7 +334,7 @@ impl Ledger {
         self.first_frame..self.first_frame + self.sent.len() as u64
     }
 
-    /// When the oldest settlement that is on its way on this stream was asked for.
+    /// When the oldest unanswered settlement on this stream was requested.
     pub(super) fn first_asked(&self) -> Option<Instant> {
         Some(self.sent.front()?.first()?.1.asked)
     }
@@ -345,12 +345,12 @@ impl Ledger {
             let Some(frame) = self.sent.pop_front() else {
                 break;
             };
-            // The renewal by the earliest delivery covers those of all the others.
+            // Settling a delivery renews the leases of all later ones, so only the frame's earliest settled delivery needs recording.
             let mut first: Option<(Key, Instant)> = None;
             for (delivery_id, entry) in frame {
                 let outcome = self.exceptions.outcome(self.first_frame, delivery_id);
                 if outcome.is_err() && is_delayed_release(entry.settlement) {
-                    // Release the message without a delay instead, by receipt.
+                    // The cluster refused the delayed release, so retry it as an immediate release, sent by receipt.
                     self.releases_at_once = true;
                     self.pending.push_back(entry);
                     continue;
@@ -401,13 +401,13 @@ impl Ledger {
         }
         match entry.asker {
             Asker::Caller(reply) => {
-                // The caller may have stopped waiting.
+                // Ignore a send error: the caller may have stopped waiting.
                 let _ = reply.send(outcome);
             }
             Asker::Worker => self.summary.settled(entry.settlement, &outcome),
             Asker::WaitingWorker(watcher) => {
                 self.summary.settled(entry.settlement, &outcome);
-                // The receiver is gone if a drain has aborted the job, or if nobody waits any more.
+                // Ignore a send error: a drain may have aborted the job, or the worker may have stopped waiting.
                 let _ = watcher.send(outcome.map(|outcome| Settled { outcome, fate }));
             }
             Asker::Drain => self.summary.interruption_settled(&outcome),

@@ -37,17 +37,17 @@ pub(crate) use prefetch::AdaptivePrefetch;
 pub(crate) use shared::Shared;
 pub use summary::WorkSummary;
 
-/// How long a clean end may take.
+/// The timeout for a graceful close.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A stream of deliveries from one queue. Each is to be settled: see [`Leased`].
+/// A stream of deliveries from one queue. Each delivery must be settled: see [`Leased`].
 ///
-/// When the stream breaks, the consumer connects to any other node and takes its leases along, so work that is
-/// under way goes on. It waits for a cluster that is away, for ever unless you set
-/// [`give_up_after`](ConsumerBuilder::give_up_after). A refusal ends it, such as a deleted queue. The error names the queue.
+/// If the connection breaks, the consumer reconnects to another node and keeps its leases, so work in progress continues.
+/// It waits for an unreachable cluster forever, unless you set [`give_up_after`](ConsumerBuilder::give_up_after).
+/// A permanent error, such as a deleted queue, ends the consumer; the error names the queue.
 ///
-/// Call [`close`](Consumer::close) at the end. A consumer that is dropped does the same in the background, if
-/// the runtime lives long enough; one that dies leaves its leases to the grace of its session.
+/// Call [`close`](Consumer::close) when you are done. A dropped consumer closes in the background, if the runtime lives long enough.
+/// If the process dies, its messages stay leased during the session's grace period.
 pub struct Consumer {
     shared: Arc<Shared>,
     queue: ConsumedQueue,
@@ -68,7 +68,7 @@ impl Consumer {
         std::future::poll_fn(move |context| self.poll_delivery(context, &is_chosen)).await
     }
 
-    /// The consumer's queue. Others need its name to reply to an [exclusive](ConsumerBuilder::exclusive) one.
+    /// The consumer's queue. For an [exclusive](ConsumerBuilder::exclusive) queue, give its name to the clients that should send replies to it.
     pub fn queue(&self) -> ConsumedQueue {
         self.queue.clone()
     }
@@ -78,7 +78,7 @@ impl Consumer {
         self.shared.health()
     }
 
-    /// Changes the maximum number of unsettled deliveries. Lowering it takes none back.
+    /// Changes the maximum number of unsettled deliveries. Lowering it does not release deliveries already received.
     pub fn set_prefetch(&self, prefetch: u32) {
         self.shared.lock().given.messages = prefetch;
         self.shared.asked.notify_one();
@@ -108,7 +108,7 @@ impl Consumer {
                 .is_err()
         {
             task.abort();
-            // Pending settlements will get no answer.
+            // The driver was aborted, so fail the pending settlements here: nothing else would answer them.
             self.shared.end(None);
             return Err(Error::closed("consumer").with_queue(&self.shared.queue()));
         }
@@ -131,7 +131,7 @@ impl Consumer {
     ) -> Poll<Option<Result<Leased>>> {
         self.shared.delivered.register(context.waker());
         let mut state = self.shared.lock();
-        // Deliveries that arrive after a stop are released.
+        // After a stop, hand out no more deliveries: late arrivals are released instead.
         if !state.stopping
             && let Some((key, delivery)) = state.ledger.take_where(is_chosen)
         {

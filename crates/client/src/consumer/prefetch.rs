@@ -1,13 +1,13 @@
-//! The prefetch of a worker that was given none: it follows the speed of the handlers. Pure bookkeeping.
+//! Adaptive prefetch, for a worker with no explicit prefetch: it follows the speed of the handlers. Does no IO.
 //!
-//! Slow handlers get no message before they are free, so that an idle process can have it. Quick handlers would wait for the
-//! cluster most of the time, so they get a short stretch of work ahead. Each change is a command in the cluster's log: it is
-//! made only if it is large.
+//! Slow handlers get no messages in advance, so that an idle process can take them instead. Fast handlers would spend most of their time
+//! waiting for the cluster, so a little work is prefetched for them. Each change of the prefetch costs a command in the cluster's log,
+//! so only large changes are made.
 
 use std::collections::HashSet;
 use std::time::Duration;
 
-/// How long a message may wait for a handler before all that wait are released.
+/// How long a buffered message may wait for a handler before all buffered messages are released.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(1);
 /// How many round trips the prefetched work should last, within the two bounds below.
 const ROUND_TRIPS_AHEAD: u32 = 4;
@@ -17,7 +17,7 @@ const WORK_AHEAD_MAX: Duration = Duration::from_millis(400);
 const AHEAD_MAX: u32 = 256;
 /// The maximum bytes of the messages beyond the concurrency.
 const AHEAD_BYTES_MAX: u64 = 16 << 20;
-/// The additional bytes for each running handler. This is a node's default limit for a body.
+/// The extra byte credit per running handler. It equals a node's default limit on the size of a body.
 const HANDLER_BYTES: u64 = 1 << 20;
 /// How many handlers must have ended before the prefetch changes.
 const SAMPLES_MIN: u32 = 8;
@@ -37,18 +37,18 @@ pub(super) struct Credit {
 pub(crate) struct AdaptivePrefetch {
     concurrency: u32,
     prefetch: u32,
-    /// The highest prefetch since the last release.
+    /// The highest prefetch since the buffered messages were last released.
     peak: u32,
-    /// Handlers that ended since the last decision, and their time together.
+    /// The number of handler calls finished since the prefetch was last evaluated; `worked` is their total time.
     samples: u32,
     worked: Duration,
     /// The smoothed time from a settlement to its answer.
     round_trip: Duration,
-    /// `false` in a cluster that is being upgraded from release 0.1.0, which refuses a limit of bytes.
+    /// Whether the credit includes a byte limit. `false` while the cluster is being upgraded from release 0.1.0, since it refuses one then.
     limits_bytes: bool,
-    /// The offsets that were released and must come first again: see [`Self::overtakes`].
+    /// The offsets of released messages, which must be redelivered before newer ones are handled: see [`Self::overtakes`].
     released: HashSet<u64>,
-    /// How many deliveries may still be on their way from before the release.
+    /// An upper bound on the deliveries still in transit that were sent before the buffered messages were released.
     late_max: u32,
 }
 
@@ -110,7 +110,7 @@ impl AdaptivePrefetch {
         (self.samples, self.worked) = (0, Duration::ZERO);
     }
 
-    /// The messages at these offsets are released, after the prefetch has fallen back.
+    /// Records that the buffered messages at `offsets` are being released. Call it after `fall_back`.
     pub(super) fn releasing(&mut self, offsets: impl Iterator<Item = u64>) {
         let peak = std::mem::replace(&mut self.peak, self.concurrency);
         if self.concurrency == 1 {
@@ -119,10 +119,10 @@ impl AdaptivePrefetch {
         }
     }
 
-    /// Whether this delivery must be released, too, to keep the order for a single handler.
+    /// Whether a new delivery would overtake released messages, and so must be released too, to keep the order for a single handler.
     ///
-    /// A delivery may have been on its way when older ones were released, and no frame tells when the last of these has come. With
-    /// a prefetch of 1, a released message comes back only after all of them are settled.
+    /// Deliveries may have been in transit when older ones were released, and no frame marks the last of them. But with a prefetch of 1,
+    /// a released message is redelivered only after all those in transit are settled, so its return marks the end.
     pub(super) fn overtakes(&mut self, offset: u64) -> bool {
         let overtakes = self.late_max > 0 && self.released.insert(offset);
         if overtakes {
@@ -134,7 +134,7 @@ impl AdaptivePrefetch {
         overtakes
     }
 
-    /// The total handler time that triggers a decision, however few handlers have ended.
+    /// The total handler time after which the prefetch is evaluated, even with fewer than `SAMPLES_MIN` samples.
     fn work_max(&self) -> Duration {
         WAIT_MAX * self.concurrency
     }
@@ -155,7 +155,7 @@ impl AdaptivePrefetch {
 mod tests {
     use super::*;
 
-    /// Returns the successive prefetches while the given number of handlers run.
+    /// Simulates `handlers` handler calls of `each_ms` each, and returns the values that the prefetch goes through.
     fn work(prefetch: &mut AdaptivePrefetch, handlers: u32, each_ms: u64) -> Vec<u32> {
         let mut seen = vec![prefetch.credit().messages];
         for _ in 0..handlers {

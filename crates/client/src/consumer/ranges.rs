@@ -7,8 +7,8 @@ use crate::data::settlement::Settlement;
 /// How many ranges one frame holds at most.
 pub(super) const RANGES_MAX: usize = 1_000;
 
-/// Merges settlements of neighbouring deliveries that are alike, also in their reasons. Settlements of one delivery keep their
-/// order; otherwise the order is free, since each delivery stands alone.
+/// Merges (delivery id, settlement, reason) items into ranges of consecutive ids with the same settlement and reason.
+/// Settlements of one delivery keep their order; different deliveries are independent, and may be reordered.
 pub(super) fn merge(mut settlements: Vec<(u64, Settlement, &str)>) -> Vec<SettleRange> {
     settlements.sort_by_key(|(delivery_id, ..)| *delivery_id);
     let mut ranges: Vec<(SettleRange, Settlement)> = Vec::new();

@@ -21,7 +21,7 @@ impl Renewals {
         while self.0.front().is_some_and(|(_, end)| *end <= asked) {
             self.0.pop_front();
         }
-        // The new entry supersedes these: it was requested later, and renews more leases.
+        // Drop the entries that the new one supersedes: it was requested later, and renews every lease that they do.
         while self.0.back().is_some_and(|(key, _)| *key >= settled) {
             self.0.pop_back();
         }
@@ -54,7 +54,7 @@ mod tests {
         assert_eq!(renewals.end(2), None);
         assert_eq!(renewals.end(3), None);
         assert_eq!(renewals.end(4), Some(start + LEASE));
-        // Out of order: the one in between was renewed by the first alone.
+        // Delivery 5 is settled before delivery 4, so 4 keeps only the renewal that came from settling 3.
         renewals.add(5, start + 2 * SECOND, LEASE);
         assert_eq!(renewals.end(4), Some(start + LEASE));
         assert_eq!(renewals.end(6), Some(start + 2 * SECOND + LEASE));

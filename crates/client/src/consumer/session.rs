@@ -16,8 +16,8 @@ use crate::transport::pool::Pick;
 
 /// How long a settlement may wait for its answer before another node is asked.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(5);
-/// How long a node that stops may take to answer the settlements that were sent to it, before the session goes
-/// to another node without their answers.
+/// How long to wait for a stopping node to answer the settlements already sent to it, before moving the session
+/// to another node anyway.
 const LEAVE_MAX: Duration = Duration::from_secs(1);
 
 pub(super) struct Session {
@@ -26,12 +26,12 @@ pub(super) struct Session {
     pub(super) pick: Pick,
     /// The last credit sent to the node.
     credit: Credit,
-    /// The first settlement frame after that credit, or 0. A credit has no answer, but the answer to that frame shows that it is applied.
+    /// The number of the first settlement frame after `credit`, or 0. Credits get no reply, so this frame's reply confirms the credit.
     frame_after_credit: u64,
     /// Since when a settlement waits for an answer.
     pub(super) waiting_since: Option<Instant>,
     pub(super) next_extension: Instant,
-    /// Since when the node is known to stop.
+    /// When the node announced that it is stopping, if it has.
     pub(super) leaving_since: Option<Instant>,
     /// Set once the node was asked to stop delivering; says what happens to the held deliveries.
     stopped: Option<Stopped>,
@@ -39,12 +39,12 @@ pub(super) struct Session {
     pub(super) drained: bool,
 }
 
-/// What becomes of the deliveries that are held when no more are wanted.
+/// What happens to a consumer's unsettled deliveries when it asks the node to stop delivering.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stopped {
-    /// They are settled one by one.
+    /// The client settles each delivery itself.
     Settles,
-    /// The node releases them all, without using up a delivery.
+    /// The node releases all unsettled deliveries, without counting them as delivery attempts.
     GivesBack,
 }
 
@@ -80,7 +80,7 @@ impl Session {
         }
     }
 
-    /// The credit, if the node has surely applied it.
+    /// The last credit sent, if the node is known to have applied it.
     pub(super) fn applied_credit(&self, first_unanswered_frame: u64) -> Option<Credit> {
         (self.frame_after_credit < first_unanswered_frame).then_some(self.credit)
     }
@@ -98,7 +98,7 @@ impl Session {
         self.send(Out::Credit(frame)).await
     }
 
-    /// Asks for no more deliveries, once.
+    /// Asks the node to stop delivering. Does nothing if that was already requested.
     pub(super) async fn stop(&mut self, stopped: Stopped) -> Result<()> {
         if self.stopped.is_some() {
             return Ok(());
@@ -114,7 +114,7 @@ impl Session {
         self.stopped == Some(Stopped::GivesBack)
     }
 
-    /// Schedules an extension before `first_end`, the earliest end of a lease. A session that was disconnected needs this.
+    /// Schedules the next extension before `first_end`, the earliest lease expiry. After a reconnect, leases may be about to expire.
     pub(super) fn extend_before(&mut self, first_end: Option<Instant>, lease: Duration) {
         let due = first_end.and_then(|end| end.checked_sub(extend_after(lease)));
         self.next_extension = due.map_or(self.next_extension, |due| due.min(self.next_extension));

@@ -17,7 +17,7 @@ use crate::data::delivery::Receipt;
 use crate::data::settlement::Settlement;
 use crate::error::Error;
 
-/// Not `Debug`: it holds the messages that wait. Handles use [`Shared::describe`].
+/// The state shared by a consumer's handles and its driver. Not `Debug`, since it holds messages; handles use [`Shared::describe`].
 #[derive(Default)]
 pub(crate) struct Shared {
     state: Mutex<State>,
@@ -40,11 +40,11 @@ pub(super) struct State {
     /// The credit that the program set. Its limit of bytes also applies to an adaptive prefetch.
     pub(super) given: Credit,
     pub(super) adaptive: Option<AdaptivePrefetch>,
-    /// Why there is no stream, now or for good.
+    /// The error that explains why the consumer is disconnected or has ended.
     pub(super) trouble: Option<Error>,
     /// The drain has timed out, so the message of a dropped handler is released instead of nacked.
     pub(super) interrupting: bool,
-    /// The messages of the handlers that still run were released: what these return is not settled.
+    /// Whether the messages of still-running handlers have been released, so that those handlers' results are ignored.
     abandoned: bool,
     /// No new deliveries are taken; work on the current ones continues.
     pub(super) stopping: bool,
@@ -63,14 +63,14 @@ impl State {
         Credit { messages, bytes }
     }
 
-    /// How long until a message has waited too long for a handler, if the prefetch is adaptive.
+    /// The time until the oldest buffered message has waited `WAIT_MAX`; `None` if the buffer is empty or the prefetch is not adaptive.
     pub(super) fn overdue_in(&self, now: Instant) -> Option<Duration> {
         self.adaptive.as_ref()?;
         Some(WAIT_MAX.saturating_sub(now - self.ledger.buffered_since()?))
     }
 
-    /// Lowers the prefetch, and releases the messages that wait if the node has applied that credit; `false` if it has not. A node
-    /// may apply a release before a credit that was sent earlier, and would then deliver more.
+    /// Lowers the prefetch, and releases the buffered messages once `applied` shows the lower credit. Returns whether they were released.
+    /// Releasing earlier is not safe: the node could apply the release before the credit, and deliver more messages.
     pub(super) fn release_overdue(&mut self, applied: Option<Credit>) -> bool {
         let Some(adaptive) = &mut self.adaptive else {
             return false;
@@ -195,7 +195,7 @@ impl Shared {
         self.ended.cancelled().await;
     }
 
-    /// Queues a settlement. If the consumer has ended, the entry is dropped, which notifies its asker.
+    /// Queues a settlement. If the consumer has ended, drops `entry` instead, which wakes anyone awaiting its outcome.
     pub(super) fn settle_soon(&self, entry: PendingSettlement) {
         let mut state = self.lock();
         if !state.ended {
@@ -249,7 +249,7 @@ impl Shared {
         lost
     }
 
-    /// Reports leases that expire while no node can report them. Never returns.
+    /// Cancels the `lease_lost` tokens of expired leases by the local clock, so that this works with no node reachable. Never returns.
     pub(super) async fn watch_leases(&self) {
         loop {
             let next = self.lock().ledger.leases().overdue(Instant::now());
@@ -347,7 +347,7 @@ mod tests {
         assert!(state.ledger.next_frame().is_empty(), "the credit is first");
         assert!(state.release_overdue(Some(low)));
 
-        // This one was on its way.
+        // This delivery was already in transit when the first was released, so it must be released too.
         deliver(&mut state, 2, 11);
         assert!(state.ledger.take().is_none());
         let released = state.ledger.next_frame().remove(0);

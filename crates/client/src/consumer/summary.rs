@@ -5,10 +5,10 @@ use ticketrail_api::v1::SettleOutcome;
 use crate::data::settlement::Settlement;
 use crate::error::Result;
 
-/// Counts of what a [`Worker`](crate::Worker) did so far.
+/// Counts of what a [`Worker`](crate::Worker) has done so far.
 ///
-/// When it has ended, `begun` is the sum of `acknowledged`, `nacked`, `rejected`, `postponed`, `interrupted`, `lost` and
-/// `unanswered`; before, the rest is under way.
+/// Once the worker has ended, `begun` is the sum of `acknowledged`, `nacked`, `rejected`, `postponed`, `interrupted`, `lost` and
+/// `unanswered`. Until then, the difference is the number of messages in progress.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct WorkSummary {
@@ -27,9 +27,9 @@ pub struct WorkSummary {
     pub interrupted: u64,
     /// Handlers that panicked.
     pub panicked: u64,
-    /// Not settled, since the lease was lost before: somebody else works on the message, or did, or will where it failed.
+    /// Messages not settled because their lease was lost first. Another consumer has received them, or will if the handler failed.
     pub lost: u64,
-    /// Settled without an answer: whether it was done is not known. The message may come again.
+    /// Messages whose settlement got no answer, so its outcome is unknown. They may be delivered again.
     pub unanswered: u64,
     /// Released at the stop, before any handler saw them, without using up a delivery.
     pub released: u64,
@@ -47,7 +47,7 @@ impl WorkSummary {
                 Settlement::ReleaseAfter(_) => &mut self.postponed,
                 Settlement::Extend(_) => return,
             },
-            // No handler had begun: the message is simply delivered again.
+            // Do not count a failed release: no handler had started, and the message is simply delivered again.
             _ if settlement == Settlement::Release => return,
             Ok(_) => &mut self.lost,
             Err(_) => &mut self.unanswered,

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-/// Whole milliseconds, as the log writes them.
+/// Converts a duration to whole milliseconds, the unit used in log lines.
 pub(crate) fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Whole milliseconds, as the protos want them; a duration that does not fit is cut to the largest that
-/// does and left to the server to refuse.
+/// Converts a duration to protobuf, truncated to whole milliseconds as the API requires. An oversized duration is clamped
+/// to the largest representable value, which the server then refuses.
 pub(crate) fn to_proto(duration: Duration) -> prost_types::Duration {
     let whole = Duration::from_millis(millis(duration));
     prost_types::Duration::try_from(whole).unwrap_or(prost_types::Duration {

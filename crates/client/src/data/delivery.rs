@@ -15,12 +15,12 @@ use super::message::Message;
 pub struct Receipt(Bytes);
 
 impl Receipt {
-    /// A receipt that was kept as bytes.
+    /// Restores a receipt from the bytes returned by [`as_bytes`](Self::as_bytes).
     pub fn from_bytes(bytes: impl Into<Bytes>) -> Self {
         Self(bytes.into())
     }
 
-    /// Its bytes, to keep it elsewhere.
+    /// The receipt's raw bytes, for storing it or passing it on.
     pub fn as_bytes(&self) -> &Bytes {
         &self.0
     }
@@ -107,7 +107,7 @@ impl Delivery {
         self.rest.offset
     }
 
-    /// How many times the message was granted, this time included: above 1, it was worked on before.
+    /// How many times the message has been delivered, including this time. Above 1, a consumer has received it before.
     pub fn delivery_count(&self) -> u32 {
         self.rest.delivery_count
     }
@@ -118,12 +118,12 @@ impl Delivery {
         self.lease_end.saturating_duration_since(Instant::now())
     }
 
-    /// When it was committed, in the cluster's time.
+    /// When the message was committed, by the cluster's clock.
     pub fn published_at(&self) -> Option<&Timestamp> {
         self.rest.published_at.as_ref()
     }
 
-    /// Where it was committed to this queue.
+    /// The log position at which the message was committed to this queue.
     pub fn position(&self) -> Option<&v1::CommitPosition> {
         self.rest.position.as_ref()
     }
@@ -138,23 +138,23 @@ impl Delivery {
         &self.rest.routing_key
     }
 
-    /// Its earlier deaths, oldest first; empty for a message that was never dead-lettered.
+    /// The message's dead-letter history: one record per queue and reason, oldest first. Empty if it was never dead-lettered.
     pub fn deaths(&self) -> &[v1::DeathRecord] {
         &self.rest.deaths
     }
 
-    /// The message that it replaced; `None` for other messages.
+    /// The original message, if this one was published as its replacement.
     pub fn corrected_from(&self) -> Option<&v1::CorrectedFrom> {
         self.rest.corrected_from.as_ref()
     }
 
-    /// For a dead letter, the failed deliveries that made it one: their number, and how and why the last one failed. `None` for other
+    /// For a dead letter, the failed deliveries that led to dead-lettering: their number, and how and why the last one failed. `None` for other
     /// messages, and for a dead letter that never failed, such as one that expired.
     pub fn failures(&self) -> Option<&v1::Failures> {
         self.rest.failures.as_ref()
     }
 
-    /// Why it is a dead letter now; `None` for a message that was never dead-lettered.
+    /// The record of the message's most recent dead-lettering; `None` if it was never dead-lettered.
     pub fn last_death(&self) -> Option<&v1::DeathRecord> {
         last_death(&self.rest.deaths)
     }
@@ -187,7 +187,7 @@ impl fmt::Debug for Delivery {
 /// The death record that says why the message is a dead letter now.
 pub fn last_death(deaths: &[v1::DeathRecord]) -> Option<&v1::DeathRecord> {
     let marked = deaths.iter().find(|death| death.is_last);
-    // Release 0.1.0 marks none.
+    // Fall back to the final record, because nodes of release 0.1.0 do not set `is_last`.
     marked.or(deaths.last())
 }
 

@@ -1,15 +1,15 @@
-//! Why the work on a message failed, as it travels with a settlement.
+//! The failure reason that is sent along with a nack or a reject.
 
 use ticketrail_api::REASON_BYTES_MAX;
 
 use super::settlement::Settlement;
 
-/// A reason that the cluster takes with its settlement. The default is none.
+/// A failure reason in a form that the cluster accepts with a settlement. The default is empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct FailureReason(Box<str>);
 
 impl FailureReason {
-    /// As much of `text` as the cluster keeps, for a nack or a reject. Other settlements get none, because the cluster would refuse them.
+    /// Truncates `text` to the cluster's limit, for a nack or a reject. Other settlements get an empty reason, as the cluster refuses any other.
     pub(crate) fn new(settlement: Settlement, text: &str) -> Self {
         match settlement {
             Settlement::Nack(_) | Settlement::Reject => Self(shortened(text).into()),
@@ -22,7 +22,7 @@ impl FailureReason {
     }
 }
 
-/// The first [`REASON_BYTES_MAX`] bytes, without a character that does not fit as a whole.
+/// Truncates `text` to at most [`REASON_BYTES_MAX`] bytes, at a character boundary.
 fn shortened(text: &str) -> &str {
     let mut ends = (0..=REASON_BYTES_MAX.min(text.len())).rev();
     ends.find_map(|end| text.get(..end)).unwrap_or_default()

@@ -89,22 +89,22 @@ impl Message {
         self
     }
 
-    /// Messages with the same key are delivered in their order, one at a time, to any consumer: up to 128 bytes, such as the number of a
-    /// customer. A key that waits holds up no other message. Within a key, order beats [`priority`](Self::priority).
+    /// Sets the ordering key, such as a customer number: up to 128 bytes. Messages with the same key are delivered in order, one at a time, to
+    /// any consumer. A blocked key does not delay other messages. Within a key, order takes precedence over [`priority`](Self::priority).
     ///
-    /// [`on_key_failure`](crate::QueueOptions::on_key_failure) says what happens to the key when its message is given up. A publish is
-    /// refused with `NOT_YET` until the cluster is upgraded to release 0.3.0.
+    /// [`on_key_failure`](crate::QueueOptions::on_key_failure) says what happens to the key when the queue gives up on one of its messages.
+    /// Publishing with a key fails with `NOT_YET` until the cluster is upgraded to release 0.3.0.
     #[must_use]
     pub fn group_key(mut self, key: impl Into<String>) -> Self {
         self.properties_mut().group_key = key.into();
         self
     }
 
-    /// A queue that remembers this id does not store the message, whatever its body: up to 128 bytes. The publish then succeeds as a
-    /// [`duplicate`](crate::Published::duplicate), with the id of the first message.
+    /// Sets the deduplication id: up to 128 bytes. A queue that remembers the id does not store the message, even if the body differs.
+    /// The publish then succeeds as a [`duplicate`](crate::Published::duplicate), with the message id of the first message.
     ///
-    /// A queue remembers for 5 minutes, unless [`deduplication`](crate::QueueOptions::deduplication) or
-    /// [`deduplication_window`](crate::QueueOptions::deduplication_window) is set. A publish is refused with `NOT_YET` until the cluster
+    /// A queue remembers ids for 5 minutes, unless [`deduplication`](crate::QueueOptions::deduplication) or
+    /// [`deduplication_window`](crate::QueueOptions::deduplication_window) is set. Publishing with an id fails with `NOT_YET` until the cluster
     /// is upgraded to release 0.3.0.
     #[must_use]
     pub fn deduplication_id(mut self, id: impl Into<String>) -> Self {
@@ -127,8 +127,8 @@ impl Message {
         self
     }
 
-    /// Makes the message ready `delay` after its commit (0..1 year, whole milliseconds), at its place in the queue. Until then
-    /// [`Client::cancel_delayed`](crate::Client::cancel_delayed) removes it. Not together with [`deliver_at`](Self::deliver_at).
+    /// Delays delivery until `delay` after the commit (0..1 year, whole milliseconds); the message keeps its place in the queue. Until then,
+    /// [`Client::cancel_delayed`](crate::Client::cancel_delayed) can remove it. Cannot be combined with [`deliver_at`](Self::deliver_at).
     #[must_use]
     pub fn delay(mut self, delay: Duration) -> Self {
         self.properties_mut().delay = Some(convert::to_proto(delay));
@@ -218,7 +218,7 @@ impl Message {
         self.value_of(key).cloned().map(Into::into)
     }
 
-    /// What the broker acts on or passes through.
+    /// The message's properties: those that the broker acts on, such as the priority, and those that it only passes through.
     pub fn properties(&self) -> Option<&v1::Properties> {
         self.0.properties.as_ref()
     }

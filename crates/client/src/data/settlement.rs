@@ -16,10 +16,10 @@ const EXTEND_MIN: Duration = Duration::from_millis(1);
 /// The longest extension of a lease.
 const EXTEND_MAX: Duration = Duration::from_secs(12 * 60 * 60);
 
-/// How one lease ends, or goes on.
+/// How a consumer ends or extends the lease on a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Settlement {
-    /// Done: the message is removed for good. A stream keeps it, and only this group is done with it.
+    /// Done: the message is removed permanently. In a stream, it is only marked as done for this consumer group.
     Ack,
     /// Failed: the message returns to its old place after the delay (0..1 year), or after the queue's backoff if there is none.
     Nack(Option<Duration>),
@@ -27,7 +27,7 @@ pub enum Settlement {
     Reject,
     /// Not started: the message returns to its old place, and this delivery is not counted.
     Release,
-    /// Not now: as `Release`, after this delay (0..1 year). Nodes of release 0.1.0 do not know it.
+    /// Postponed: like `Release`, but the message returns after this delay (0..1 year). Not supported by nodes of release 0.1.0.
     ReleaseAfter(Duration),
     /// Not done yet: the lease lasts for this duration from now (1 ms..12 h).
     Extend(Duration),

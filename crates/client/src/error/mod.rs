@@ -1,4 +1,4 @@
-//! What went wrong, in a form to act on: a stable reason, a sentence, and whether anything was done.
+//! The client's error type: a stable reason code, a human-readable message, and whether the request may have taken effect.
 
 mod handshake;
 mod refused_item;
@@ -31,7 +31,7 @@ pub(crate) const CONNECTION_BROKEN: &str = "CONNECTION_BROKEN";
 pub(crate) const TIMED_OUT: &str = "TIMED_OUT";
 /// The time for the call was over before it was sent; nothing was done. Made by this client.
 pub(crate) const NOT_PROPOSED: &str = "NOT_PROPOSED";
-/// The node stops; nothing was done.
+/// The node is shutting down; the request had no effect.
 pub(crate) const SHUTTING_DOWN: &str = "SHUTTING_DOWN";
 /// The server cannot know whether the request took effect.
 pub(crate) const OUTCOME_UNKNOWN: &str = "OUTCOME_UNKNOWN";
@@ -107,8 +107,8 @@ impl Error {
         &self.0.reason
     }
 
-    /// Whether the reason is this one, which the server gives; this client itself gives `INVALID_FIELD` and `NOT_PROPOSED`,
-    /// too.
+    /// Whether the error has this server-defined reason. The client library also produces two of these reasons itself:
+    /// `INVALID_FIELD` and `NOT_PROPOSED`.
     pub fn is(&self, reason: Reason) -> bool {
         self.0.reason == reason.as_str()
     }
@@ -123,13 +123,13 @@ impl Error {
         self.0.field.as_deref()
     }
 
-    /// What exactly is wrong, as (subject, description): the fields of a request, or the settings of a
-    /// queue that exists with others.
+    /// The individual problems, as (subject, description): the invalid fields of a request, or the settings
+    /// in which an existing queue differs from its declaration.
     pub fn violations(&self) -> &[(String, String)] {
         &self.0.violations
     }
 
-    /// What the reason is about, by its key: `queue`, `namespace`, `expected_sequence`.
+    /// Looks up a detail of the error by its key, such as `queue`, `namespace` or `expected_sequence`.
     pub fn metadata(&self, key: &str) -> Option<&str> {
         self.0.metadata.get(key).map(String::as_str)
     }
@@ -166,7 +166,7 @@ impl Error {
         self.is_retryable() || self.code() == Code::DeadlineExceeded
     }
 
-    /// A queue has no room now: for the message, its key or its deduplication id.
+    /// Whether a queue is at its limit of messages, keys or deduplication ids, so that the publish must wait for room.
     pub(crate) fn waits_for_room(&self) -> bool {
         let reasons = [
             Reason::QueueFull,
@@ -186,7 +186,7 @@ impl Error {
         self.is_unreachable() || matches!(self.reason(), CONNECTION_BROKEN | TIMED_OUT)
     }
 
-    /// Nothing shows that the node is running.
+    /// Whether this is a connection error that gives no sign that the node is running. A TLS failure does give such a sign.
     pub(crate) fn is_silence(&self) -> bool {
         self.is_connection() && self.reason() != TLS_FAILED
     }
@@ -196,14 +196,14 @@ impl Error {
         matches!(self.reason(), CONNECT_FAILED | TLS_FAILED)
     }
 
-    /// The node stops, is cut off from the others or is not there: nothing was done, and another node may
-    /// be better.
+    /// Whether the node is stopping, cut off from the cluster, or unreachable. The request had no effect,
+    /// and another node may be able to serve it.
     pub(crate) fn is_turned_away(&self) -> bool {
         let elsewhere = self.names_others() && !self.is_outcome_unknown();
         elsewhere || self.is_unreachable() || self.reason() == SHUTTING_DOWN
     }
 
-    /// The node said which others to ask instead.
+    /// Whether the error lists other nodes to try instead.
     pub(crate) fn names_others(&self) -> bool {
         self.metadata("nodes").is_some()
     }
@@ -251,11 +251,11 @@ impl Error {
         Self::new(Code::Unavailable, CONNECTION_BROKEN, message)
     }
 
-    /// Says that an earlier attempt of the same call may have been done.
+    /// If `unknown` is true, marks the outcome as unknown, because an earlier attempt of the same call may have taken effect.
     pub(crate) fn with_outcome_unknown(mut self, unknown: bool) -> Self {
         if unknown && !self.0.outcome_unknown {
             self.0.outcome_unknown = true;
-            // The node's sentence is true of the last attempt only.
+            // Reword the node's message: its "nothing was done" is true only of the last attempt.
             let message = self.0.message.trim_end_matches("; try again");
             self.0.message =
                 message.replace("nothing was done", "an earlier attempt may have succeeded");
@@ -331,7 +331,7 @@ impl Error {
         error
     }
 
-    /// A status without our details comes from tonic, from the network, or from a server that is not ours.
+    /// Converts a status that lacks Ticketrail's error details: one from tonic, the network, or some other server.
     fn from_transport(status: &Status, endpoint: &str) -> Self {
         let handshake = find::<ticketrail_tls::HandshakeError>(status);
         if let Some(error) = handshake.and_then(|error| handshake::failure(error, endpoint)) {
@@ -384,8 +384,8 @@ impl From<&Refusal> for Error {
     }
 }
 
-/// Whether a stopping server skipped the call. It announces the last call that it handles (RFC 9113, 6.8); later calls get this
-/// error, and earlier ones a different one if the connection breaks.
+/// Whether a stopping server never processed the call. Its GOAWAY frame names the last call that it handles (RFC 9113, 6.8). Only later
+/// calls get this error; earlier ones get a different error if the connection breaks.
 fn is_skipped_by_go_away(error: &h2::Error) -> bool {
     error.is_go_away() && error.is_remote() && error.reason() == Some(h2::Reason::NO_ERROR)
 }
@@ -394,7 +394,7 @@ fn causes(status: &Status) -> impl Iterator<Item = &(dyn StdError + 'static)> {
     std::iter::successors(status.source(), |&error| error.source())
 }
 
-/// The first cause of this type.
+/// Finds the first error of type `E` in the source chain of `status`.
 fn find<E: StdError + 'static>(status: &Status) -> Option<&E> {
     causes(status).find_map(|error| error.downcast_ref())
 }

@@ -9,9 +9,9 @@ use super::Error;
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct RefusedItem {
-    /// Its place among the settlements or among the messages of the transaction, from 0.
+    /// The item's zero-based index in the transaction's list of settlements or of messages.
     pub index: usize,
-    /// Why it was refused. Of many items with the same reason, only the first ones have a sentence.
+    /// Why the item was refused. If many items share a reason, only the first few have an error message.
     pub error: Error,
 }
 

@@ -1,4 +1,4 @@
-//! What the endpoints answered when they were asked for the cluster, and what that tells of each node.
+//! The endpoints' responses to `GetCluster`, and the status of each node derived from them.
 
 use std::collections::BTreeMap;
 
@@ -51,13 +51,13 @@ impl Answers {
         errors.min_by_key(|error| error.is_silence())
     }
 
-    /// What the best informed node answered.
+    /// The response of the most up-to-date node, by term, then commit index, then applied index.
     pub fn newest(&self) -> Option<&GetClusterResponse> {
         self.seen()
             .max_by_key(|seen| (seen.term, seen.commit_index, seen.applied_index))
     }
 
-    /// The members that the best informed node knows of, and whoever else answered, by id.
+    /// The members listed by the most up-to-date node, plus any other node that answered, sorted by id.
     pub fn nodes(&self) -> Vec<KnownNode<'_>> {
         let mut nodes: BTreeMap<u64, KnownNode> = BTreeMap::new();
         for node in self.newest().into_iter().flat_map(|newest| &newest.nodes) {
@@ -100,7 +100,7 @@ impl Answers {
         said.find(|why| !why.is_empty()).map(String::as_str)
     }
 
-    /// Entries of the leader's log that a node is not known to hold; none where no leader answered.
+    /// How many entries of the leader's log the node is not known to have; `None` if no leader answered.
     pub fn lag_entries(&self, node_id: u64) -> Option<u64> {
         self.by_leader(node_id)?.lag_entries
     }
@@ -123,7 +123,7 @@ mod tests {
     use ticketrail_api::v1::NodeRole;
     use tonic::Code;
 
-    /// What node `id` sees in this term: three members, of which the first leads.
+    /// Builds the response of node `id` in `term`: a cluster of three members, led by the first.
     fn seen(id: u64, term: u64) -> GetClusterResponse {
         let node = |node_id| Node {
             node_id,
@@ -182,7 +182,7 @@ mod tests {
 
     #[test]
     fn the_newest_term_is_believed_and_no_answer_tells_nothing() {
-        // It was removed, and has not heard of it.
+        // Node 4 was removed from the cluster, but does not know that, and still thinks that it is the leader.
         let mut old = seen(4, 5);
         old.leader_node_id = 4;
         let answers = Answers(vec![

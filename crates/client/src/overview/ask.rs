@@ -9,7 +9,7 @@ use super::answers::{Answer, Answers};
 use crate::client::{Client, ClientOptions};
 use crate::transport::endpoints::is_socket;
 
-/// Asks each endpoint of a client, all at the same time. One that takes longer than `timeout` is down.
+/// Queries all of a client's endpoints concurrently. An endpoint that does not answer within `timeout` counts as down.
 pub async fn ask_all(client: &Client, timeout: Duration) -> Answers {
     let endpoints: Vec<String> = client.endpoints().map(str::to_owned).collect();
     let mut nodes = NodeClients::new(client, timeout);
@@ -40,7 +40,7 @@ pub async fn ask_members(client: &Client, timeout: Duration) -> Answers {
 #[derive(Debug)]
 pub(super) struct NodeClients {
     options: ClientOptions,
-    /// The client is logged in through a Unix socket. Other nodes are not asked, since it would be `anonymous` there.
+    /// Whether the client is logged in through a Unix socket. If so, other nodes are not queried, since it would be `anonymous` to them.
     only_sockets: bool,
     /// The endpoints as they were set, including those that this client cannot use.
     wanted: Vec<String>,
@@ -71,7 +71,7 @@ impl NodeClients {
                 Some(client) => Ok(client),
                 None => self.options.clone().connect_lazy([endpoint]),
             };
-            // A node may advertise an address that this client cannot use.
+            // Skip invalid endpoints: a node may advertise an address that this client cannot use.
             if let Ok(client) = client {
                 self.clients.push((endpoint.clone(), client));
             }

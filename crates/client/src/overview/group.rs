@@ -19,13 +19,13 @@ pub struct GroupRow {
     pub name: String,
     /// Messages that are ready, leased or waiting for a retry.
     pub lag: u64,
-    /// The time since the oldest of them came to the stream; zero if there is none.
+    /// The age of the oldest message counted in `lag`; zero if there is none.
     pub lag_time: Duration,
-    /// The offset of the first message that it has not delivered yet.
+    /// The offset of the first message that the group has not delivered yet.
     pub next_offset: u64,
-    /// The offset of the oldest message of its lag.
+    /// The offset of the oldest message counted in `lag`.
     pub oldest_pending_offset: u64,
-    /// What a group has in common with a work queue. The `name` there is that of the stream, and all else is the group's own.
+    /// The fields that a group shares with a work queue. `row.name` is the stream's name; all other fields describe the group.
     pub row: QueueRow,
 }
 
@@ -52,7 +52,7 @@ impl GroupRow {
     }
 }
 
-/// The first `max` groups of the streams among `queues`, and whether there are more. Without such groups no node is asked.
+/// Fetches up to `max` groups of the streams in `queues`, as (groups, whether there are more). Makes no call if no stream has a group.
 pub(super) async fn ask(
     client: &Client,
     queues: &[(Queue, QueueStats)],

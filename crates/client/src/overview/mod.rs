@@ -64,29 +64,29 @@ pub struct Overview {
     pub clock: Option<Clock>,
     /// The Raft term.
     pub term: u64,
-    /// Why publishes are refused, and on which node; none while they are taken.
+    /// Why publishes are refused, and which node is the cause; `None` while they are accepted.
     pub publishes_refused: Option<PublishesRefused>,
-    /// What a client without a login may do, and whether others reach any node; none if the nodes are older than release 0.3.0.
+    /// The rights of clients without a login, and whether any node listens beyond loopback; `None` for nodes older than release 0.3.0.
     pub openness: Option<Openness>,
-    /// All nodes that any of them knows of, by id.
+    /// All known nodes, sorted by id.
     pub nodes: Vec<NodeRow>,
     /// The error, if no node answered. `nodes` is then from an earlier poll.
     pub nodes_error: Option<Error>,
-    /// The first queues by name that fit the filter.
+    /// The queues that match the filter, sorted by name, up to the watcher's limit.
     pub queues: Vec<QueueRow>,
     /// Whether there are more queues that may match the filter.
     pub more_queues: bool,
-    /// The consumer groups of the streams among `queues`, by stream and name. There are at most as many as there may be queues.
+    /// The consumer groups of the streams in `queues`, sorted by stream and name. Their number has the same limit as that of `queues`.
     pub groups: Vec<GroupRow>,
-    /// Whether these streams have more groups than are listed.
+    /// Whether the streams in `queues` have more groups than `groups` lists.
     pub more_groups: bool,
     /// The error, if the queues could not be fetched. `queues` is then from an earlier poll.
     pub queues_error: Option<Error>,
     /// The age of the data in `queues`.
     pub queues_age: Duration,
-    /// The nodes remember the consumers that left after this time. None if the cluster could not tell who works on its queues.
+    /// How far back the nodes' records of departed consumers go. `None` if the cluster could not list its consumers.
     pub workers_known_since: Option<prost_types::Timestamp>,
-    /// The nodes that did not report their consumers. The programs that call `Receive` there are missing.
+    /// The ids of the nodes that did not report their consumers. Programs that call `Receive` on those nodes are missing from the overview.
     pub workers_unanswered: Vec<u64>,
 }
 

@@ -18,13 +18,13 @@ pub struct NodeRow {
     pub server_version: String,
     /// The last log index that it has applied.
     pub applied_index: Option<u64>,
-    /// Entries of the leader's log that it is not known to hold; none where no leader answers.
+    /// How many entries of the leader's log the node is not known to have; `None` if no leader answered.
     pub lag_entries: Option<u64>,
     /// The disk space that it uses, in bytes.
     pub disk_taken_bytes: Option<u64>,
     /// The free space on its disk, in bytes.
     pub disk_free_bytes: Option<u64>,
-    /// Whether it answers, and why not.
+    /// Whether the node answered the poll, and if not, why.
     pub state: NodeState,
     /// See [`KnownNode::why_not_well`].
     pub why_not_well: Option<String>,
@@ -61,13 +61,13 @@ impl NodeRow {
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub enum NodeState {
-    /// It answers.
+    /// The node answered the poll.
     Up,
-    /// It answers, and fetches a snapshot from another node.
+    /// The node answered, and is fetching a snapshot from another node.
     Fetching(SnapshotProgress),
-    /// It was asked and did not answer; the error says why.
+    /// The node was queried and did not answer; the error says why.
     Down(Error),
-    /// No node answers any more, including this one. The rest of its row has the last known values.
+    /// No node at all answered the poll. The rest of this node's row holds its last known values.
     Silent,
     /// It is a member, but was not among the endpoints that were asked.
     #[default]
@@ -87,20 +87,21 @@ impl NodeState {
 pub struct KnownNode<'a> {
     /// Its id.
     pub node_id: u64,
-    /// The member as the best informed node sees it; none if that node does not list it.
+    /// This node's entry in the member list of the most up-to-date node; `None` if it is not listed there.
     pub node: Option<&'a Node>,
-    /// What it answered itself.
+    /// The node's own response, if it answered.
     pub own: Option<&'a GetClusterResponse>,
-    /// Why it did not answer.
+    /// The error, if the node was queried and did not answer.
     pub error: Option<&'a Error>,
     /// The endpoint at which it was asked; none if it was not asked.
     pub endpoint: Option<&'a str>,
-    /// Why it is unhealthy, so that no other node should stop now: its own report, else its leader's. None if it is healthy, or down.
+    /// Why the node is unhealthy, by its own report or else its leader's; `None` if it is healthy or down.
+    /// While this is set, no other node should be stopped.
     pub why_not_well: Option<&'a str>,
 }
 
 impl<'a> KnownNode<'a> {
-    /// Its Raft role: its own report, else the best informed node's.
+    /// The node's Raft role, as reported by the node itself, or else by the most up-to-date node.
     pub fn role(&self) -> NodeRole {
         self.itself()
             .or(self.node)
@@ -117,7 +118,7 @@ impl<'a> KnownNode<'a> {
         self.own?.tls.as_ref()
     }
 
-    /// Whether it answers, and why not.
+    /// Whether the node answered the poll, and if not, why.
     pub fn state(&self) -> NodeState {
         match (self.own, self.error) {
             (Some(_), _) => self.fetching().map_or(NodeState::Up, NodeState::Fetching),
@@ -126,7 +127,7 @@ impl<'a> KnownNode<'a> {
         }
     }
 
-    /// The member, as it sees itself.
+    /// The node's entry in the member list of its own response.
     fn itself(&self) -> Option<&'a Node> {
         let mut nodes = self.own?.nodes.iter();
         nodes.find(|node| node.node_id == self.node_id)

@@ -19,7 +19,7 @@ pub struct QueueRow {
     pub name: String,
     /// Distinguishes it from earlier and later queues of the same name.
     pub incarnation: u64,
-    /// Messages that wait to be granted.
+    /// The number of messages that are ready for delivery.
     pub ready: u64,
     /// Messages that are leased.
     pub in_flight: u64,
@@ -33,27 +33,27 @@ pub struct QueueRow {
     pub acknowledged_per_second: Option<f64>,
     /// Age of the oldest ready message; none where none is ready.
     pub oldest_ready_age: Option<Duration>,
-    /// Consumers with a stream, and the programs that call `Receive` if [`workers`](Self::workers) knows them.
+    /// The number of streaming consumers, plus the programs that call `Receive` if [`workers`](Self::workers) is available.
     pub consumers: u32,
-    /// Its workers, including the first three consumers and the last one that it had. None if this poll could not get them.
+    /// The queue's consumers, with details of the first three and of the one that left last. `None` if this poll could not fetch them.
     pub workers: Option<QueueConsumers>,
     /// Whether deliveries are paused.
     pub paused: bool,
-    /// It [refuses new messages](is_full).
+    /// Whether the queue is [full and refuses new messages](is_full).
     pub full: bool,
-    /// Its counts, ever since it was created.
+    /// The queue's statistics, with totals counted since its creation.
     pub stats: QueueStats,
-    /// The first of its messages that fail again and again.
+    /// The queue's first message that has failed repeatedly, if any.
     pub first_failing: Option<crate::proto::FailingMessage>,
     /// Its settings.
     pub settings: QueueSettings,
     /// Those of its labels whose keys begin with `tr.`.
     pub labels: crate::topology::Labels,
-    /// What a stream keeps. None for a work queue.
+    /// Describes the retained messages, if the queue is a stream; `None` for a work queue.
     pub stream: Option<StreamState>,
 }
 
-/// Whether a queue is full and refuses new messages: producers wait. A stream never is, because it cuts its oldest messages.
+/// Whether a queue is full and refuses new messages, so that producers must wait. A stream is never full: it drops its oldest messages.
 pub fn is_full(settings: &QueueSettings, stats: &QueueStats) -> bool {
     let messages = stats.ready + stats.delayed + stats.in_flight + stats.parked;
     let is_reached = |max: Option<u64>, there: u64| max.is_some_and(|max| there >= max);

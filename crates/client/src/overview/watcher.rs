@@ -21,9 +21,9 @@ use crate::client::Client;
 use crate::client::clock::Clock;
 use crate::error::{Error, Result};
 
-/// How long one node may take: a node that hangs should be shown as such, soon.
+/// The timeout for polling one node. It is short, so that a hung node shows up quickly.
 const NODE_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long a call about queues may take, through an election.
+/// The timeout for calls about queues, long enough to outlast a leader election.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How many queues are asked for their counts at a time.
 const STATS_AT_ONCE: usize = 16;
@@ -51,7 +51,7 @@ struct Found {
 pub struct Watcher {
     configured: Vec<String>,
     nodes: NodeClients,
-    /// One client of all nodes.
+    /// The client used to fetch queues. It has the endpoints of all known nodes.
     queues: Client,
     filter: String,
     queues_max: usize,
@@ -64,12 +64,12 @@ pub struct Watcher {
 }
 
 impl Watcher {
-    /// Makes a watcher for this client's cluster and the queues of its namespace. It polls only the first `queues_max` queues by name,
-    /// since each is asked for its counts.
+    /// Creates a watcher for this client's cluster and the queues in its namespace. Only the first `queues_max` queues by name are polled,
+    /// since counts are fetched for each one.
     ///
     /// # Errors
     ///
-    /// `INVALID_ENDPOINT`, as where the client was made.
+    /// `INVALID_ENDPOINT`, as when creating a client.
     pub fn new(client: &Client, queues_max: usize) -> Result<Self> {
         let configured: Vec<String> = client.endpoints().map(str::to_owned).collect();
         let mut watcher = Self {
@@ -107,7 +107,7 @@ impl Watcher {
         let (answers, (queues, counted_at), workers) =
             tokio::join!(self.nodes.ask(), queues, self.ask_workers());
         if self.note_nodes(&answers) {
-            // There are nodes that were not asked.
+            // The answers changed the set of known nodes, so poll again to include any new ones.
             let answers = self.nodes.ask().await;
             self.note_nodes(&answers);
         }
@@ -168,7 +168,7 @@ impl Watcher {
         true
     }
 
-    /// The first queues by name that fit the filter with their counts, and their groups.
+    /// Fetches up to `queues_max` queues that match the filter, in name order, along with their counts and consumer groups.
     async fn ask_queues(&self) -> Result<Found> {
         let namespaces = match self.everywhere {
             true => self.queues.list_namespaces().await?,
@@ -185,7 +185,7 @@ impl Watcher {
             }
             match self.ask_namespace(&namespace.name, &mut found).await {
                 Ok(()) => {}
-                // Deleted or forbidden since it was listed.
+                // Skip a namespace that was deleted, or became inaccessible, after it was listed.
                 Err(error) if self.everywhere && is_deleted_or_forbidden(&error) => {}
                 Err(error) => return Err(error),
             }
@@ -231,10 +231,10 @@ impl Watcher {
                 if let Some(stats) = queue.stats.take() {
                     return Ok(Some((queue, stats)));
                 }
-                // The node is of release 0.1.0.
+                // Nodes of release 0.1.0 do not include stats in the listing, so fetch them separately.
                 match client.queue_stats(&queue.name).await {
                     Ok(stats) => Ok(Some((queue, stats))),
-                    // Deleted since it was listed.
+                    // Skip a queue that was deleted after it was listed.
                     Err(error) if error.reason() == "QUEUE_NOT_FOUND" => Ok(None),
                     Err(error) => Err(error),
                 }
@@ -245,7 +245,7 @@ impl Watcher {
         Ok((counted.into_iter().flatten().collect(), more))
     }
 
-    /// Fetches the queues' workers. A poll continues without this answer: nodes older than release 0.3.0 never return it.
+    /// Fetches the consumers of the queues; `None` on failure. That does not fail the poll, since nodes before release 0.3.0 lack this call.
     async fn ask_workers(&self) -> Option<ListConsumersResponse> {
         let request = ListConsumersRequest {
             all_namespaces: self.everywhere,

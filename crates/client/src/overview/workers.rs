@@ -1,4 +1,4 @@
-//! Who works on each queue, from one answer for all queues.
+//! Splits one `ListConsumers` response into the consumers of each queue.
 
 use std::collections::HashMap;
 

@@ -1,7 +1,7 @@
-//! Who continues the sequence of one opening of a producer.
+//! Client-side fencing between producers that share clones of one `OpenedProducer`.
 //!
-//! Clones of an opening have one epoch, so the cluster cannot tell their users apart. It would confirm the messages of one as
-//! duplicates of the other's. So the newest user fences the others here.
+//! The clones have the same epoch, so the cluster cannot tell those producers apart, and would confirm one's messages as
+//! duplicates of another's. So the newest producer fences the older ones inside the client.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
@@ -10,11 +10,11 @@ use ticketrail_api::Reason;
 
 use crate::error::{Error, Result};
 
-/// Counts the users of an opening and of its clones.
+/// A counter of the claims made on an `OpenedProducer` and its clones. Only the latest claim is valid.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Claims(Arc<AtomicU64>);
 
-/// The right to choose the next sequence. It lasts until the next claim.
+/// A producer's exclusive right to assign the next sequence numbers. A newer claim invalidates it.
 #[derive(Debug)]
 pub(crate) struct Claim {
     all: Claims,
@@ -29,8 +29,8 @@ impl Claims {
         }
     }
 
-    /// Checks a producer's claim. A producer with an explicit first sequence has no claim.
-    /// It fences all other users instead, because it may use their next sequences.
+    /// Checks that the claim `own` is still valid. A producer with an explicit first sequence passes `None`, which
+    /// invalidates all existing claims instead, because that producer may use up their sequence numbers.
     pub(super) fn before_publish(&self, own: Option<&Claim>) -> Result<()> {
         if let Some(claim) = own {
             return claim.check();

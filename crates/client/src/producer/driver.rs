@@ -1,4 +1,4 @@
-//! The task behind a producer: keeps a stream open to some node and the window moving.
+//! The background task of a producer: keeps a stream open to some node, sends queued messages, and processes their confirms.
 
 mod warnings;
 
@@ -31,18 +31,18 @@ use crate::transport::retry::{Backoff, Failover};
 const UNCONFIRMED_MAX: usize = 1_024;
 /// How many frames are buffered between the driver and the connection.
 const FRAMES_MAX: usize = 4;
-/// How long the leader may take to open the stream that another node has opened already.
+/// The timeout for switching to a stream at the leader, when a stream to another node is already open.
 const LEADER_OPEN_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long sent messages may go without any frame from the server before another node is asked.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 const TIMEOUT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a clean end may take.
+/// The timeout for closing the stream gracefully.
 const END_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) struct Driver {
     client: Client,
     opened: OpenedProducer,
-    /// `None` if the program has chosen the sequences.
+    /// This producer's right to assign sequence numbers; `None` if the application set the first sequence explicitly.
     claim: Option<Claim>,
     has_had_stream: bool,
     give_up_after: Duration,
@@ -64,7 +64,7 @@ struct Session {
     outbound: mpsc::Sender<v1::PublishStreamRequest>,
     inbound: Streaming<v1::PublishStreamResponse>,
     endpoint: String,
-    /// `host:port` of the leader, where it is another node.
+    /// The leader's `host:port`, if this stream's node is not the leader itself.
     leader_address: String,
     /// The last stored sequence when the stream was opened.
     last_sequence: u64,
@@ -81,18 +81,18 @@ struct Session {
 
 /// How a session ended.
 enum End {
-    /// The handle is gone and everything is decided.
+    /// The `Producer` was closed or dropped, and every message has been confirmed or refused.
     Closed,
-    /// Connect again.
+    /// The stream failed with this error, and the producer should reconnect.
     Broken(Error),
-    /// The node is stopping and has confirmed all that it accepted: connect to another one. Also used for a new token.
+    /// Reconnect at once: either the node is stopping and has confirmed every message that it accepted, or the login token changed.
     Left,
     /// No message can be stored any more.
     Fatal(Error),
 }
 
 fn answer(reply: Reply, result: Result<Published>) {
-    // The caller may have stopped waiting; the message is stored anyway.
+    // Ignore a send error: the caller may have dropped its `Confirm`, which does not cancel the publish.
     let _ = reply.send(result);
 }
 
@@ -124,7 +124,7 @@ impl Driver {
         }
     }
 
-    /// Not inlined, so that the task is compiled once, with this crate's optimisation, and not by each crate that starts one.
+    /// Spawns the driver task. Not inlined, so that it is compiled once, at this crate's optimisation level, not in every calling crate.
     #[inline(never)]
     pub(super) fn spawn(self, span: tracing::Span) -> tokio::task::JoinHandle<()> {
         tokio::spawn(tracing::Instrument::instrument(self.run(), span))
@@ -177,7 +177,7 @@ impl Driver {
         self.stuck_since.is_some() && self.time_left().is_zero()
     }
 
-    /// A message that a full queue refused is on its way again. Only the answer tells whether it is stored now.
+    /// Whether to delay giving up because a retry to a full queue is in flight. Only its answer shows whether the message was stored.
     fn awaits_last_answer(&self, session: &Session) -> bool {
         let is_repeated = session.last_refusal.as_ref();
         let is_repeated = is_repeated.is_some_and(Error::waits_for_room);
@@ -237,7 +237,7 @@ impl Driver {
     async fn towards_leader(&self, session: Session) -> Session {
         let pool = &self.client.shared.pool;
         let leader = pool.leader(&session.leader_address, Instant::now());
-        // Behind a tunnel or a balancer one address may be any node.
+        // Keep this stream if the leader's address is the endpoint already in use: a tunnel or load balancer may route it to any node.
         let Some(leader) = leader.filter(|leader| leader.index != session.index) else {
             return session;
         };
@@ -356,7 +356,7 @@ impl Driver {
                 permit = outbound.reserve(), if count > 0 => {
                     if let Ok(permit) = permit {
                         if !self.window.is_waiting() {
-                            // Until now the node had nothing to answer, for example during a pause.
+                            // Restart the silence timer: until now the node had nothing to answer, for example during a pause.
                             session.last_frame = Instant::now();
                         }
                         let batch = self.window.take_frame(count);
@@ -373,7 +373,8 @@ impl Driver {
         }
     }
 
-    /// After an access error, the unconfirmed messages are surely not stored: a node confirms all that it accepted before it sends one.
+    /// Handles a stream error. After a login or permission error, the unconfirmed messages are known not to be stored,
+    /// because a node confirms everything that it accepted before it sends such an error.
     fn broken_by(&mut self, error: Error) -> End {
         if error.is_about_access() {
             self.window.not_taken();
@@ -381,7 +382,7 @@ impl Driver {
         End::Broken(error)
     }
 
-    /// Takes the command, and all that wait behind it, so that frames are full.
+    /// Accepts the command `first` and those queued behind it, so that they can be batched into full frames.
     fn take_commands(&mut self, first: Option<Command>) {
         let Some(first) = first else {
             self.closing = true;
@@ -434,7 +435,7 @@ impl Driver {
                 }
                 session.blocked = flow.blocked;
                 if flow.blocked {
-                    // This error is returned if the producer gives up during the pause.
+                    // Save the reason for the pause as an error, to return if the producer gives up while paused.
                     let message = match flow.message.is_empty() {
                         true => "the node takes no messages at the moment".to_owned(),
                         false => flow.message,
@@ -461,7 +462,7 @@ impl Driver {
         None
     }
 
-    /// Everything is decided: closes our side and waits for the server to close its own.
+    /// Closes our side of the stream and waits for the server to close its side. Called once every message is confirmed or refused.
     async fn end(&mut self, session: &mut Session) -> End {
         let (closed, _) = mpsc::channel(1);
         session.outbound = closed;

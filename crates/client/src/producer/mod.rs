@@ -30,7 +30,7 @@ pub use retry_counts::Setbacks;
 
 /// How many messages may wait for the driver on top of the unconfirmed ones.
 const QUEUED_MAX: usize = 256;
-/// How long a producer goes on without progress, unless said otherwise.
+/// The default time that a producer keeps retrying without progress before it gives up.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(60);
 
 /// A producer's identity: what makes a retry recognizable.
@@ -58,7 +58,7 @@ impl OpenedProducer {
         self.last_sequence
     }
 
-    /// Whether the producer has never stored a message. If its name should be known, the name may be misspelt or deleted: see
+    /// Whether the producer has never stored a message. If that is unexpected, its name may be misspelt or may have been deleted: see
     /// [`ProducerBuilder::expected`].
     pub fn is_new(&self) -> bool {
         self.last_sequence == 0
@@ -91,8 +91,8 @@ impl Client {
         }
     }
 
-    /// Publishes a batch as the messages `first_sequence`, `first_sequence` + 1 and so on of a producer, so that
-    /// it is stored once however often it is tried.
+    /// Publishes a batch for `producer`, numbering the messages consecutively from `first_sequence`, so that
+    /// the batch is stored only once, however often it is retried.
     ///
     /// # Errors
     ///
@@ -122,8 +122,8 @@ impl Client {
 }
 
 impl ProducerBuilder {
-    /// Keeps the identity under a name (1..255 bytes), so that a process that starts again can go on where the last one
-    /// stopped, however long ago: until somebody [deletes](Client::delete_producer) the name. Whoever used it before is fenced.
+    /// Gives the producer a persistent name (1..255 bytes), so that a restarted process can resume from its last sequence. The name is kept
+    /// until it is [deleted](Client::delete_producer). Opening it fences any earlier producer with the same name.
     #[must_use]
     pub fn name(mut self, name: impl Into<String>) -> Self {
         self.name = name.into();
@@ -162,29 +162,29 @@ impl ProducerBuilder {
         self
     }
 
-    /// The sequence of the first message, from 1; the one after the last stored one where unset. A lower one sends
-    /// messages again that may have been stored: they are answered as duplicates, and with
-    /// `SEQUENCE_REUSED` if they are not the same.
+    /// Sets the first message's sequence number, at least 1. The default is one more than the last stored sequence. A lower value
+    /// resends messages that may already be stored: they are confirmed as duplicates, or fail with
+    /// `SEQUENCE_REUSED` if their content differs.
     #[must_use]
     pub fn first_sequence(mut self, sequence: u64) -> Self {
         self.first_sequence = Some(sequence);
         self
     }
 
-    /// How long to go on without any progress (no node to reach, no leader, a full queue) before all
-    /// that is unconfirmed fails and the producer is over; 60 s where unset. With `Duration::MAX` it tries for ever, as
-    /// a producer should that lives as long as its service.
+    /// How long to keep retrying without progress (no reachable node, no leader, a full queue) before the producer fails all
+    /// unconfirmed messages and ends; 60 s by default. `Duration::MAX` retries forever, which suits
+    /// a producer that lives as long as its service.
     ///
-    /// If a message is on its way to a full queue again at that moment, the producer waits up to 5 s more for the answer.
+    /// If a retry to a full queue is in flight when the time runs out, the producer waits up to 5 s more for its answer.
     #[must_use]
     pub fn give_up_after(mut self, duration: Duration) -> Self {
         self.give_up_after = duration;
         self
     }
 
-    /// Ends the producer at the first refused message, so that a program which goes on after
-    /// [`last_sequence`](OpenedProducer::last_sequence) sends it again. Otherwise that message alone is left out, and its
-    /// sequence counts as stored.
+    /// Ends the producer at the first refused message, so that a program resuming from
+    /// [`last_sequence`](OpenedProducer::last_sequence) sends that message again. Without this option, the refused message is skipped,
+    /// and its sequence counts as stored.
     #[must_use]
     pub fn strict(mut self, strict: bool) -> Self {
         self.strict = strict;
@@ -246,18 +246,18 @@ pub(crate) struct Command {
     reply: Reply,
 }
 
-/// Publishes messages in order over one stream, many under way at a time, each stored once.
+/// Publishes messages in order over one stream, with many in flight at a time. Each message is stored only once.
 ///
-/// The stream goes to the leader where the client knows its address, else to any node; it stays where it is for as
-/// long as it lasts, also at a node that leads no more. When it breaks, the producer connects to any other node and
-/// sends again from the first unconfirmed message; the cluster recognizes what it has. At most 1,024 messages are
-/// unconfirmed: beyond that [`publish`](Producer::publish) waits.
+/// The stream connects to the leader if the client knows its address, and otherwise to any node. It does not move when the leader
+/// changes. If it breaks, the producer connects to another node and resends from the first unconfirmed message;
+/// the cluster skips those that it already has. At most 1,024 messages are unconfirmed at a time:
+/// beyond that, [`publish`](Producer::publish) waits.
 ///
-/// While a queue is full, it waits with its next message and all behind that, and goes on by itself when the queue takes messages again.
+/// While a message's queue is full, that message and all later ones wait. Sending resumes automatically once the queue has room.
 ///
-/// A refused message (`UNROUTABLE`, say) fails alone; the others keep their order. The refusal is reported once an empty message, which
-/// no queue takes, has filled its place in the sequence: then no frame in flight can store it. A fenced producer
-/// fails all its messages, and ends.
+/// A refused message (`UNROUTABLE`, say) fails on its own, and the others keep their order. The refusal is reported only after an empty
+/// placeholder, which goes to no queue, has used up its sequence number, so that no frame still in flight can store the message.
+/// A fenced producer fails all its messages, and ends.
 pub struct Producer {
     commands: mpsc::Sender<Command>,
     failure: Arc<OnceLock<Error>>,
@@ -277,8 +277,8 @@ impl Producer {
         self.setbacks.now()
     }
 
-    /// Sends a message to a queue; waits for a place among the unconfirmed ones, but not for the confirm,
-    /// which is the returned future. Consecutive calls keep their order.
+    /// Sends a message to a queue, and returns a future for its confirm. This call waits only if too many
+    /// messages are unconfirmed. Consecutive calls keep their order.
     /// If the call is cancelled, nothing was sent.
     ///
     /// # Errors
@@ -350,8 +350,8 @@ impl fmt::Debug for Producer {
 ///
 /// # Errors
 ///
-/// Why this message was refused (`UNROUTABLE`, `INVALID_FIELD`), while the producer goes on; or what ended the producer
-/// (`PRODUCER_FENCED`, or that it gave up). [`Error::is_outcome_unknown`] tells whether it may be stored.
+/// This message's refusal (`UNROUTABLE`, `INVALID_FIELD`), after which the producer continues; or the error that ended the producer
+/// (`PRODUCER_FENCED`, or giving up). [`Error::is_outcome_unknown`] tells whether the message may have been stored.
 pub struct Confirm {
     receiver: oneshot::Receiver<Result<Published>>,
     failure: Arc<OnceLock<Error>>,

@@ -1,4 +1,4 @@
-//! Names of producers: opened, listed and deleted.
+//! The calls that open, list and delete named producers.
 
 use ticketrail_api::Reason;
 use ticketrail_api::v1::{self, ProducerExpectation};
@@ -12,24 +12,24 @@ use crate::error::{Error, Result};
 const PAGE_SIZE: u32 = 1_000;
 
 impl Client {
-    /// Opens a producer. With a name it keeps its id and last sequence until somebody [deletes](Client::delete_producer) it, and whoever
-    /// opened it before is fenced; without one it is new.
+    /// Opens a producer. A named producer keeps its id and last sequence until it is [deleted](Client::delete_producer), and opening it
+    /// fences its previous user. An empty name always creates a new producer.
     ///
     /// # Errors
     ///
-    /// `TOO_MANY_PRODUCERS`, `INVALID_FIELD`; and what any call may end with: see [`Error`](crate::Error).
+    /// `TOO_MANY_PRODUCERS`, `INVALID_FIELD`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn open_producer(&self, name: impl Into<String>) -> Result<OpenedProducer> {
         self.open_producer_expecting(name, ProducerExpectation::Unspecified)
             .await
     }
 
-    /// As [`open_producer`](Client::open_producer), for a caller that knows whether messages were stored under the name. This prevents
-    /// publishing everything again under a misspelt name, and publishing nothing from an emptied database under an old name.
+    /// Like [`open_producer`](Client::open_producer), but checks whether messages were already stored under the name. This catches a misspelt
+    /// name, which would republish everything, and an old name reused after the source database was reset, which would skip the new data.
     ///
     /// # Errors
     ///
-    /// As [`open_producer`](Client::open_producer). `PRODUCER_EXISTS` where the name was expected to be new, and `PRODUCER_NOT_FOUND`
-    /// where it was expected to be known: then nothing was opened, and nobody is fenced.
+    /// As [`open_producer`](Client::open_producer). `PRODUCER_EXISTS` if the name was expected to be new, and `PRODUCER_NOT_FOUND`
+    /// if it was expected to be known. In both cases nothing was opened, and nobody is fenced.
     pub async fn open_producer_expecting(
         &self,
         name: impl Into<String>,
@@ -57,7 +57,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `NAMESPACE_NOT_FOUND`, `INVALID_FIELD` for the token; and what any call may end with: see [`Error`](crate::Error).
+    /// `NAMESPACE_NOT_FOUND`, `INVALID_FIELD` for the token; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn list_producers_page(
         &self,
         name_prefix: impl Into<String>,
@@ -76,7 +76,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `NAMESPACE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
+    /// `NAMESPACE_NOT_FOUND`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn list_producers(
         &self,
         name_prefix: impl Into<String>,
@@ -89,12 +89,12 @@ impl Client {
         .await
     }
 
-    /// Forgets a named producer, and what it stored last: whoever uses it is refused, and the next one to open the name begins anew.
-    /// Messages stay where they are.
+    /// Deletes a named producer and its sequence state. Its current user can no longer publish, and reopening the name starts from scratch.
+    /// Messages already published are not affected.
     ///
     /// # Errors
     ///
-    /// `PRODUCER_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error). Not repeated where the outcome is unknown.
+    /// `PRODUCER_NOT_FOUND`; and the errors common to all calls: see [`Error`](crate::Error). Not retried if the outcome is unknown.
     pub async fn delete_producer(
         &self,
         name: impl Into<String>,

@@ -12,11 +12,11 @@ use crate::error::Error;
 pub struct Setbacks {
     /// The cluster was overloaded, and said when to retry (`RESOURCE_EXHAUSTED`).
     pub refused_for_load: u64,
-    /// A queue was full (`QUEUE_FULL`, `TOO_MANY_KEYS`, `TOO_MANY_DEDUPLICATION_IDS`): the producer waits for room, and goes on.
+    /// How often the producer had to wait for room in a full queue (`QUEUE_FULL`, `TOO_MANY_KEYS`, `TOO_MANY_DEDUPLICATION_IDS`).
     pub queue_full: u64,
     /// The node told the stream to pause, until it can take messages again.
     pub told_to_pause: u64,
-    /// A stream broke, could not be opened, or had no leader behind it.
+    /// How often a stream broke, could not be opened, or reached a node that had no leader.
     pub retried: u64,
 }
 

@@ -1,15 +1,15 @@
-//! What a producer has sent and not seen confirmed: pure bookkeeping, without a clock or a connection.
+//! A producer's window of unconfirmed messages: pure bookkeeping, without a clock or a connection.
 //!
-//! The entries have consecutive sequences. Confirms take them from the front. A refusal stops the sending
-//! until everything under way is decided, because the server refuses all that follows a refused message;
-//! then either the same message is sent again, or it is given up and a filler, which no queue takes, gets its sequence.
+//! The entries have consecutive sequences, and confirms remove them from the front. A refusal pauses sending until every message in flight
+//! is answered, because the server refuses everything after a refused message. The refused message is then either resent, or abandoned
+//! and replaced by a *filler*: an empty message that goes to no queue and only uses up the sequence.
 //!
-//! After a queue was full, few messages are sent at a time, and more with each accepted one: messages that do not fit would go through
-//! the log in vain, at every retry.
+//! After a queue was full, only a few messages are sent at a time, and the limit grows with each accepted one. Otherwise every retry
+//! would write messages to the log only to have them refused.
 //!
-//! A sequence never passes from one message to another: a frame of a broken stream may still be on its way, and what it
-//! holds would be stored again under another sequence. The filler also decides what became of the refused message, whose
-//! refusal is reported only then: one of the two is stored, and the other never.
+//! Messages are never renumbered: a frame from a broken stream may still arrive, and a renumbered message would then be stored twice.
+//! For the same reason, a refusal is reported only once the filler is answered: the cluster stores either the original message
+//! or its filler, never both.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -22,10 +22,10 @@ const FRAME_MESSAGES_MAX: usize = 100;
 /// How many bytes one frame holds, unless a single message is larger.
 const FRAME_BYTES_MAX: usize = 192 * 1024;
 
-/// The size of a message without its body that every node is sure to decode. The node itself reports its limits on headers and properties.
+/// The size of a message, excluding its body, that every node can decode. The node itself enforces its limits on headers and properties.
 const BESIDE_BODY_MAX: usize = 1 << 20;
 
-/// Refusals of one sequence after which no later one can succeed.
+/// The refusal reasons that end a producer, because no later message could succeed either.
 const FATAL: [&str; 4] = [
     "PRODUCER_FENCED",
     "UNKNOWN_PRODUCER",
@@ -33,7 +33,7 @@ const FATAL: [&str; 4] = [
     "OUT_OF_SEQUENCE",
 ];
 
-/// The messages of a frame reach more queues together than one publish may.
+/// The refusal reason for a frame whose messages, taken together, are routed to more queues than one publish allows.
 const TOO_MANY_COPIES: &str = "TOO_MANY_COPIES";
 
 #[derive(Debug)]
@@ -43,14 +43,14 @@ struct Entry<R> {
     reply: R,
     /// The message was sent on a stream that broke: it may have been stored.
     unsure: bool,
-    /// Other messages had used up its frame's limit of copies. From then on it is the first of its frame.
+    /// Whether the message must start a new frame, because earlier messages in its frame once caused it to fail with `TOO_MANY_COPIES`.
     comes_first: bool,
-    /// Why the message was given up. `item` is its filler.
+    /// The error, if the message was abandoned. `item` is then an empty filler that only uses up the sequence number.
     refusal: Option<Error>,
 }
 
 impl<R> Entry<R> {
-    /// The error for a message so large that a node might not even read it.
+    /// Returns an error if the message is so large that a node might fail to decode it.
     fn too_large(&self, body_max: usize) -> Option<Error> {
         let message = self.item.message.as_ref();
         let body = message.map_or(0, |message| message.body.len());
@@ -68,10 +68,10 @@ impl<R> Entry<R> {
         Some(Error::invalid("INVALID_FIELD", format!("`{field}` must {must}")).with_field(field))
     }
 
-    /// Puts a filler in the place of the message.
+    /// Abandons the message, replacing it with an empty filler that only uses up its sequence number.
     fn give_up(&mut self, refusal: Error) {
         self.refusal = Some(refusal);
-        // No queue has the empty name.
+        // The empty routing key matches no queue, so the filler is stored nowhere.
         self.item = v1::PublishItem {
             message: Some(v1::Message::default()),
             ..v1::PublishItem::default()
@@ -79,23 +79,23 @@ impl<R> Entry<R> {
         self.bytes = 0;
     }
 
-    /// Whether the filler found its sequence taken: the message was stored after all.
+    /// Whether an abandoned message was stored after all, as shown by its empty filler failing with `SEQUENCE_REUSED`.
     fn came_late(&self, error: &Error) -> bool {
         self.refusal.is_some() && error.reason() == "SEQUENCE_REUSED"
     }
 
-    /// Derives the message's outcome from the outcome of its sequence.
+    /// Returns the result for the caller: `decided`, or the original refusal if the message was replaced by an empty filler.
     fn outcome(&mut self, decided: Result<Published, Error>) -> Result<Published, Error> {
         let Some(refusal) = self.refusal.take() else {
             return decided;
         };
-        // A duplicate so old that its id is forgotten may be the message itself, not the filler.
+        // A duplicate with id 0 is too old to identify. It may be the original message rather than its filler, so the outcome is unknown.
         let filled = decided.is_ok_and(|filler| !filler.duplicate || filler.message_id != 0);
         Err(refusal.with_outcome_unknown(!filled))
     }
 }
 
-/// `R` is whatever waits for the answer to one message.
+/// A producer's unconfirmed messages, in sequence order. `R` is the handle that receives one message's result.
 #[derive(Debug)]
 pub(super) struct Window<R> {
     first: u64,
@@ -104,14 +104,14 @@ pub(super) struct Window<R> {
     sent_bytes: usize,
     refused: Option<Error>,
     decided: u64,
-    /// The most messages that may be under way: few after a queue was full.
+    /// The maximum number of messages in flight. It drops when a queue is full, and grows with each accepted message.
     under_way_max: usize,
     /// The largest body that the node takes.
     body_max: usize,
     strict: bool,
 }
 
-/// What a confirm did.
+/// What the producer should do after processing a confirm.
 #[derive(Debug)]
 pub(super) enum Progress {
     /// Sending may continue.
@@ -138,7 +138,7 @@ impl<R> Window<R> {
         }
     }
 
-    /// Numbers the messages from the sequence after this one. None may have been sent.
+    /// Starts the numbering after `last_sequence`. Must be called before any message is sent.
     pub(super) fn continue_after(&mut self, last_sequence: u64) {
         self.first = self.first.max(last_sequence + 1);
     }
@@ -156,7 +156,7 @@ impl<R> Window<R> {
         self.entries.is_empty()
     }
 
-    /// Whether messages sent on this stream are still undecided.
+    /// Whether any message sent on this stream is still waiting for its answer.
     pub(super) fn is_waiting(&self) -> bool {
         self.sent > 0
     }
@@ -176,8 +176,8 @@ impl<R> Window<R> {
         self.give_up_too_large(self.entries.len() - 1);
     }
 
-    /// A new stream, on which bodies have up to `body_max` bytes: everything unconfirmed has to be sent again, and some of it
-    /// may have been stored.
+    /// Resets the window for a new stream, whose node accepts bodies of up to `body_max` bytes. All unconfirmed messages will be resent;
+    /// those already sent are marked as possibly stored.
     pub(super) fn restart(&mut self, body_max: usize) {
         self.body_max = body_max;
         self.mark_sent_as_unsure();
@@ -185,7 +185,7 @@ impl<R> Window<R> {
         self.give_up_too_large(0);
     }
 
-    /// Gives up messages that the node might not even read, without sending them. A strict producer ends when it reaches one.
+    /// Abandons, without sending them, the oversized messages from index `from` on. A strict producer instead ends when it reaches one.
     fn give_up_too_large(&mut self, from: usize) {
         let entries = self.entries.iter_mut().skip(from);
         for entry in entries.filter(|_| !self.strict) {
@@ -196,7 +196,7 @@ impl<R> Window<R> {
     }
 
     fn mark_sent_as_unsure(&mut self) {
-        // If the first message was denied and no earlier stream carried it, its sequence stays free. So no later message can be stored.
+        // Nothing is in doubt if the first message was denied access and no earlier stream sent it: its sequence gap blocks all later ones.
         let is_gap = |first: &Entry<R>| !first.unsure && first.refusal.is_none();
         let is_denied = self.refused.as_ref().is_some_and(Error::is_about_access);
         if is_denied && self.entries.front().is_some_and(is_gap) {
@@ -206,12 +206,12 @@ impl<R> Window<R> {
         sent.for_each(|entry| entry.unsure |= entry.refusal.is_none());
     }
 
-    /// The node confirmed all that it took: what is unconfirmed was surely not stored, and goes elsewhere.
+    /// Queues the unconfirmed messages for resending, when they are known not to be stored because the node confirmed all that it accepted.
     pub(super) fn not_taken(&mut self) {
         self.send_again();
     }
 
-    /// The error that ends a strict producer whose next message is so large that the node might not even read it.
+    /// Returns an error if the next message to send is too large for the node. That error ends a strict producer.
     pub(super) fn too_large(&self) -> Option<Error> {
         let first = self.entries.front().filter(|_| self.sent == 0);
         first.and_then(|first| first.too_large(self.body_max))
@@ -295,9 +295,9 @@ impl<R> Window<R> {
         for sequence in first_decided.max(self.first + 1)..=through {
             let behind = &mut self.entries[(sequence - self.first) as usize];
             match decisions.of(sequence) {
-                // The refused message arrived late from a broken stream, so the log accepted this one.
+                // Accepted despite an earlier refusal: a copy of the refused message arrived late from a broken stream and closed the gap.
                 Ok(_) => behind.unsure |= behind.refusal.is_none(),
-                // This message is invalid, whatever becomes of those before it.
+                // Abandon an invalid message now: it would fail again whatever happens to the earlier ones.
                 Err(error) if error.field().is_some() && !self.strict => behind.give_up(error),
                 Err(_) => {}
             }
@@ -355,7 +355,7 @@ impl<R> Window<R> {
     }
 }
 
-/// The decisions of one confirm, by sequence.
+/// The per-message results in one confirm frame, looked up by sequence.
 struct Decisions {
     ranges: VecDeque<v1::ConfirmedRange>,
     exceptions: BTreeMap<u64, Kind>,

@@ -14,7 +14,7 @@ use crate::data::message::Message;
 use crate::data::random_id::random_id;
 use crate::error::{Error, Result};
 
-/// How many messages one call cancels.
+/// The maximum number of delayed messages that one call can cancel.
 const CANCELLED_MAX: usize = 1_000;
 
 /// One message and where it goes.
@@ -42,8 +42,8 @@ impl Publication {
         })
     }
 
-    /// Drops the message, and counts it, where an exchange has no queue for it: it is confirmed with [`queues`](Published::queues)
-    /// 0. A queue that does not exist is refused all the same: its name may be misspelt.
+    /// Lets an exchange drop the message if it matches no queue. The drop is counted, and confirmed with [`queues`](Published::queues)
+    /// set to 0. Publishing directly to a missing queue still fails, since the name may be misspelt.
     #[must_use]
     pub fn optional(mut self) -> Self {
         self.0.mandatory = false;
@@ -57,40 +57,40 @@ impl From<Publication> for v1::PublishItem {
     }
 }
 
-/// What became of a message: it is fsynced on a majority of the nodes.
+/// The confirmation of a published message, which has been fsynced on a majority of the nodes.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Published {
     /// The message's id: unique in the cluster, increasing within a namespace. 0 for a duplicate whose first publish is too
     /// long ago for its id to be remembered.
     pub message_id: u64,
-    /// How many queues took it.
+    /// The number of queues that received the message.
     pub queues: u32,
-    /// It had been stored before, and was not stored again: by an earlier call, or by an attempt of this one whose answer was lost.
-    /// Or all its queues remember its [`deduplication_id`](Message::deduplication_id).
+    /// Whether the message was not stored again, because an earlier call, or an attempt whose answer was lost, had already stored it.
+    /// Also true if all its queues remember its [`deduplication_id`](Message::deduplication_id).
     pub duplicate: bool,
     /// The producer's sequence; 0 without one.
     pub sequence: u64,
-    /// Where it was committed; absent for a duplicate on a stream.
+    /// The log position at which the message was committed; `None` for a duplicate sent on a publish stream.
     pub position: Option<v1::CommitPosition>,
 }
 
 impl Client {
-    /// Publishes a batch of 1..100 messages and up to 4 MiB, all or nothing; one result per message, in their order. For one message
-    /// there is [`publish_to`](Client::publish_to).
+    /// Publishes a batch of 1..100 messages and up to 4 MiB, all or nothing. Returns one result per message, in order. For a single message,
+    /// use [`publish_to`](Client::publish_to).
     ///
-    /// It is stored once, however often it is tried: a random `request_id` goes with each attempt, so that it is repeated also where
-    /// the outcome of one is unknown. Where a queue is full, it waits within the [`timeout`](crate::ClientOptions::timeout).
-    /// After an attempt with an unknown outcome it tries for at most 4 minutes more, because the cluster forgets the id after 5.
-    /// To be able to repeat the call itself, choose the id: [`publish_with_request_id`](Client::publish_with_request_id).
+    /// The batch is stored only once: all attempts carry the same random `request_id`, so the client can retry even after an unknown outcome.
+    /// It then retries for at most 4 more minutes, because the cluster forgets the id after 5.
+    /// If a queue is full, the call waits for room, up to the [`timeout`](crate::ClientOptions::timeout).
+    /// To repeat the call safely yourself, choose the id with [`publish_with_request_id`](Client::publish_with_request_id).
     ///
-    /// A cluster that is being upgraded from release 0.1.0 knows no such ids yet, and one that got 4,000,000 of them within 5 minutes takes no
-    /// more. There it is repeated only where surely nothing was stored.
+    /// A cluster accepts no request ids while it is being upgraded from release 0.1.0, or once it has received 4,000,000 within 5 minutes.
+    /// The client then retries only after failures that are known to have stored nothing.
     ///
     /// # Errors
     ///
     /// `UNROUTABLE`, `EXCHANGE_NOT_FOUND`, `TOO_MANY_COPIES`, `QUEUE_FULL`, `QUEUE_TOO_SMALL`, `TOO_MANY_KEYS`,
-    /// `TOO_MANY_DEDUPLICATION_IDS`, `OVERLOADED`, `INVALID_FIELD`; and what any call may end with: see [`Error`](crate::Error).
-    /// One refused message refuses the batch; the [field](crate::Error::field) names it.
+    /// `TOO_MANY_DEDUPLICATION_IDS`, `OVERLOADED`, `INVALID_FIELD`; and the errors common to all calls: see [`Error`](crate::Error).
+    /// If one message is refused, the whole batch fails, and the error's [field](crate::Error::field) identifies that message.
     pub async fn publish(
         &self,
         batch: impl IntoIterator<Item = Publication>,
@@ -182,8 +182,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`; `INVALID_FIELD` where no queue is named and over 1,000 have delayed messages; and what any call may end with:
-    /// see [`Error`](crate::Error). Not repeated where the outcome is unknown, since what is cancelled already counts as too late then;
+    /// `QUEUE_NOT_FOUND`; `INVALID_FIELD` where no queue is named and over 1,000 have delayed messages; and the errors common to all calls:
+    /// see [`Error`](crate::Error). The call is not retried if its outcome is unknown, since what is cancelled already counts as too late then;
     /// to ask again does no harm.
     pub async fn cancel_delayed(
         &self,
@@ -238,7 +238,7 @@ impl Client {
     }
 }
 
-/// An empty id is only warned about, because release 0.2.0 of this crate accepted it.
+/// Warns once about an empty request id. It is not an error, because release 0.2.0 of this crate accepted it.
 fn warn_of_an_empty_request_id() {
     static WARNED: Once = Once::new();
     WARNED.call_once(|| {
@@ -248,7 +248,7 @@ fn warn_of_an_empty_request_id() {
     });
 }
 
-/// The cluster is being upgraded from release 0.1.0, or remembers too many request ids, and surely stored nothing.
+/// Whether the cluster refused the request id and stored nothing, because it is being upgraded from release 0.1.0 or holds too many ids.
 fn takes_no_request_id(error: &Error) -> bool {
     let not_yet = error.is(Reason::NotYet) && error.field() == Some("request_id");
     (not_yet || is_full_of_request_ids(error)) && !error.is_outcome_unknown()
@@ -270,7 +270,7 @@ mod tests {
     fn a_batch_goes_without_its_request_id_only_where_surely_nothing_was_stored() {
         let not_yet = refused("NOT_YET", "request_id");
         assert!(takes_no_request_id(&not_yet));
-        // An earlier attempt may have been stored, under the id.
+        // After an unknown outcome the request id must be kept: an earlier attempt may have been stored under it.
         let unsure = not_yet.with_outcome_unknown(true);
         assert!(!takes_no_request_id(&unsure));
         let other = refused("NOT_YET", "items[0].message.properties.group_key");

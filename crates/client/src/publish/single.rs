@@ -66,7 +66,7 @@ impl Publishing {
         }
     }
 
-    /// Lets you repeat the call itself, also from another process. The id has 1 to 128 bytes, such as the number of an order.
+    /// Sets a request id of 1 to 128 bytes, such as an order number, so that you can safely repeat the call, even from another process.
     ///
     /// **The cluster remembers the id for 5 minutes.** Within that time the same message is not stored again, and its confirm is a
     /// [`duplicate`](Published::duplicate). A different message is refused with `REQUEST_ID_REUSED`. After that time the message is

@@ -7,13 +7,13 @@ use crate::client::Client;
 use crate::client::call::Repeat;
 use crate::error::Result;
 
-/// A consumer group of a stream, by its name: see [`Client::group`].
+/// A handle to a consumer group of a stream: see [`Client::group`].
 ///
-/// Each call may fail with `QUEUE_NOT_FOUND`, `NOT_A_STREAM` or `GROUP_NOT_FOUND`, and with what any call may end with: see
-/// [`Error`](crate::Error). [`Client::peek`], [`Client::redrive`] and [`Client::list_consumers`] have the group in their request.
+/// Each call may fail with `QUEUE_NOT_FOUND`, `NOT_A_STREAM` or `GROUP_NOT_FOUND`, and with the errors common to all calls: see
+/// [`Error`](crate::Error). [`Client::peek`], [`Client::redrive`] and [`Client::list_consumers`] take the group in their request instead.
 ///
-/// A work queue has pauses, counts, leases and dead letters, too. In those calls an empty name of the group means the work queue
-/// itself, as in the protos.
+/// The calls for pauses, counts, leases and dead letters also apply to work queues. For those calls, an empty group name means the work
+/// queue itself, as in the protos.
 #[derive(Debug, Clone)]
 pub struct ConsumerGroup {
     pub(crate) client: Client,
@@ -48,17 +48,17 @@ impl Client {
 }
 
 impl ConsumerGroup {
-    /// The name of its stream.
+    /// The name of the group's stream.
     pub fn stream(&self) -> &str {
         &self.stream
     }
 
-    /// Its name.
+    /// The group's name.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Its position, lag, counts and settings, exact at one point of the log.
+    /// Returns the group's position, lag, counts and settings, all read at the same point of the log.
     ///
     /// # Errors
     ///
@@ -100,14 +100,14 @@ impl ConsumerGroup {
         self.client.call_newer(what, Repeat::Always, request).await
     }
 
-    /// Moves the group backwards or forwards, also while its consumers work. It then gets every message from the new position on, and
-    /// no earlier one. All its leases end. A seek back to the `previous_offset` of the answer is no undo: it also repeats the later
-    /// messages that were done.
+    /// Moves the group backwards or forwards, even while its consumers are running. The group then gets every message from the new position
+    /// on, and no earlier one. All its leases end. Seeking back to the answer's `previous_offset` is not an undo: it also redelivers the
+    /// messages after that offset that were already finished.
     ///
     /// # Errors
     ///
-    /// `POSITION_OUT_OF_RANGE`; and see [`ConsumerGroup`]. Not repeated where the outcome is unknown, because a second seek would
-    /// deliver again what was done since the first. [`get`](Self::get) tells where the group is.
+    /// `POSITION_OUT_OF_RANGE`; and see [`ConsumerGroup`]. The call is not retried if its outcome is unknown, because a second seek would
+    /// redeliver the messages finished since the first. Use [`get`](Self::get) to find the group's position.
     pub async fn seek(&self, to: StreamPosition) -> Result<v1::SeekGroupResponse> {
         self.send_seek(to, false).await
     }
@@ -145,7 +145,7 @@ impl ConsumerGroup {
     ///
     /// # Errors
     ///
-    /// See [`ConsumerGroup`]. Not repeated where the outcome is unknown: somebody may have created the group again.
+    /// See [`ConsumerGroup`]. The call is not retried if its outcome is unknown: somebody may have created the group again.
     pub async fn delete(&self) -> Result<v1::DeleteGroupResponse> {
         let request = v1::DeleteGroupRequest {
             namespace: self.client.namespace.clone(),

@@ -11,13 +11,13 @@ use crate::topology::{PAGE_SIZE, QueueOptions};
 impl Client {
     /// Creates a stream unless it exists with the same settings.
     ///
-    /// The options say what it keeps: [`max_age`](QueueOptions::max_age), [`max_bytes`](QueueOptions::max_bytes) and
-    /// [`max_messages`](QueueOptions::max_messages), or else [`keep_forever`](QueueOptions::keep_forever). Settings about deliveries
-    /// belong to [each group](Client::declare_group). The calls that show, change, purge and delete a queue take a stream, too.
+    /// The options set its retention: [`max_age`](QueueOptions::max_age), [`max_bytes`](QueueOptions::max_bytes) and
+    /// [`max_messages`](QueueOptions::max_messages), or else [`keep_forever`](QueueOptions::keep_forever). Delivery settings
+    /// belong to [each group](Client::declare_group). The calls that show, change, purge and delete a queue also accept a stream.
     ///
     /// # Errors
     ///
-    /// `INVALID_FIELD` if the options do not say what is kept; `NOT_YET` until the cluster is upgraded to release 0.3.0; and as
+    /// `INVALID_FIELD` if the options set no retention; `NOT_YET` until the cluster is upgraded to release 0.3.0; and the errors of
     /// [`declare_queue`](Client::declare_queue).
     pub async fn declare_stream(
         &self,
@@ -54,7 +54,7 @@ impl Client {
     /// # Errors
     ///
     /// `ALREADY_EXISTS` (the settings that differ are the [violations](Error::violations)), `QUEUE_NOT_FOUND`, `NOT_A_STREAM`,
-    /// `POSITION_OUT_OF_RANGE`, `INVALID_FIELD`, `TOO_MANY_QUEUES`; and what any call may end with: see [`Error`].
+    /// `POSITION_OUT_OF_RANGE`, `INVALID_FIELD`, `TOO_MANY_QUEUES`; and the errors common to all calls: see [`Error`].
     pub async fn create_group(
         &self,
         stream: impl Into<String>,
@@ -81,7 +81,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`, `NOT_A_STREAM`, `INVALID_FIELD` for the token; and what any call may end with: see [`Error`].
+    /// `QUEUE_NOT_FOUND`, `NOT_A_STREAM`, `INVALID_FIELD` for the token; and the errors common to all calls: see [`Error`].
     pub async fn list_groups_page(
         &self,
         stream: impl Into<String>,

@@ -9,14 +9,14 @@ use ticketrail_api::v1::stream_position::Kind;
 
 use crate::error::Error;
 
-/// A place in a stream. One that retention has cut, or that lies beyond the end, is refused with `POSITION_OUT_OF_RANGE`.
+/// A position in a stream. A position that retention has removed, or that is past the end, is refused with `POSITION_OUT_OF_RANGE`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StreamPosition {
     /// The oldest message that the stream keeps.
     Earliest,
     /// The end of the stream: the next message that is published.
     Latest,
-    /// The message at this offset. It may be the end. After a restore it may be another message: store a [`ResumePosition`] instead.
+    /// This offset, which may be the stream's end. A restore can give an offset to another message, so store a [`ResumePosition`] instead.
     Offset(u64),
     /// The first message that came at this time or later, by the [cluster's clock](crate::Client::clock).
     Time(SystemTime),
@@ -34,10 +34,10 @@ impl From<StreamPosition> for v1::StreamPosition {
     }
 }
 
-/// Where a reader goes on. Store its text, such as `30@9f3a0c1d2e4b5a67`, and parse that for [`resume_stream`](crate::Client::resume_stream).
+/// Where a reader resumes. Store it as text, such as `30@9f3a0c1d2e4b5a67`, and parse that for [`resume_stream`](crate::Client::resume_stream).
 ///
-/// The text is an offset and the id of the stream. The id changes when the stream is restored or created again, since its offsets are
-/// then used again. A bare offset is a position, too, but cannot be checked. Nodes before release 0.4.0 give only those.
+/// The text is an offset and the stream's id. The id changes when the stream is restored or recreated, since its offsets are then reused.
+/// A bare offset is also accepted, but cannot detect that reuse. Nodes before release 0.4.0 return only bare offsets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ResumePosition {
@@ -57,7 +57,7 @@ impl ResumePosition {
         self.offset
     }
 
-    /// Whether it has the id of its stream.
+    /// Whether the position includes the stream's id, which is needed to detect a restored or recreated stream.
     pub fn is_checked(&self) -> bool {
         self.stream_id.is_some()
     }

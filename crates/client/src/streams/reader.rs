@@ -19,16 +19,16 @@ use crate::error::{Error, Result, TLS_FAILED};
 use crate::transport::outage::{Outage, Warning};
 use crate::transport::retry::Backoff;
 
-/// How long one call of a reader that follows waits at the end of the stream.
+/// In follow mode, how long each call waits for new messages at the end of the stream.
 const FOLLOW_WAIT: Duration = Duration::from_secs(10);
 
 /// Reads a stream in the order of its offsets, without a group: see [`Client::read_stream`].
 pub struct StreamReader {
     client: Client,
-    /// The next call.
+    /// The request that fetches the next page.
     request: v1::ReadStreamRequest,
     follows: bool,
-    /// The offset of the next page, and the end of the stream at the first page. `None` before the first page.
+    /// (offset of the next page, the stream's end offset when the first page was read). `None` before the first page.
     progress: Option<(u64, u64)>,
     unread: VecDeque<v1::PeekedMessage>,
     has_failed: bool,
@@ -87,11 +87,11 @@ impl Client {
         reader
     }
 
-    /// One page of a stream, and the offsets that it keeps. The namespace of the request is filled in.
+    /// Reads one page of a stream, with the range of offsets that the stream retains. The request's namespace is filled in.
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`, `NOT_A_STREAM`, `POSITION_OUT_OF_RANGE`, `INVALID_FIELD`; and what any call may end with: see [`Error`].
+    /// `QUEUE_NOT_FOUND`, `NOT_A_STREAM`, `POSITION_OUT_OF_RANGE`, `INVALID_FIELD`; and the errors common to all calls: see [`Error`].
     pub async fn read_stream_page(
         &self,
         mut request: v1::ReadStreamRequest,
@@ -103,7 +103,7 @@ impl Client {
 }
 
 impl StreamReader {
-    /// Waits for new messages at the end of the stream, for ever. Like a worker, it also waits for a cluster that is away.
+    /// Makes the reader wait indefinitely for new messages at the end of the stream. Like a worker, it also keeps retrying during an outage.
     #[must_use]
     pub fn follow(mut self) -> Self {
         self.follows = true;
@@ -143,7 +143,7 @@ impl StreamReader {
         Some(Ok(KeptMessage::new(peeked, &self.request.stream_id)))
     }
 
-    /// The position after the last message that it has returned. `None` until a node has answered.
+    /// The position after the last message that this reader has returned. `None` until a node has answered.
     pub fn next_position(&self) -> Option<ResumePosition> {
         let (next, end) = self.progress?;
         let next = if self.follows { next } else { next.min(end) };
@@ -169,7 +169,7 @@ impl StreamReader {
         Ok(Some(messages))
     }
 
-    /// An older node ignores the id of a stored position. During an upgrade, the next node may be newer.
+    /// Fetches a page. When resuming, tries further nodes until one checks the stored stream id: nodes before release 0.4.0 ignore the id.
     async fn fetch_checked(&self) -> Result<v1::ReadStreamResponse> {
         let needs_check = self.progress.is_none() && !self.request.stream_id.is_empty();
         for _ in 0..self.client.shared.pool.len() {
@@ -187,7 +187,7 @@ impl StreamReader {
         let queue = self.request.stream.as_str();
         loop {
             let error = match self.client.read_stream_page(self.request.clone()).await {
-                // Before the first page, a TLS failure means a wrong option, not an outage.
+                // Do not retry a TLS failure before the first page: it indicates a wrong option, not an outage.
                 Err(error) if self.progress.is_none() && error.reason() == TLS_FAILED => {
                     return Err(error);
                 }
@@ -210,7 +210,7 @@ impl StreamReader {
         }
     }
 
-    /// Makes the next call go on behind this page, and returns its messages.
+    /// Updates the request to continue after `page`, and returns the page's messages.
     fn advance(&mut self, mut page: v1::ReadStreamResponse) -> Vec<v1::PeekedMessage> {
         let end = self.progress.map_or(page.end_offset, |(_, end)| end);
         self.progress = Some((page.next_offset, end));
@@ -220,7 +220,7 @@ impl StreamReader {
             self.request.stream_id = page.stream_id;
         }
         match self.follows {
-            // Only later calls wait: a first call that waited at `Latest` and was retried would miss the messages in between.
+            // Enable waiting only after the first page: retrying a call that waited at `Latest` would skip the messages published meanwhile.
             true => self.request.wait = Some(to_proto(FOLLOW_WAIT)),
             false => page.messages.retain(|message| message.offset < end),
         }
@@ -270,7 +270,7 @@ impl KeptMessage {
         self.next_position
     }
 
-    /// Its place in the stream, from 0.
+    /// The message's offset in the stream, counted from 0.
     pub fn offset(&self) -> u64 {
         self.rest.offset
     }
@@ -280,17 +280,17 @@ impl KeptMessage {
         self.rest.message_id
     }
 
-    /// When it got its offset, in the cluster's time.
+    /// When the message was appended to the stream, by the cluster's clock.
     pub fn published_at(&self) -> Option<&Timestamp> {
         self.rest.published_at.as_ref()
     }
 
-    /// The exchange that it was published to; empty is the default exchange.
+    /// The exchange that the message was published to; empty for the default exchange.
     pub fn exchange(&self) -> &str {
         &self.rest.exchange
     }
 
-    /// The routing key that it was published with.
+    /// The routing key that the message was published with.
     pub fn routing_key(&self) -> &str {
         &self.rest.routing_key
     }
@@ -315,7 +315,7 @@ mod tests {
         client.read_stream("events", StreamPosition::Latest)
     }
 
-    /// The offsets that the reader takes from a page.
+    /// Feeds the reader a page with these `offsets`, and returns the offsets of the messages that it keeps.
     fn taken(reader: &mut StreamReader, offsets: std::ops::Range<u64>, end: u64) -> Vec<u64> {
         let message = |offset| v1::PeekedMessage {
             offset,

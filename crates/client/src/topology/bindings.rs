@@ -1,4 +1,4 @@
-//! Bindings: the rules by which exchanges send messages on.
+//! Bindings: the rules by which exchanges route messages.
 
 use ticketrail_api::v1::binding::Destination;
 use ticketrail_api::v1::list_bindings_request::Filter;
@@ -37,7 +37,7 @@ impl Binding {
         Self::new(exchange.into(), Destination::Queue(queue.into()))
     }
 
-    /// A binding from an exchange to another exchange, which must not lead back.
+    /// A binding from an exchange to another exchange. It must not create a routing cycle.
     pub fn to_exchange(exchange: impl Into<String>, other: impl Into<String>) -> Self {
         Self::new(exchange.into(), Destination::ToExchange(other.into()))
     }
@@ -84,7 +84,7 @@ impl Binding {
         self
     }
 
-    /// A label that [`Client::create_binding`] sets, also where the binding exists. Labels do not make it another binding.
+    /// Adds a label, which [`Client::create_binding`] sets even if the binding already exists. Labels are not part of a binding's identity.
     #[must_use]
     pub fn label(mut self, key: impl Into<String>, text: impl Into<String>) -> Self {
         self.0.labels.insert(key.into(), text.into());
@@ -99,8 +99,8 @@ impl From<Binding> for v1::Binding {
 }
 
 impl Client {
-    /// Lets an exchange send messages to a queue, or on to another exchange; a binding that exists is answered as it is, with
-    /// `already_existed`. A queue that several bindings lead to gets each message once.
+    /// Binds an exchange to a queue or to another exchange. If the binding already exists, it is returned with `already_existed` set.
+    /// A queue that several bindings lead to gets each message once.
     ///
     /// # Errors
     ///
@@ -119,12 +119,12 @@ impl Client {
         self.call(Repeat::Always, request).await
     }
 
-    /// A page of the bindings of the namespace, oldest exchange first, and oldest binding first in each; `None` for all of
-    /// them. `page_token` is the `next_page_token` of the page before, empty for the first one.
+    /// A page of the namespace's bindings: oldest exchange first, and oldest binding first within an exchange. A `filter` of `None` selects all
+    /// bindings. `page_token` is the `next_page_token` of the previous page, and empty for the first page.
     ///
     /// # Errors
     ///
-    /// `EXCHANGE_NOT_FOUND`, `QUEUE_NOT_FOUND`, `INVALID_FIELD` for the token; and what any call may end with: see
+    /// `EXCHANGE_NOT_FOUND`, `QUEUE_NOT_FOUND`, `INVALID_FIELD` for the token; and the errors common to all calls: see
     /// [`Error`](crate::Error).
     pub async fn list_bindings_page(
         &self,
@@ -169,8 +169,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `EXCHANGE_NOT_FOUND`, `QUEUE_NOT_FOUND`, `BINDING_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
-    /// Not repeated where the outcome is unknown.
+    /// `EXCHANGE_NOT_FOUND`, `QUEUE_NOT_FOUND`, `BINDING_NOT_FOUND`; and the errors common to all calls: see [`Error`](crate::Error).
+    /// The call is not retried if its outcome is unknown.
     pub async fn delete_binding(
         &self,
         binding: impl Into<v1::Binding>,

@@ -1,4 +1,4 @@
-//! All that a namespace has, as one declaration.
+//! Applying and exporting a namespace's whole topology as one declaration.
 
 use ticketrail_api::v1;
 
@@ -35,8 +35,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `INVALID_FIELD` (nothing was done); those of the calls that it stands for; and what any call may end with: see
-    /// [`Error`](crate::Error). Not repeated where the outcome is unknown, since the answer would not tell what was done before;
+    /// `INVALID_FIELD` (nothing was done); those of the calls that it stands for; and the errors common to all calls: see
+    /// [`Error`](crate::Error). The call is not retried if its outcome is unknown, since the answer would not tell what was done before;
     /// asking again does the rest.
     pub async fn apply_topology(
         &self,
@@ -69,7 +69,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `NAMESPACE_NOT_FOUND`, `TOPOLOGY_TOO_LARGE`; and what any call may end with: see [`Error`](crate::Error).
+    /// `NAMESPACE_NOT_FOUND`, `TOPOLOGY_TOO_LARGE`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn export_topology(&self) -> Result<v1::Topology> {
         let request = v1::ExportTopologyRequest {
             namespace: self.namespace.clone(),

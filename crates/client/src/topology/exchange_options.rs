@@ -1,4 +1,4 @@
-//! The settings of an exchange, by name.
+//! A builder for the settings of an exchange.
 
 use ticketrail_api::v1::{self, ExchangeType};
 
@@ -61,7 +61,7 @@ impl ExchangeOptions {
         self
     }
 
-    /// A label that is set also if the exchange exists. Its other labels stay.
+    /// Adds a label, which is set even if the exchange already exists. The exchange's other labels are kept.
     pub fn label(mut self, key: impl Into<String>, text: impl Into<String>) -> Self {
         self.labels.insert(key.into(), text.into());
         self

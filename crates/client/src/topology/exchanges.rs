@@ -1,4 +1,4 @@
-//! Exchanges: where messages go that are published to more than one queue.
+//! The calls that manage exchanges. An exchange can route a published message to several queues.
 
 use ticketrail_api::v1;
 
@@ -30,7 +30,7 @@ impl Client {
     /// # Errors
     ///
     /// `ALREADY_EXISTS` (the settings that differ are the [violations](crate::Error::violations)), `EXCHANGE_NOT_FOUND` for the
-    /// alternate exchange, `NAMESPACE_NOT_FOUND`, `INVALID_FIELD`, `TOO_MANY_EXCHANGES`; and what any call may end with: see
+    /// alternate exchange, `NAMESPACE_NOT_FOUND`, `INVALID_FIELD`, `TOO_MANY_EXCHANGES`; and the errors common to all calls: see
     /// [`Error`](crate::Error).
     pub async fn create_exchange(
         &self,
@@ -41,11 +41,11 @@ impl Client {
             .await
     }
 
-    /// As `create_exchange`, and sets these labels in the same command, also on an exchange that exists. Its other labels stay.
+    /// As `create_exchange`, and sets these labels in the same command, even if the exchange already exists. Its other labels are kept.
     ///
     /// # Errors
     ///
-    /// As without labels, and as [`update_labels`](Client::update_labels).
+    /// Those of `create_exchange` and of [`update_labels`](Client::update_labels).
     pub async fn create_exchange_with_labels(
         &self,
         name: impl Into<String>,
@@ -66,7 +66,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `EXCHANGE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
+    /// `EXCHANGE_NOT_FOUND`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn get_exchange(&self, name: impl Into<String>) -> Result<v1::Exchange> {
         let request = v1::GetExchangeRequest {
             namespace: self.namespace.clone(),
@@ -80,7 +80,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `NAMESPACE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
+    /// `NAMESPACE_NOT_FOUND`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn list_exchanges(&self) -> Result<Vec<v1::Exchange>> {
         all_pages(|page_token| async {
             let request = v1::ListExchangesRequest {
@@ -98,7 +98,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `EXCHANGE_NOT_FOUND`, `ROUTING_CYCLE`; and what any call may end with: see [`Error`](crate::Error).
+    /// `EXCHANGE_NOT_FOUND`, `ROUTING_CYCLE`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn set_alternate_exchange(
         &self,
         name: impl Into<String>,
@@ -118,12 +118,12 @@ impl Client {
         self.call(Repeat::Always, request).await
     }
 
-    /// Deletes an exchange, on request with its bindings. Messages that are in queues stay there.
+    /// Deletes an exchange, and also its bindings if `with_bindings` is set. Messages already in queues stay there.
     ///
     /// # Errors
     ///
-    /// `EXCHANGE_NOT_FOUND`; `EXCHANGE_IN_USE` (other exchanges lead to it, named in the metadata `exchanges`, or it has bindings);
-    /// and what any call may end with: see [`Error`](crate::Error). Not repeated where the outcome is unknown.
+    /// `EXCHANGE_NOT_FOUND`; `EXCHANGE_IN_USE` if it has bindings, or if other exchanges route to it (the metadata `exchanges` names them);
+    /// and the errors common to all calls: see [`Error`](crate::Error). The call is not retried if its outcome is unknown.
     pub async fn delete_exchange(
         &self,
         name: impl Into<String>,
@@ -153,7 +153,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `EXCHANGE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
+    /// `EXCHANGE_NOT_FOUND`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn explain_route(
         &self,
         publication: &Publication,

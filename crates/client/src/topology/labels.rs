@@ -1,4 +1,4 @@
-//! Labels: keys and texts that the cluster keeps with a namespace, queue, exchange or binding.
+//! Labels: key-value pairs that the cluster stores with a namespace, queue, exchange or binding.
 
 use std::collections::BTreeMap;
 
@@ -7,8 +7,8 @@ use ticketrail_api::v1::{self, update_labels_request::Subject};
 use crate::client::Client;
 use crate::error::Result;
 
-/// Keys and their texts. One thing has up to 1,024 labels, with 32 KiB of keys and texts together. A key has 1 to 255 bytes and no control
-/// characters.
+/// Label values by key. A resource has up to 1,024 labels, with up to 32 KiB of keys and values in total. A key has 1 to 255 bytes and no
+/// control characters.
 pub type Labels = BTreeMap<String, String>;
 
 /// A resource that has labels.
@@ -20,7 +20,7 @@ pub enum Labelled {
     Queue(String),
     /// The exchange of this name.
     Exchange(String),
-    /// The binding that is equal to this one, whatever their labels.
+    /// The binding that equals this one, ignoring labels.
     Binding(v1::Binding),
 }
 
@@ -42,7 +42,7 @@ impl Client {
     /// # Errors
     ///
     /// `NAMESPACE_NOT_FOUND`, `QUEUE_NOT_FOUND`, `EXCHANGE_NOT_FOUND`, `BINDING_NOT_FOUND`, `INVALID_FIELD`, `TOO_MANY_LABELS`; `NOT_YET` while
-    /// the cluster has a node of a release before 0.3.0; and what any call may end with: see [`Error`](crate::Error).
+    /// the cluster has a node of a release before 0.3.0; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn update_labels(
         &self,
         of: Labelled,
@@ -63,7 +63,7 @@ impl Client {
         self.call_labels(request).await
     }
 
-    /// Refuses labels while a node of an older release may get them: it would create the resource and ignore its labels.
+    /// Fails if labels are given before the cluster is upgraded: an older node would create the resource and ignore its labels.
     pub(super) async fn check_labels<'a>(
         &self,
         all: impl IntoIterator<Item = &'a Labels>,

@@ -1,4 +1,4 @@
-//! What exists in the cluster: a file for each kind of thing.
+//! The calls that manage namespaces, queues, exchanges and bindings, with a file for each kind of resource.
 
 mod bindings;
 mod declared;

@@ -8,11 +8,11 @@ use crate::client::call::{Repeat, all_pages};
 use crate::error::Result;
 
 impl Client {
-    /// Creates a namespace; one that exists is answered as it is, with `already_existed`.
+    /// Creates a namespace. If it already exists, it is returned unchanged, with `already_existed` set.
     ///
     /// # Errors
     ///
-    /// `INVALID_FIELD`, `TOO_MANY_NAMESPACES`; and what any call may end with: see [`Error`](crate::Error).
+    /// `INVALID_FIELD`, `TOO_MANY_NAMESPACES`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn create_namespace(
         &self,
         name: impl Into<String>,
@@ -20,11 +20,11 @@ impl Client {
         self.create_namespace_with_labels(name, Labels::new()).await
     }
 
-    /// As `create_namespace`, and sets these labels in the same command, also on a namespace that exists. Its other labels stay.
+    /// As `create_namespace`, and sets these labels in the same command, even if the namespace already exists. Its other labels are kept.
     ///
     /// # Errors
     ///
-    /// As without labels, and as [`update_labels`](Client::update_labels).
+    /// Those of `create_namespace` and of [`update_labels`](Client::update_labels).
     pub async fn create_namespace_with_labels(
         &self,
         name: impl Into<String>,
@@ -42,7 +42,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `NAMESPACE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
+    /// `NAMESPACE_NOT_FOUND`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn get_namespace(&self, name: impl Into<String>) -> Result<v1::Namespace> {
         let request = v1::GetNamespaceRequest { name: name.into() };
         let response = self.call(Repeat::Always, request).await?;
@@ -53,7 +53,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// What any call may end with: see [`Error`](crate::Error).
+    /// The errors common to all calls: see [`Error`](crate::Error).
     pub async fn list_namespaces(&self) -> Result<Vec<v1::Namespace>> {
         all_pages(|page_token| async {
             let request = v1::ListNamespacesRequest {
@@ -72,7 +72,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `NAMESPACE_NOT_FOUND`; `NOT_YET` until all nodes run release 0.3.0; and what any call may end with: see [`Error`](crate::Error).
+    /// `NAMESPACE_NOT_FOUND`; `NOT_YET` until all nodes run release 0.3.0; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn set_quota(&self, mut request: v1::SetQuotaRequest) -> Result<v1::Namespace> {
         self.fill_namespace(&mut request.namespace);
         let what = "setting a quota";
@@ -84,8 +84,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `NAMESPACE_NOT_FOUND`, `NAMESPACE_NOT_EMPTY`, `INVALID_FIELD` for `default`; and what any call may end with: see [`Error`](crate::Error).
-    /// Not repeated where the outcome is unknown.
+    /// `NAMESPACE_NOT_FOUND`, `NAMESPACE_NOT_EMPTY`, `INVALID_FIELD` for `default`; and the errors common to all calls: see [`Error`](crate::Error).
+    /// The call is not retried if its outcome is unknown.
     pub async fn delete_namespace(
         &self,
         name: impl Into<String>,

@@ -1,4 +1,4 @@
-//! The settings of a queue, by their names in a topology file and with the durations of `std`.
+//! A builder for queue settings. It uses the same names as a topology file, and takes `std` durations.
 
 use std::time::Duration;
 
@@ -9,9 +9,9 @@ use crate::client::Client;
 use crate::data::convert::to_proto;
 use crate::error::Result;
 
-/// The first wait of a queue without a `retry_backoff`.
+/// The default first delay of the retry backoff.
 const BACKOFF_FIRST: Duration = Duration::from_secs(1);
-/// The longest wait of a queue without a `retry_backoff`.
+/// The default maximum delay of the retry backoff.
 const BACKOFF_MAX: Duration = Duration::from_secs(60);
 
 /// The settings of a queue, for [`Client::declare_queue`], [`Client::declare_stream`] and [`Client::declare_group`]. Each has the name
@@ -100,16 +100,16 @@ impl QueueOptions {
         self
     }
 
-    /// What happens to a [key](crate::Message::group_key) when its message is rejected or has used up its deliveries. By default the key
-    /// goes on. With `Hold` the message is parked in its place, whatever [`dead_letter`](Self::dead_letter) and
-    /// [`on_reject`](Self::on_reject) say. Its key then waits until somebody redrives, replaces, moves or deletes the message.
+    /// What happens to a [key](crate::Message::group_key) when its message is rejected or has used up its deliveries. By default the key's
+    /// next message is delivered. With `Hold` the failed message is parked in place, regardless of [`dead_letter`](Self::dead_letter) and
+    /// [`on_reject`](Self::on_reject). Its key is then blocked until somebody redrives, replaces, moves or deletes the message.
     pub fn on_key_failure(mut self, policy: KeyFailurePolicy) -> Self {
         self.settings.set_on_key_failure(policy);
         self
     }
 
-    /// For how long a [deduplication id](crate::Message::deduplication_id) is remembered: for the window, which is the default, or until
-    /// its message is done. A stream has only the window.
+    /// How long a [deduplication id](crate::Message::deduplication_id) is remembered: for the `deduplication_window` (the default), or until
+    /// its message is finished. A stream supports only the window.
     pub fn deduplication(mut self, mode: DeduplicationMode) -> Self {
         self.settings.set_deduplication(mode);
         self
@@ -145,7 +145,7 @@ impl QueueOptions {
         self
     }
 
-    /// Whether the first retry has no wait; default `true`. The waits then begin with the second.
+    /// Whether the first retry is immediate; default `true`. If it is, the backoff starts with the second retry.
     pub fn retry_backoff_first_at_once(mut self, at_once: bool) -> Self {
         self.backoff.get_or_insert_default().first_at_once = Some(at_once);
         self
@@ -157,14 +157,14 @@ impl QueueOptions {
         self
     }
 
-    /// The capacity in messages, whether ready, delayed or in flight: at least 1; by default no limit. Above it, a stream cuts
-    /// the oldest.
+    /// The capacity in messages, whether ready, delayed or in flight: at least 1; by default no limit. A stream over this limit removes its
+    /// oldest messages.
     pub fn max_messages(mut self, messages: u64) -> Self {
         self.settings.max_messages = Some(messages);
         self
     }
 
-    /// The capacity in bytes: at least 1; by default no limit. Above it, a stream cuts the oldest messages.
+    /// The capacity in bytes: at least 1; by default no limit. A stream over this limit removes its oldest messages.
     pub fn max_bytes(mut self, bytes: u64) -> Self {
         self.settings.max_bytes = Some(bytes);
         self
@@ -176,7 +176,7 @@ impl QueueOptions {
         self
     }
 
-    /// A stream keeps all its messages. A stream without a limit must say so.
+    /// Makes a stream keep all its messages. Required for a stream that has no retention limit.
     pub fn keep_forever(mut self) -> Self {
         self.settings.keep_forever = true;
         self
@@ -206,7 +206,7 @@ impl QueueOptions {
         self
     }
 
-    /// A label that is set also if the queue exists. Its other labels stay.
+    /// Adds a label, which is set even if the queue already exists. The queue's other labels are kept.
     pub fn label(mut self, key: impl Into<String>, text: impl Into<String>) -> Self {
         self.labels.insert(key.into(), text.into());
         self
@@ -234,7 +234,7 @@ impl From<QueueOptions> for v1::QueueSettings {
 impl Backoff {
     fn with_defaults(self) -> v1::RetryBackoff {
         let first = self.first.unwrap_or(BACKOFF_FIRST);
-        // A first wait of zero gets no other defaults, so the settings equal those of `none` in a topology file.
+        // If the first delay is zero, fill in no other defaults, so that the result equals a backoff of `none` in a topology file.
         let waits = !first.is_zero();
         let max = self.max.or(waits.then(|| first.max(BACKOFF_MAX)));
         v1::RetryBackoff {
@@ -289,7 +289,7 @@ mod completeness {
             .single_active_consumer(true)
             .idle_expiry(seconds(86_400));
         let given = v1::QueueSettings::from(options).encode_to_vec();
-        // Fields are encoded by number, so newer settings come last in the example.
+        // Compare only a prefix: fields are encoded in field-number order, so any newer settings of the example come last.
         assert!(example_settings().encode_to_vec().starts_with(&given));
         assert_eq!(fields(&given).count(), 17);
     }

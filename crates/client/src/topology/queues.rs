@@ -8,15 +8,15 @@ use crate::client::call::{Repeat, all_pages};
 use crate::error::Result;
 
 impl Client {
-    /// Creates a queue; one that exists with the same settings is answered as it is, with
-    /// `already_existed`, and one with other settings is refused with `ALREADY_EXISTS`.
-    /// A setting that an operator has changed since is no conflict: its value stays, is listed in `tuned`, and is logged once.
-    /// [`declare_queue`](Client::declare_queue) takes the settings by name.
+    /// Creates a queue. If it already exists with the same settings, it is returned with `already_existed` set.
+    /// If it exists with other settings, the call fails with `ALREADY_EXISTS`.
+    /// A setting that an operator has changed is not a conflict: the operator's value is kept, listed in `tuned`, and logged once.
+    /// [`declare_queue`](Client::declare_queue) takes the settings as a builder instead.
     ///
     /// # Errors
     ///
     /// `ALREADY_EXISTS` (the settings that differ are the [violations](crate::Error::violations)),
-    /// `NAMESPACE_NOT_FOUND`, `INVALID_FIELD`, `TOO_MANY_QUEUES`; and what any call may end with: see [`Error`](crate::Error).
+    /// `NAMESPACE_NOT_FOUND`, `INVALID_FIELD`, `TOO_MANY_QUEUES`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn create_queue(
         &self,
         name: impl Into<String>,
@@ -26,11 +26,11 @@ impl Client {
             .await
     }
 
-    /// As `create_queue`, and sets these labels in the same command, also on a queue that exists. Its other labels stay.
+    /// As `create_queue`, and sets these labels in the same command, even if the queue already exists. Its other labels are kept.
     ///
     /// # Errors
     ///
-    /// As without labels, and as [`update_labels`](Client::update_labels).
+    /// Those of `create_queue` and of [`update_labels`](Client::update_labels).
     pub async fn create_queue_with_labels(
         &self,
         name: impl Into<String>,
@@ -55,7 +55,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
+    /// `QUEUE_NOT_FOUND`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn get_queue(&self, name: impl Into<String>) -> Result<v1::Queue> {
         let request = v1::GetQueueRequest {
             namespace: self.namespace.clone(),
@@ -70,7 +70,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `NAMESPACE_NOT_FOUND`, `INVALID_FIELD` for the token; and what any call may end with: see [`Error`](crate::Error).
+    /// `NAMESPACE_NOT_FOUND`, `INVALID_FIELD` for the token; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn list_queues_page(
         &self,
         page_token: impl Into<String>,
@@ -111,7 +111,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `NAMESPACE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
+    /// `NAMESPACE_NOT_FOUND`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn list_queues(&self) -> Result<Vec<v1::Queue>> {
         all_pages(|page_token| async {
             let page = self.list_queues_page(page_token).await?;
@@ -120,12 +120,12 @@ impl Client {
         .await
     }
 
-    /// Changes those settings of a queue that `fields` names (the field names of [`v1::QueueSettings`], or of a part:
-    /// `retry_backoff.max`). One that is named and absent goes back to its default.
+    /// Changes the queue settings listed in `fields`: field names of [`v1::QueueSettings`], or nested ones such as `retry_backoff.max`.
+    /// A field that is listed but not set in `settings` is reset to its default.
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`, `INVALID_FIELD`; and what any call may end with: see [`Error`](crate::Error).
+    /// `QUEUE_NOT_FOUND`, `INVALID_FIELD`; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn update_queue(
         &self,
         name: impl Into<String>,
@@ -148,8 +148,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
-    /// Not repeated where the outcome is unknown; asking again deletes what is left.
+    /// `QUEUE_NOT_FOUND`; and the errors common to all calls: see [`Error`](crate::Error).
+    /// The call is not retried if its outcome is unknown; asking again deletes what is left.
     pub async fn delete_queue(&self, name: impl Into<String>) -> Result<v1::DeleteQueueResponse> {
         self.delete(name.into(), false).await
     }

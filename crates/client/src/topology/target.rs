@@ -44,7 +44,7 @@ impl Target {
     }
 }
 
-/// A name alone is that of a queue.
+/// A plain string is taken as a queue name.
 impl From<&str> for Target {
     fn from(queue: &str) -> Self {
         Self::queue(queue)

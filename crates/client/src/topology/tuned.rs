@@ -1,4 +1,4 @@
-//! Logs where an operator's setting is in force instead of the declared one.
+//! Logs a warning when an operator's value for a setting overrides the declared value.
 
 use std::hash::BuildHasher;
 use std::sync::PoisonError;
@@ -7,7 +7,7 @@ use ticketrail_api::v1::SettingChange;
 
 use crate::client::Client;
 
-/// How many logged differences a client remembers before it forgets them.
+/// How many overridden settings a client remembers in order to log each only once. At this size the set is cleared.
 const LOGGED_MAX: usize = 10_000;
 
 impl Client {

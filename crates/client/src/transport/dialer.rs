@@ -13,7 +13,7 @@ use super::user_agent::USER_AGENT;
 use super::{socket, tls};
 use crate::error::{Error, Result};
 
-/// The timeout for opening a plain connection. A connector has its own limits.
+/// The timeout for opening a connection without TLS. The TLS connector has its own timeouts.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(20);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -22,10 +22,10 @@ const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
 /// The largest frame of HTTP/2 that a node may send. The default of 16 KiB is slower, since the node writes each frame separately.
 const HTTP2_FRAME_BYTES_MAX: u32 = 256 * 1024;
 
-/// A client's TLS and login. They also apply to the nodes that it learns of from others.
+/// Opens channels with a client's TLS settings and login, both to configured nodes and to nodes discovered later.
 #[derive(Debug, Default)]
 pub(crate) struct Dialer {
-    /// None if the connections are plain. It shows no certificate of the login, so another login can share it.
+    /// The TLS connector, or `None` for plain connections. It presents no client certificate, so a client with another login can share it.
     connector: Option<Connector>,
     /// The connector that presents the login's certificate.
     with_certificate: Option<Connector>,
@@ -119,7 +119,7 @@ fn with_identity(connector: &Connector, certificate: &Path, key: &Path) -> Resul
     Ok(connector.with_identity(Some(identity)))
 }
 
-/// Whether the host is loopback, judged by its text alone: what another name resolves to can change.
+/// Whether the host is `localhost` or a loopback address. Other names are not resolved, because their addresses can change.
 fn is_loopback(host: &str) -> bool {
     let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
     host.eq_ignore_ascii_case("localhost")

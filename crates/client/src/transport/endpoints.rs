@@ -2,15 +2,15 @@
 
 use crate::error::{Error, Result};
 
-/// An endpoint cannot be read, or contradicts the options. Made by this client.
+/// The error reason for an endpoint that cannot be parsed or contradicts the options. It comes from this client, not from a node.
 pub(crate) const INVALID_ENDPOINT: &str = "INVALID_ENDPOINT";
 pub(crate) const HTTP: &str = "http://";
 pub(crate) const HTTPS: &str = "https://";
 pub(crate) const UNIX: &str = "unix:";
 
-/// The addresses of nodes: one text such as `"a:7400,b:7400"`, or any list of texts. [`parse_endpoints`] says how they are written.
+/// The addresses of nodes: one string such as `"a:7400,b:7400"`, or any list of strings. [`parse_endpoints`] describes the syntax.
 ///
-/// `Item` is inferred. It only keeps the implementations for a text apart from the one for lists.
+/// `Item` is inferred. It exists only to keep the impls for strings from overlapping with the impl for lists.
 #[diagnostic::on_unimplemented(
     note = "give the nodes as one text, \"a:7400,b:7400\", or as a list of texts"
 )]
@@ -19,7 +19,7 @@ pub trait Endpoints<Item> {
     fn joined(self) -> String;
 }
 
-/// The `Item` of [`Endpoints`] that are one text.
+/// A marker type: the `Item` parameter of [`Endpoints`] given as a single string.
 #[derive(Debug)]
 pub enum OneText {}
 
@@ -48,13 +48,13 @@ impl Endpoints<OneText> for String {
     }
 }
 
-/// Reads a list of endpoints: `http://host:port`, or `https://host:port` for TLS, separated by commas. A bare port uses the host
-/// before it: `http://127.0.0.1:7400,7401,7402` names three nodes.
+/// Parses a comma-separated list of endpoints: `http://host:port`, or `https://host:port` for TLS. A bare port uses the preceding
+/// host: `http://127.0.0.1:7400,7401,7402` names three nodes.
 ///
-/// All endpoints of a list have one scheme. One without a scheme has that of the others, and `http` if none has any. A client with a
-/// [CA](crate::ClientOptions::ca_file) takes `https` then, so give it the text itself and not this function's result.
+/// All endpoints in a list share one scheme, so it need only be written once. If none is written, this function assumes `http`, but a
+/// client with a [CA](crate::ClientOptions::ca_file) assumes `https`. So pass that client the original text, not this function's result.
 ///
-/// `unix:PATH` is the socket of one node, such as its `admin.sock`. It stands alone, and is without TLS.
+/// `unix:PATH` is the socket of one node, such as its `admin.sock`. It must be the only endpoint, and does not use TLS.
 ///
 /// # Errors
 ///
@@ -64,7 +64,7 @@ pub fn parse_endpoints(text: &str) -> Result<Vec<String>> {
     parse(text, false)
 }
 
-/// `wants_tls`: the options ask for TLS, whatever the text says.
+/// Parses a list of endpoints. `wants_tls` is true if the client's options require TLS, regardless of the scheme in `text`.
 pub(crate) fn parse(text: &str, wants_tls: bool) -> Result<Vec<String>> {
     if is_socket(text.trim()) {
         let path = &text.trim()[UNIX.len()..];
@@ -76,7 +76,7 @@ pub(crate) fn parse(text: &str, wants_tls: bool) -> Result<Vec<String>> {
             path => Ok(vec![format!("{UNIX}{path}")]),
         };
     }
-    // Before the text is split, because a password may contain commas.
+    // Check for credentials before splitting the text, because a password may contain commas.
     if text.contains('@') {
         return Err(invalid(
             "an endpoint contains `@`, but it takes no user name and no password",
@@ -153,7 +153,7 @@ fn parse_endpoint(part: &str, scheme: &str, before: Option<&str>) -> Result<Stri
     Ok(format!("{scheme}{address}"))
 }
 
-/// The part without its options, which are where other brokers take a password: `host:6379?password=x`.
+/// Strips an endpoint's options for use in an error message. They may hold a password, as with other brokers: `host:6379?password=x`.
 fn shown(part: &str) -> String {
     match part.find(['?', '#', ';', '=']) {
         Some(at) => format!("{}...", &part[..=at]),

@@ -1,25 +1,25 @@
-//! What a producer or consumer logs while it has no stream: the beginning, a few reminders, and the end.
+//! Decides when a disconnected producer or consumer logs: at the start of the outage, in occasional reminders, and at its end.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The time from the first line of an outage to its first reminder. Each further wait is twice as long.
+/// The time from an outage's first warning to its first reminder. The interval then doubles with each reminder.
 const REMINDER_FIRST: Duration = Duration::from_secs(10);
 /// The longest time between two reminders.
 const REMINDER_MAX: Duration = Duration::from_secs(300);
 
-/// Chooses the failures that are worth a warning.
+/// Tracks an outage, and rate-limits the warnings about its failed attempts.
 #[derive(Debug, Default)]
 pub(crate) struct Outage {
     since: Option<Instant>,
     /// The warnings of this outage so far.
     warnings: u32,
-    /// No warning is logged before this time. It outlasts an outage, so that a flapping stream warns no more often.
+    /// No warning is logged before this time. The value is kept when an outage ends, so that a flapping stream is rate-limited too.
     quiet_until: Option<Instant>,
 }
 
-/// What to say about a failure.
+/// The warning to log: an outage has begun, or has lasted for the given time.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Warning {
     Began,

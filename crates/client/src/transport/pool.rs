@@ -1,5 +1,5 @@
-//! The connections: one HTTP/2 channel per endpoint, taken in turn, the failing ones left out for a while.
-//! A stopping node names other nodes, which join the rotation.
+//! The connection pool: one HTTP/2 channel per endpoint, used round-robin. Failing endpoints are skipped for a while.
+//! A node that shuts down sends the addresses of other nodes, which are added to the pool.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard};
@@ -15,7 +15,7 @@ use super::endpoints::{self, address_of};
 use super::login::{Authorization, Header};
 use crate::error::{Error, Result, SHUTTING_DOWN};
 
-/// How long an endpoint is left out after its first failure in a row; doubled by each further one.
+/// How long an endpoint is skipped after one failure. The time doubles with each further consecutive failure.
 const AVOID_FIRST: Duration = Duration::from_millis(250);
 const AVOID_MAX: Duration = Duration::from_secs(5);
 
@@ -23,7 +23,7 @@ const AVOID_MAX: Duration = Duration::from_secs(5);
 const AVOID_STOPPING: Duration = Duration::from_secs(1);
 /// How long producers keep away from a leader that did not open a stream in time.
 const AVOID_SLOW_LEADER: Duration = Duration::from_secs(5);
-/// How many publish streams are steered to the leader. A connection has 1,024 streams, and calls need some.
+/// The maximum number of publish streams directed to the leader. A connection allows 1,024 HTTP/2 streams, and other calls need some.
 const LEADER_STREAMS_MAX: usize = 256;
 /// The maximum number of endpoints, both configured and learned from nodes.
 const NODES_MAX: usize = 64;
@@ -42,7 +42,7 @@ struct Node {
     endpoint: String,
     channel: Channel,
     health: Mutex<Health>,
-    /// Publish streams that this client has open there.
+    /// The number of publish streams that this client has open to the node.
     streams: AtomicUsize,
 }
 
@@ -50,7 +50,7 @@ struct Node {
 struct Health {
     failures: u32,
     avoid_until: Option<Instant>,
-    /// Until this time the node gets streams only in its turn, and is not preferred as the leader.
+    /// Until this time the node gets only its round-robin share of streams, even if it is the leader.
     slow_until: Option<Instant>,
 }
 
@@ -76,7 +76,7 @@ impl Pick {
     }
 }
 
-/// One open publish stream.
+/// A guard for one open publish stream. Dropping it decrements the node's stream count.
 #[derive(Debug)]
 pub(crate) struct StreamCount(Arc<Node>);
 
@@ -87,7 +87,7 @@ impl Drop for StreamCount {
 }
 
 impl Pool {
-    /// Connects when first used, and again whenever a connection was lost.
+    /// Creates the pool. Each channel connects on first use, and reconnects whenever its connection is lost.
     pub(crate) fn new(endpoints: &[String], dialer: Dialer) -> Result<Self> {
         let nodes = endpoints
             .iter()
@@ -115,7 +115,7 @@ impl Pool {
         self.endpoints().any(endpoints::is_socket)
     }
 
-    /// Whether the login of this attempt was refused, and the token's file has another one now or soon.
+    /// Whether `error` is a refused login and the token file has a different token to retry with. May wait briefly for the file to change.
     pub(crate) async fn has_new_login(&self, pick: &Pick, error: &Error) -> bool {
         match (self.dialer.authorization(), &pick.authorization) {
             (Some(authorization), Some(sent)) => {
@@ -130,7 +130,7 @@ impl Pool {
         self.configured.iter().map(String::as_str)
     }
 
-    /// The next endpoint in turn that is not left out; if all are, the one whose time is over first.
+    /// Picks the next endpoint round-robin, skipping those that are being avoided. If all are, picks the one that becomes available first.
     pub(crate) fn pick(&self, now: Instant) -> Pick {
         let nodes = self.nodes();
         let start = self.turn.fetch_add(1, Ordering::Relaxed);
@@ -146,8 +146,8 @@ impl Pool {
         nodes[index].pick(index, &self.dialer)
     }
 
-    /// The configured endpoint of the leader's address, `host:port`, if one more publish stream should go there:
-    /// if that endpoint is not being skipped, was not recently slow to open a stream, and has fewer than [`LEADER_STREAMS_MAX`] streams.
+    /// Picks the configured endpoint that matches the leader's `address` (`host:port`) for a new publish stream. Returns `None` if there is
+    /// none, or if it is being skipped, was recently slow to open a stream, or already has [`LEADER_STREAMS_MAX`] streams.
     pub(crate) fn leader(&self, address: &str, now: Instant) -> Option<Pick> {
         let nodes = self.nodes();
         let is_it = |node: &Arc<Node>| address_of(&node.endpoint).eq_ignore_ascii_case(address);
@@ -161,12 +161,12 @@ impl Pool {
         takes_more.then(|| node.pick(index, &self.dialer))
     }
 
-    /// Records that the leader did not open a stream that another node had opened already.
+    /// Records that the leader was too slow to open a stream that another node had already opened, and stops preferring it for a while.
     pub(crate) fn opened_too_slowly(&self, index: usize, now: Instant) {
         self.nodes()[index].health().slow_until = Some(now + AVOID_SLOW_LEADER);
     }
 
-    /// Counts a publish stream of this endpoint for as long as it lives.
+    /// Increments this endpoint's count of publish streams until the returned guard is dropped.
     pub(crate) fn count_stream(&self, index: usize) -> StreamCount {
         let node = Arc::clone(&self.nodes()[index]);
         node.streams.fetch_add(1, Ordering::Relaxed);
@@ -190,7 +190,7 @@ impl Pool {
         }
     }
 
-    /// The node stops: it is left out, and those that it names (`host:port`) are asked as well.
+    /// Handles a node that is shutting down: skips it for a while, and adds the `others` that it suggested (`host:port`) to the pool.
     pub(crate) fn leaves<'a>(
         &self,
         index: usize,
@@ -207,7 +207,7 @@ impl Pool {
         }
         let mut nodes = self.nodes.write().expect("nothing panics under this lock");
         for address in others {
-            // The scheme is this client's, whatever the node says.
+            // Use this client's own scheme, and ignore any scheme in the address that the node sent.
             let scheme = endpoints::scheme(self.dialer.connector().is_some());
             let told = format!("{scheme}{}", address_of(address));
             for endpoint in endpoints::parse_endpoints(&told).unwrap_or_default() {

@@ -1,4 +1,4 @@
-//! When to try again: backoff with jitter, and a budget that keeps retries from becoming the load.
+//! When to retry: backoff with jitter, and a retry budget that keeps retries from overloading the cluster.
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -15,7 +15,7 @@ const BACKOFF_MAX: Duration = Duration::from_secs(2);
 const BUDGET_MAX: f64 = 100.0;
 /// How many retries each success earns.
 const BUDGET_PER_SUCCESS: f64 = 0.1;
-/// How many retries each second earns, so that a quiet client is never without.
+/// How many retries are added to the budget per second, so that it refills even if the client makes few calls.
 const BUDGET_PER_SECOND: f64 = 10.0;
 /// The minimum time between two warnings that the budget is spent.
 const WARN_EVERY: Duration = Duration::from_secs(10);
@@ -34,7 +34,7 @@ impl Backoff {
         Self::pause(Self::bound(self.failures), retry_after)
     }
 
-    /// As `next`, for a stream, which is always reopened: at the slowest pace while the budget is spent.
+    /// As `next`, for reopening a stream. A stream never gives up, so an exhausted retry budget selects the maximum backoff instead.
     pub(crate) fn next_within(
         &mut self,
         budget: &RetryBudget,
@@ -62,8 +62,8 @@ impl Backoff {
     }
 }
 
-/// Counts consecutive attempts that certainly did nothing and that say nothing about the other nodes. Each node is
-/// asked once, immediately and without using the retry budget, before there is a pause.
+/// Counts consecutive attempts that a node turned away without effect, and that another node might accept. Each node is
+/// tried once, immediately and without using the retry budget, before the client backs off.
 #[derive(Debug, Default)]
 pub(crate) struct Failover {
     in_a_row: usize,
@@ -85,7 +85,7 @@ impl Failover {
     }
 }
 
-/// A bucket of retries: every retry takes one, successes and time give some back.
+/// A token bucket that limits retries. Each retry takes a token; successful calls and elapsed time refill the bucket.
 #[derive(Debug)]
 pub(crate) struct RetryBudget(Mutex<Bucket>);
 
@@ -105,7 +105,7 @@ impl RetryBudget {
         }))
     }
 
-    /// Takes one retry; `false` means that there have been too many, and the failure should be shown.
+    /// Takes one retry from the budget. `false` means that the budget is exhausted, and the caller should report the failure.
     pub(crate) fn take(&self, now: Instant) -> bool {
         let mut bucket = self.lock();
         let seconds = now.saturating_duration_since(bucket.filled).as_secs_f64();
@@ -118,7 +118,7 @@ impl RetryBudget {
         enough
     }
 
-    /// Whether to log that a retry was refused. Many calls fail at once then, and one line covers all of them.
+    /// Whether to warn now that the retry budget is exhausted. The warning is rate-limited, because many calls fail at once in that state.
     pub(crate) fn should_warn(&self, now: Instant) -> bool {
         let mut bucket = self.lock();
         let is_due = bucket.warned.is_none_or(|last| now >= last + WARN_EVERY);
@@ -153,7 +153,7 @@ mod tests {
             let bound = Backoff::bound(failures + 1);
             let waits: Vec<_> = (0..200).map(|_| Backoff { failures }.next(None)).collect();
             assert!(waits.iter().all(|wait| *wait <= bound));
-            // The chance that one of these fails is below 10^-24.
+            // The waits are random, but the chance that either assertion fails is below 10^-24.
             assert!(waits.iter().any(|wait| *wait < bound / 4));
             assert!(waits.iter().any(|wait| *wait > bound / 4 * 3));
         }
@@ -182,7 +182,7 @@ mod tests {
         let opened = Cell::new(0_u32);
         let stream = async || {
             loop {
-                // Each stream is open for a moment, which resets its backoff.
+                // Use a fresh backoff each time, to simulate a stream that opens briefly and so resets its backoff.
                 let pause = Backoff::default().next_within(&budget, None);
                 tokio::time::sleep(pause).await;
                 opened.set(opened.get() + 1);
@@ -190,7 +190,7 @@ mod tests {
         };
         let streams = futures::future::join_all((0..100).map(|_| stream()));
         let _ = tokio::time::timeout(Duration::from_secs(60), streams).await;
-        // With only first waits of 25 ms there would be 240,000 openings; a hundred streams at one a second make 6,000.
+        // Expect about 6,000 openings: 100 streams, once a second, for 60 s. Without the budget, waits of 25 ms would give 240,000.
         assert!((5_000..8_000).contains(&opened.get()), "{}", opened.get());
     }
 

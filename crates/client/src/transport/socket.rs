@@ -21,7 +21,7 @@ async fn connect(path: &Path) -> io::Result<tokio::net::UnixStream> {
 
     let connected = UnixStream::connect(path).await;
     match (connected, path.parent(), path.file_name()) {
-        // An address holds 107 bytes, and the path of a data folder may be longer. The node binds its socket in the same way.
+        // The path may exceed the 107 bytes of a socket address. Shorten it through `/proc/self/fd`, as the node does when it binds.
         (Err(error), Some(folder), Some(name))
             if cfg!(target_os = "linux") && error.kind() == io::ErrorKind::InvalidInput =>
         {

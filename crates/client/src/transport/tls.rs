@@ -1,4 +1,4 @@
-//! Channels with TLS: whom they trust, and at which nodes the handshake fails.
+//! TLS channels: which certificate authorities they trust, and a record of the nodes whose handshake fails.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -33,7 +33,7 @@ pub(crate) enum Ca {
 }
 
 impl TlsOptions {
-    /// The connector for these endpoints, which have one scheme. None if they are plain.
+    /// Builds the TLS connector for `endpoints`, which all share a scheme. Returns `None` if they do not use TLS.
     pub(crate) fn connector(self, endpoints: &[String]) -> Result<Option<Connector>> {
         if !endpoints.iter().any(|one| one.starts_with(HTTPS)) {
             return Ok(None);
@@ -57,10 +57,10 @@ pub(crate) fn invalid_ca(error: ticketrail_tls::Error) -> Error {
     Error::invalid(INVALID_CA, error.to_string())
 }
 
-/// A channel to `host:port` whose connections the connector opens.
+/// A channel to `host:port` that opens its connections through the TLS connector.
 ///
-/// The URI of `transport` must be `http://`: as soon as any crate of a program turns on a TLS feature of tonic, tonic shakes hands
-/// itself for `https://`. And `transport` must have no connect timeout, which would cover the handshake, too.
+/// The URI of `transport` must be `http://`: if any crate in the program enables a TLS feature of tonic, tonic does its own handshake
+/// for `https://`. `transport` must also have no connect timeout, because that timeout would include the handshake.
 pub(crate) fn channel(
     transport: Endpoint,
     origin: Uri,
@@ -73,7 +73,7 @@ pub(crate) fn channel(
         let (connector, address) = (connector.clone(), address.clone());
         async move {
             let mut stream = BufReader::with_capacity(1, connector.connect(&address).await?);
-            // In TLS 1.3 the refusal of a client's certificate comes after the handshake. HTTP/2 would report only a closed connection.
+            // Wait for the first byte: TLS 1.3 rejects a client certificate only after the handshake, and HTTP/2 would just report a closed connection.
             if has_certificate
                 && let Ok(Err(error)) = timeout(FIRST_BYTE_WAIT, stream.fill_buf()).await
             {
@@ -87,8 +87,8 @@ pub(crate) fn channel(
         .connect_with_connector_lazy(connect)
 }
 
-/// The nodes at which the last attempt ended with `TLS_FAILED`. One of them may have an expired certificate. If it is all of them,
-/// waiting does not help.
+/// The nodes whose last attempt ended with `TLS_FAILED`. A single failing node may just have an expired certificate, but if all nodes
+/// fail, retrying does not help.
 #[derive(Debug, Default)]
 pub(crate) struct TlsFailures {
     nodes: BTreeSet<usize>,

@@ -4,7 +4,7 @@ use std::ffi::OsStr;
 use std::sync::LazyLock;
 
 const LIBRARY: &str = concat!("ticketrail-rust/", env!("CARGO_PKG_VERSION"));
-/// A node keeps 100 characters of a user agent, and the versions of the libraries must fit, too.
+/// The length limit of the program's name. A node keeps only 100 characters of a user agent, and the library versions must fit, too.
 const NAME_CHARS_MAX: usize = 50;
 
 /// The file name of the running program, and this library: `billing ticketrail-rust/0.3.0`. It is a valid header value.
@@ -15,7 +15,7 @@ pub(crate) static USER_AGENT: LazyLock<String> = LazyLock::new(|| {
 
 fn user_agent(file_name: &OsStr) -> String {
     let file_name = file_name.to_string_lossy();
-    // Linux appends this when the file was replaced while the program runs.
+    // Linux appends " (deleted)" to the name if the executable was replaced while the program runs.
     let name = file_name.trim_end_matches(" (deleted)");
     let name = name.trim_end_matches(std::env::consts::EXE_SUFFIX);
     let in_token = |character: char| match character {

@@ -13,11 +13,11 @@ const REMEMBERED_MAX: usize = 100;
 
 #[derive(Debug)]
 pub(super) struct FailureBackoff {
-    /// The number of different messages that must fail in a row to start the backoff. One that always fails is no outage.
+    /// How many distinct messages must fail in a row to start the backoff. A single message that keeps failing does not indicate an outage.
     messages: usize,
     first_wait: Duration,
     wait_max: Duration,
-    /// The ids of the messages that failed since the last one that did not.
+    /// The ids of the messages in the current run of consecutive failures.
     failed: BTreeSet<u64>,
     slow: Option<Slow>,
 }
@@ -143,7 +143,7 @@ mod tests {
         }
         let next = start + 2 * SECOND;
         assert_eq!(backoff.next(start + SECOND), Some(next));
-        // The next ones begin one by one, even if none of them ends.
+        // Further handlers start one per wait interval, even if no earlier handler finishes.
         backoff.begun(next);
         assert_eq!(backoff.next(next), Some(next + SECOND));
     }

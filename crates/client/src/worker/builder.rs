@@ -13,8 +13,8 @@ use crate::publish::Publication;
 const CONCURRENCY_MAX: u32 = 10_000;
 
 impl ConsumerBuilder {
-    /// Calls a handler with each delivery, in tasks of their own, and settles the delivery by what it returns;
-    /// returns when the queue is known to exist. See [`Worker`].
+    /// Starts a worker that runs `handler` on each delivery in a separate task, and settles the delivery according to the handler's result.
+    /// Returns once the queue is known to exist. See [`Worker`].
     ///
     /// # Errors
     ///
@@ -71,7 +71,7 @@ impl ConsumerBuilder {
     /// # Errors
     ///
     /// As [`start`](Self::start).
-    // A method of its own: if `handle` took any error, the compiler could not infer the type of `async { Ok(()) }`.
+    // Separate from `handle`: if `handle` were generic over the error, the compiler could not infer the type of `async { Ok(()) }`.
     pub async fn try_handle<H, F, E>(self, handler: H) -> Result<Worker>
     where
         H: Fn(Job) -> F + Send + Sync + 'static,
@@ -136,7 +136,7 @@ impl ConsumerBuilder {
         }
         let per_key = self.key_prefetch.filter(|messages| *messages > 1);
         if let Some(per_key) = per_key {
-            // An adaptive prefetch releases waiting messages, which would end the later leases of their keys.
+            // Default to a fixed prefetch. An adaptive one releases buffered messages, which would end the later leases of the same keys.
             let enough = concurrency.saturating_mul(per_key).min(CONCURRENCY_MAX);
             self.prefetch.get_or_insert(enough);
         }

@@ -1,4 +1,4 @@
-//! The warning of a worker whose group has lost messages. No delivery reports them, so the group's counts are polled.
+//! Warns when a worker's group loses messages to retention or a purge. Deliveries do not show such losses, so the group's counts are polled.
 
 use std::time::Duration;
 
@@ -10,11 +10,11 @@ use crate::streams::ConsumerGroup;
 const POLL_INTERVAL: Duration = Duration::from_secs(30);
 const POLL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Logs until it is dropped. The first line has all losses, since most happen while no worker runs.
+/// Polls `group` and logs its lost messages, until dropped. The first warning includes past losses, since most occur while no worker runs.
 pub(super) async fn follow(group: ConsumerGroup) {
     let mut told = 0_u64;
     loop {
-        // The consumer reports an outage, and a group that is gone.
+        // Ignore errors here: the consumer already reports outages and a deleted group.
         if let Ok(Ok(found)) = timeout(POLL_TIMEOUT, group.get()).await {
             let cut = found.stats.map_or(0, |stats| stats.cut);
             if cut > told {

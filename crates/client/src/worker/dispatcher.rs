@@ -26,7 +26,7 @@ pub(super) struct Dispatcher<H> {
     log: FailureLog,
     handler: Arc<Handler<H>>,
     keys: Option<KeyOrder>,
-    /// The handlers that run, one task each.
+    /// The running handlers, one task each. A task returns whether it actually called the handler.
     running: JoinSet<bool>,
 }
 
@@ -92,7 +92,7 @@ where
                     }
                     None => return Ok(()),
                 },
-                // The block keeps a worker that does not wait from making a timer for each message.
+                // The `async` block makes the timer lazy, so that none is created per message while `wait` is `None`.
                 () = async { sleep(wait.unwrap_or_default()).await }, if wait.is_some() => {
                     if pause.is_none() {
                         return Ok(());
@@ -116,7 +116,7 @@ where
         let log = JobLog::new(self.log.clone(), self.consumer.shared().queue(), &leased);
         let turn = self.keys.as_ref().and_then(|keys| keys.take_turn(&leased));
         let span = log.span();
-        // Split before spawning: a task that is dropped before it ran still has to give its message back.
+        // Split off the lease before spawning, so that a task that is dropped before its first poll still releases its message.
         let (delivery, lease) = leased.split();
         let work = self.handler.clone().work(delivery, lease, log, turn);
         self.running.spawn(work.instrument(span));

@@ -53,16 +53,16 @@ impl Failure {
         Self::at_caller(cause.into(), Settlement::Nack(Some(delay.min(DELAY_MAX))))
     }
 
-    /// Postpones the message by this time (capped at a year). The delivery is not counted, since nothing failed. Use it for
+    /// Postpones the message by `delay` (capped at a year). The delivery is not counted, since nothing failed. Use this for
     /// work that cannot begin yet, for example because its customer has another job running.
     ///
-    /// While the cluster is being upgraded from release 0.1.0 it comes again at once.
+    /// While the cluster is being upgraded from release 0.1.0, the delay is ignored and the message is redelivered immediately.
     #[track_caller]
     pub fn not_now(why: impl Into<Box<dyn StdError + Send + Sync>>, delay: Duration) -> Self {
         Self::at_caller(why.into(), Settlement::ReleaseAfter(delay.min(DELAY_MAX)))
     }
 
-    /// A permanent failure: the message goes to the dead letters at once. Without a target for them it is by default dropped, and counted.
+    /// A permanent failure: the message is dead-lettered at once. If the queue has no dead-letter target, by default it is dropped and counted.
     #[track_caller]
     pub fn reject(cause: impl Into<Box<dyn StdError + Send + Sync>>) -> Self {
         Self::at_caller(cause.into(), Settlement::Reject)
@@ -76,7 +76,7 @@ impl Failure {
     #[track_caller]
     fn at_caller(cause: Cause, settlement: Settlement) -> Self {
         let caller = Location::caller();
-        // The caller of `map_err(Failure::reject)` is in the standard library, which is a useless location.
+        // With `map_err(Failure::reject)` the caller's location is inside the standard library. That is useless, so discard it.
         let is_known = !Path::new(caller.file()).ends_with("core/src/ops/function.rs");
         Self {
             cause,
@@ -94,7 +94,7 @@ impl Failure {
         }
     }
 
-    /// The error of a handler with an error type of its own. No one bound covers `anyhow::Error` and both kinds of boxes.
+    /// Converts a handler's own error type. It downcasts, because no single trait bound covers `anyhow::Error` and both boxed error types.
     pub(crate) fn from_any<E: fmt::Display + 'static>(error: E) -> Self {
         let any: &dyn Any = &error;
         if let Some(failure) = any.downcast_ref::<Self>() {
@@ -107,7 +107,7 @@ impl Failure {
         Self::without_location(match (boxed, any.downcast_ref::<Cause>()) {
             (Some(boxed), _) => chain(&**boxed),
             (_, Some(boxed)) => chain(&**boxed),
-            // With `#`, anyhow and eyre write all causes.
+            // The alternate format `{:#}` makes anyhow and eyre print the whole chain of causes.
             (None, None) => format!("{error:#}"),
         })
     }
@@ -121,7 +121,7 @@ impl Failure {
         self.location
     }
 
-    /// The cause and what caused it, for the log and the cluster.
+    /// The error and its chain of sources as text, which is logged and sent to the cluster.
     pub(super) fn chain(&self) -> String {
         chain(&*self.cause)
     }

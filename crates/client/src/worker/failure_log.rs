@@ -1,6 +1,7 @@
-//! The one line that a worker logs for each failure.
+//! Logs one line for each failure of a handler.
 //!
-//! The line names the message's fate, which is in the answer to the settlement. The worker's task waits for that answer, so no handler does.
+//! The line says what happens to the message next, which the cluster reports in its answer to the settlement. The worker's task waits for
+//! that answer, so that handlers do not have to.
 
 use std::panic::Location;
 use std::sync::Arc;
@@ -16,9 +17,9 @@ use crate::data::convert::from_proto;
 use crate::data::settlement::{Settled, Settlement};
 use crate::error::Result;
 
-/// How long a line waits for the answer.
+/// How long a log line is held back while waiting for the cluster's answer to the settlement.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
-/// How many lines may wait. Further ones are written at once, without their fates.
+/// How many log lines may wait for the cluster's answer. Further lines are written at once, without saying what became of the message.
 const WAITING_MAX: usize = 1_024;
 
 /// The pending answer to a settlement. Both the log and the job's task may wait for it.
@@ -33,13 +34,13 @@ pub(super) struct Failed {
     pub(super) reason: String,
     pub(super) location: Option<&'static Location<'static>>,
     pub(super) panicked: bool,
-    /// `None` if the lease was lost before.
+    /// How the message was settled. `None` if its lease had already been lost.
     pub(super) settlement: Option<Settlement>,
     pub(super) answer: Answer,
     pub(super) at: Instant,
 }
 
-/// Takes the failures of one worker.
+/// The handle through which one worker's handler failures are queued for logging.
 #[derive(Debug, Clone)]
 pub(super) struct FailureLog {
     lines: mpsc::Sender<Line>,
@@ -48,7 +49,7 @@ pub(super) struct FailureLog {
     group: Option<Arc<str>>,
 }
 
-/// A line is written when it is dropped, so neither a full channel nor the end of the runtime loses it.
+/// A pending log line. It is written on drop, so neither a full channel nor a runtime shutdown can lose it.
 struct Line {
     failed: Failed,
     group: Option<Arc<str>>,
@@ -56,7 +57,7 @@ struct Line {
 }
 
 impl FailureLog {
-    /// The log, and the future that writes it. That ends after [`close`](Self::close).
+    /// Returns the log and the future that writes its lines. The future completes after [`close`](Self::close).
     pub(super) fn new(group: Option<Arc<str>>) -> (Self, impl Future<Output = ()>) {
         let (lines, waiting) = mpsc::channel(WAITING_MAX);
         let closed = CancellationToken::new();
@@ -78,7 +79,7 @@ impl FailureLog {
         }));
     }
 
-    /// Ends the writer after the waiting lines. Dropping the log would not end it: a handler that blocks its thread keeps a clone.
+    /// Stops the writer once the queued lines are written. Dropping the log is not enough: a handler that blocks its thread keeps a clone.
     pub(super) fn close(&self) {
         self.closed.cancel();
     }
@@ -108,7 +109,7 @@ impl Drop for Line {
         };
         let then = describe(fate, failed.settlement);
         if failed.panicked {
-            // The panic hook has already printed the location.
+            // Omit the source location, which the panic hook has already printed.
             tracing::error!(
                 queue,
                 group,

@@ -23,7 +23,7 @@ use crate::data::settlement::Settlement;
 use crate::error::Error;
 use crate::publish::{Publication, Published};
 
-/// The program's function, and what its calls need.
+/// The application's handler function, with the state that its invocations share.
 pub(super) struct Handler<H> {
     client: Client,
     function: H,
@@ -33,7 +33,7 @@ pub(super) struct Handler<H> {
     backoff: Option<Mutex<FailureBackoff>>,
 }
 
-/// How a call ended.
+/// The result of one invocation of the handler.
 #[derive(Default)]
 struct Ended {
     /// The handler succeeded while it had the lease.
@@ -75,7 +75,7 @@ where
         Some(locked.expect("nothing panics while it holds this lock"))
     }
 
-    /// Works on one delivery. With a `turn`, it keeps the order of the delivery's key. Returns whether the handler was called.
+    /// Processes one delivery. `turn`, if given, keeps other handlers off the delivery's key meanwhile. Returns whether the handler was called.
     pub(super) async fn work(
         self: Arc<Self>,
         delivery: Delivery,
@@ -98,7 +98,8 @@ where
         let (message_id, delivery_count, begun) = (log.message_id, log.delivery_count, lease.begun);
         let ended = self.call(delivery, lease, log).await;
         let starts_backoff = self.update_backoff(message_id, begun, ended.failure.as_ref());
-        // The key stays busy until the answer. Before that, the cluster may confirm later leases of the key that this settlement ends.
+        // Keep the key busy until the settlement is answered. Until then, the cluster could still confirm a later lease of the key
+        // that this settlement is about to end.
         if let Some(answer) = ended.answer
             && (turn.is_some() || reporter.is_some())
         {
@@ -267,7 +268,7 @@ impl JobLog {
 
     fn committed(&self, published: &[Published]) {
         let (queue, message_id) = (&*self.queue, self.message_id);
-        // A repeated transaction reports duplicates, too, but those have `queues` above 0.
+        // Warn about outputs that deduplication dropped. A retried transaction also reports duplicates, but with `queues` above 0.
         for dropped in published
             .iter()
             .filter(|one| one.duplicate && one.queues == 0)
@@ -323,7 +324,7 @@ impl JobLog {
     }
 }
 
-/// What a panic says, as far as it is text.
+/// The message of a panic, if its payload is a string.
 fn text_of(panic: &(dyn Any + Send)) -> &str {
     let literal = panic.downcast_ref::<&str>().copied();
     let text = || panic.downcast_ref::<String>().map(String::as_str);

@@ -1,8 +1,8 @@
-//! Keeps the order of each key in a worker that may hold several messages of it.
+//! Preserves per-key order in a worker that may hold several messages of the same key.
 //!
-//! A key has one handler at a time. When a message of the key ends without an ack, the cluster ends the leases behind it. Some of these
-//! may still be on their way here, and nothing in a delivery tells them from new ones. So the key is *in doubt*: its next message is
-//! begun only after the cluster has confirmed that message's lease.
+//! Only one handler at a time works on a key. When a message ends without an ack, the cluster ends the leases of the key's later messages.
+//! Some of those deliveries may still be in transit, and they look the same as new ones. So the key is marked *in doubt*: its next message
+//! is handled only after the cluster has confirmed that the message's lease is still valid.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -12,21 +12,22 @@ use tokio::time::Instant;
 
 use crate::data::delivery::Delivery;
 
-/// The minimum time that a key stays in doubt. A stream on which a delivery takes this long has been given up.
+/// The minimum time for which a key's next lease must be confirmed after a failure. No stale delivery can arrive later, because
+/// a stream that stalls this long is abandoned.
 const DOUBT_MIN: Duration = Duration::from_secs(120);
 
-/// The keys of one worker.
+/// Tracks which message keys a worker is handling, and which keys need their next lease confirmed.
 #[derive(Clone)]
 pub(super) struct KeyOrder(Arc<Mutex<Keys>>);
 
 struct Keys {
     busy: HashSet<Box<str>>,
-    /// The keys in doubt, each with the time at which the doubt began.
+    /// The keys whose last message ended without an ack, and when it ended. Their next lease must be confirmed by the cluster.
     in_doubt: HashMap<Box<str>, Instant>,
     swept: Instant,
 }
 
-/// The right to work on a message of a key. Dropped without [`acknowledged`](Turn::acknowledged), it leaves the key in doubt.
+/// A guard for exclusive work on a key. If it is dropped without [`acknowledged`](Turn::acknowledged), the key's next lease must be confirmed.
 pub(super) struct Turn {
     order: KeyOrder,
     key: Box<str>,
@@ -43,13 +44,13 @@ impl KeyOrder {
         })))
     }
 
-    /// Whether no handler has the key of this delivery.
+    /// Whether no handler is working on this delivery's key. True if the delivery has no key.
     pub(super) fn is_free(&self, delivery: &Delivery) -> bool {
         let key = delivery.group_key();
         key.is_none_or(|key| !self.lock().busy.contains(key))
     }
 
-    /// Makes the key of this delivery busy; `None` if it has no key.
+    /// Marks the delivery's key as busy until the returned guard is dropped. Returns `None` if the delivery has no key.
     pub(super) fn take_turn(&self, delivery: &Delivery) -> Option<Turn> {
         let key: Box<str> = delivery.group_key()?.into();
         let mut keys = self.lock();
@@ -69,7 +70,7 @@ impl KeyOrder {
 }
 
 impl Turn {
-    /// Whether the message before this one ended without an ack.
+    /// Whether the key's previous message ended without an ack, so that this message's lease may no longer be valid.
     pub(super) fn is_in_doubt(&self) -> bool {
         self.was_in_doubt
     }

@@ -1,4 +1,4 @@
-//! Calling a handler with each delivery: a handle, and a task that takes, calls and settles.
+//! The worker: a background task that takes deliveries, calls a handler with each and settles it, and the handle that controls the task.
 
 mod backoff;
 mod builder;
@@ -112,7 +112,7 @@ struct Handling {
     drain_timeout: Duration,
     /// The worker may hold several messages of a key, and must keep their order itself.
     orders_keys: bool,
-    /// How long a handler may go on after an operator took its message.
+    /// How long a handler may keep running after an operator has revoked its message's lease.
     revoked_timeout: Duration,
     max_jobs: Option<u64>,
     idle_timeout: Option<Duration>,
@@ -160,7 +160,7 @@ impl Worker {
         }
     }
 
-    /// The worker's queue. Others need its name to reach an [exclusive](crate::ConsumerBuilder::exclusive) one.
+    /// The worker's queue. Publishers need the name from here if the queue is [exclusive](crate::ConsumerBuilder::exclusive).
     pub fn queue(&self) -> ConsumedQueue {
         self.queue.clone()
     }
@@ -177,13 +177,13 @@ impl Worker {
 
     /// Works until `stop` resolves, whatever its output, or until nothing more can be consumed; then drains.
     ///
-    /// Cancelling this future stops nothing: the worker goes on, and this may be called again.
+    /// Cancelling this future does not stop the worker, and this method may be called again.
     ///
     /// # Errors
     ///
-    /// What ended the worker before its time, after its handlers ended: `QUEUE_NOT_FOUND` where the queue was deleted,
-    /// or that no node answered for [`give_up_after`](crate::ConsumerBuilder::give_up_after), if you set that. Or that the
-    /// drain could not be finished; `CLOSED` where no node answered in time.
+    /// The error that ended the worker early, returned after its handlers have ended: `QUEUE_NOT_FOUND` if the queue was deleted,
+    /// or an error because no node answered for [`give_up_after`](crate::ConsumerBuilder::give_up_after), if you set that.
+    /// The call also fails if the drain could not be finished, with `CLOSED` if no node answered in time.
     /// [`summary`](Worker::summary) still reports the work that was done.
     pub async fn run_until(&mut self, stop: impl Future) -> Result<WorkSummary> {
         tokio::select! {
@@ -193,13 +193,13 @@ impl Worker {
         self.drain().await
     }
 
-    /// Stops, and returns when all is settled. It takes at most [`drain_timeout`](crate::ConsumerBuilder::drain_timeout) plus 11 s.
+    /// Stops the worker and waits until all jobs are settled, for at most [`drain_timeout`](crate::ConsumerBuilder::drain_timeout) plus 11 s.
     ///
     /// Cancelling this future does not cancel the drain.
     ///
     /// # Errors
     ///
-    /// As [`run_until`](Worker::run_until). A settlement that got no answer is not one of them by itself: look at
+    /// As [`run_until`](Worker::run_until). An unanswered settlement is not by itself an error: check
     /// [`unanswered`](WorkSummary::unanswered).
     pub async fn drain(&mut self) -> Result<WorkSummary> {
         self.stop.cancel();

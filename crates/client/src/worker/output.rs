@@ -13,7 +13,7 @@ use crate::transport::retry::Backoff;
 
 /// The result of a handler.
 pub(crate) trait Output: Send + 'static {
-    /// What is published with the ack; `None` if the ack goes alone.
+    /// The messages to publish in the same transaction as the ack; `None` for a plain ack.
     fn publications(self) -> Option<Vec<Publication>>;
 }
 
@@ -29,9 +29,9 @@ impl Output for Vec<Publication> {
     }
 }
 
-/// Acknowledges and publishes in one transaction. Repeats it until it is committed or refused for good.
+/// Acknowledges and publishes in one transaction, and retries until the transaction is committed or permanently refused.
 ///
-/// That is safe also after the cluster has forgotten the request id, because a receipt can be settled only once.
+/// Retrying is safe even after the cluster has forgotten the request id, because a receipt can be settled only once.
 pub(super) async fn commit(
     client: &Client,
     queue: &str,
@@ -59,7 +59,7 @@ pub(super) async fn commit(
 }
 
 fn may_succeed_later(error: &Error) -> bool {
-    // An error also has an unknown outcome if an earlier attempt had one. A refusal stands all the same.
+    // Check the code, not the error's unknown-outcome flag: an earlier attempt may have set that flag, but a refusal is still final.
     let is_undecided = matches!(
         error.code(),
         Code::DeadlineExceeded | Code::Unknown | Code::Cancelled

@@ -1,4 +1,4 @@
-//! What became of a job, for a program that follows its worker.
+//! Reports of each job's outcome, for applications that monitor their worker.
 
 use futures_util::future::BoxFuture;
 
@@ -22,5 +22,5 @@ pub struct JobReport {
     pub starts_backoff: bool,
 }
 
-/// The program's function that takes the reports.
+/// The application's callback for job reports.
 pub(super) type Reporter = Box<dyn Fn(JobReport) -> BoxFuture<'static, ()> + Send + Sync>;

@@ -182,7 +182,7 @@ fn nobody_listens() -> Status {
     Status::from_error(Box::new(tonic::ConnectError(Box::new(refused))))
 }
 
-/// After how many seconds each of 200 calls at once gives up.
+/// Makes 200 concurrent calls to unreachable nodes, and returns how many seconds each took to give up.
 async fn seconds_where_nobody_listens(options: ClientOptions) -> Vec<u64> {
     let client = options.connect_lazy("127.0.0.1:1,2").unwrap();
     let begun = Instant::now();
@@ -201,7 +201,7 @@ async fn seconds_where_nobody_listens(options: ClientOptions) -> Vec<u64> {
 #[tokio::test(start_paused = true)]
 async fn a_timeout_that_is_given_holds_where_nobody_listens() {
     let (new, seconds) = (ClientOptions::new, Duration::from_secs);
-    // A pause takes up to 2 s, and none is begun that would end too late.
+    // The ranges allow for backoff: a pause lasts up to 2 s, and the client gives up rather than pause past its deadline.
     for (options, expected) in [
         (new(), 4..=6),
         (new().timeout(seconds(60)), 58..=60),
@@ -239,7 +239,7 @@ async fn a_request_id_is_not_sent_again_when_the_cluster_may_have_forgotten_it()
     let client = client(Duration::MAX);
     for repeat in [Repeat::WithRequestId, Repeat::WithOwnRequestId] {
         let (begun, lost) = (Instant::now(), Cell::new(None));
-        // Ten minutes in which nothing is stored, one answer that is lost, and then an outage.
+        // Simulate ten minutes of refused connections, then one attempt whose response is lost, then refused connections again.
         let answer = client.attempt(repeat, Duration::ZERO, (), |_, _| {
             let is_lost = lost.get().is_none() && begun.elapsed().as_secs() >= 600;
             if is_lost {

@@ -1,4 +1,4 @@
-//! Opening a stream: which queue, which session, and what it means where that fails.
+//! Opens a consume stream: chooses the queue and the session, and decides whether a failure is retried or fatal.
 
 use bytes::Bytes;
 use ticketrail_api::Reason;
@@ -28,7 +28,7 @@ impl Driver {
         self.tls_failures.note(pick.index, &error);
         let has_tried = std::mem::replace(&mut self.has_tried, true);
         if self.options.exclusive {
-            // An exclusive queue ends with its session, and an abandoned one lasts until the session's grace is over.
+            // Retry in two cases: the exclusive queue ended with our session, or one left by an earlier attempt has yet to expire.
             let has_ended = !self.session_id.is_empty() && error.is(Reason::QueueNotFound);
             let will_end = has_tried && error.is(Reason::AlreadyExists);
             if has_ended {
@@ -48,15 +48,15 @@ impl Driver {
         end
     }
 
-    /// Classifies the error that ended a stream. If the session has ended, the consumer begins another. It also continues after a takeover:
-    /// no other client knows the session, so the cause was a node that froze during an earlier attempt and then resumed.
+    /// Decides whether to reconnect after a stream error. If the session has ended, the consumer starts a new one. `SESSION_MOVED` is retried
+    /// too: no other client knows the session, so it can only have been taken by our own earlier attempt, delayed on a frozen node.
     pub(super) fn ended_by(&mut self, error: Error) -> End {
         if error.is(Reason::SessionNotFound) {
             self.session_id = Bytes::new();
             return End::Broken(error);
         }
         let is_taken = error.is(Reason::SessionMoved);
-        // A timeout or a proxy's error is no refusal by the cluster, so the consumer tries again.
+        // A timeout or a proxy's error does not mean that the cluster refused, so the consumer tries again.
         let is_undecided = error.is_outcome_unknown() || error.code() == Code::DeadlineExceeded;
         let goes_on = is_taken
             || error.is_retryable()
@@ -69,7 +69,7 @@ impl Driver {
         }
     }
 
-    /// Gives up the limit of bytes that an adaptive prefetch has set by itself; `false` if there is none.
+    /// Removes the byte limit that the adaptive prefetch sets automatically. Returns whether a limit was removed.
     fn stop_limiting_bytes(&self) -> bool {
         let mut state = self.shared.lock();
         let adaptive = state.adaptive.as_mut();
@@ -142,12 +142,12 @@ impl Driver {
         session.next_extension = Instant::now() + extend_after(self.lease);
         let mut state = self.shared.lock();
         state.ledger.stream_opened(opened.resumed);
-        // Nodes of release 0.1.0 cannot delay a release. They do not report the queue's name either.
+        // An empty queue name identifies a node of release 0.1.0, which does not support `ReleaseAfter`.
         state.ledger.set_releases_at_once(opened.queue.is_empty());
         state.ledger.leases().set_duration(self.lease);
         drop(state);
         if let Some(told) = self.opened.take() {
-            // Whoever started the consumer may have gone; then it is closing already.
+            // Ignore a send error: if the caller stopped waiting for the start, the consumer is already closing.
             let _ = told.send(Ok(()));
         }
     }

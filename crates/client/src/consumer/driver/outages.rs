@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::transport::outage::Warning;
 
 impl Driver {
-    /// Whether the consumer has had no stream yet and should fail as a call would.
+    /// Whether the consumer is still starting with `wait_for_ready` off, so that it gives up as quickly as an ordinary call.
     pub(super) fn fails_fast(&self) -> bool {
         self.opened.is_some() && !self.options.wait_for_ready
     }
@@ -19,7 +19,7 @@ impl Driver {
     pub(super) fn outage_limit(&self, error: &Error) -> Duration {
         let client = &self.options.client;
         let nodes = client.shared.pool.len();
-        // At the start, TLS failures mean a wrong option. Later they mean a certificate that somebody will replace.
+        // Give up at once if TLS fails on every node at startup: an option is wrong. Later, keep trying until the certificate is fixed.
         if self.opened.is_some() && self.tls_failures.everywhere(nodes).is_some() {
             return Duration::ZERO;
         }

@@ -5,7 +5,7 @@ use super::*;
 use crate::client::ClientOptions;
 use crate::data::settlement::Settlement;
 
-/// A consumer whose work is done, and which has no stream; and what is to be settled by receipt.
+/// Returns a consumer that acked its only delivery after its stream broke, and the pending call that sends that ack by receipt.
 async fn without_stream() -> (Consumer, Call) {
     let mut consumer = Consumer::holding(1);
     let (_, lease) = consumer.next().await.unwrap().unwrap().split();

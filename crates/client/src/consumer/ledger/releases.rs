@@ -1,4 +1,4 @@
-//! Releases that the consumer makes by itself. None of them uses up a delivery.
+//! Releases that the consumer issues automatically. None of them counts towards a message's delivery limit.
 
 use std::collections::HashSet;
 
@@ -35,7 +35,7 @@ impl Ledger {
         }
     }
 
-    /// Releases a message whose handler did not get to its end. Work that outlives the handler is told to stop.
+    /// Releases the message of an interrupted handler, and cancels its `lease_lost` token to stop any work that outlives the handler.
     pub(in crate::consumer) fn interrupt(&mut self, key: Key, receipt: Receipt) {
         if self.leases.is_held(&receipt) {
             self.leases.notify_lost(&receipt);
@@ -45,7 +45,7 @@ impl Ledger {
         }
     }
 
-    /// Interrupts every lease for which no settlement has been asked.
+    /// Calls `interrupt` for every held lease that has no settlement queued or in flight.
     pub(in crate::consumer) fn interrupt_unsettled(&mut self) {
         let sent = self.sent.iter().flatten().map(|(_, entry)| entry);
         let asked = sent

@@ -198,7 +198,7 @@ fn a_call_that_is_under_way_at_the_end_is_not_forgotten() {
     let left = ledger.take_all();
     assert_eq!(left.len(), 1);
     assert_eq!(left[0].receipt, *a.1.receipt());
-    // Its answer comes too late, and harms nothing.
+    // The call's result arrives after `take_all`, and is ignored.
     ledger.called(
         call.number,
         Ok(vec![Settled::without_fate(SettleOutcome::Ok)]),

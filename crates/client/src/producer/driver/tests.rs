@@ -58,7 +58,7 @@ fn session_with_full_queue(client: &Client, delay: Duration) -> Session {
     }
 }
 
-/// The error that the sender of one message to that node gets, and after how long.
+/// Publishes one message to a fake node whose queue is full. Returns (the final error, the time until the producer gave up).
 async fn given_up(delay: Duration) -> (Error, Duration) {
     let client = ClientOptions::new().connect_lazy(["http://127.0.0.1:1"]);
     let client = client.unwrap();

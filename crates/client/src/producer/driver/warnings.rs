@@ -12,7 +12,7 @@ use crate::transport::outage::Warning;
 impl Driver {
     pub(super) fn note_outage(&mut self, error: &Error, pause: Duration) {
         let (reason, unconfirmed) = (error.reason(), self.window.len());
-        // An idle producer misses nothing: it opens a stream with its next message.
+        // Warn only if messages are waiting. An idle producer is unaffected: it opens a stream for its next message.
         let warning = (unconfirmed > 0).then(|| self.outage.failed(Instant::now()));
         let (queue, exchange) = self.destination();
         match warning.flatten() {
@@ -28,7 +28,7 @@ impl Driver {
         }
     }
 
-    /// A node has answered a batch.
+    /// Called when a node answers a batch. Ends the current outage, if any, and logs the recovery.
     pub(super) fn note_answer(&mut self) {
         if let Some(time) = self.outage.ended(Instant::now()) {
             let (queue, exchange) = self.destination();
@@ -43,7 +43,7 @@ impl Driver {
         tracing::warn!(queue, exchange, %error, reason, unconfirmed, "producer ended");
     }
 
-    /// The queue or the exchange. The routing key of an exchange is left out, since it may identify a customer.
+    /// The oldest unconfirmed message's destination, as (queue, exchange), for logs. Omits the routing key, which may identify a customer.
     fn destination(&self) -> (Option<&str>, Option<&str>) {
         match self.window.oldest() {
             Some(item) if item.exchange.is_empty() => (Some(&item.routing_key), None),

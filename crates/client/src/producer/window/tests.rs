@@ -115,7 +115,7 @@ fn confirms_are_cumulative_and_find_their_ids() {
 fn a_message_that_the_node_does_not_take_is_refused_alone_and_in_its_turn() {
     let mut window = window(0);
     window.restart(100);
-    // Any node reads this much beyond the body, and reports itself what it refuses.
+    // Make a message whose non-body part just exceeds `BESIDE_BODY_MAX`, above which the client refuses it without asking the node.
     let mut long = item(1);
     long.routing_key = "k".repeat(BESIDE_BODY_MAX);
     for (reply, item) in [item(100), item(101), item(99), long]
@@ -305,7 +305,7 @@ fn a_message_is_not_refused_for_what_others_of_its_frame_reach() {
     assert_eq!(got, [(0, Ok(70))]);
     let again = window.take_frame(2);
     assert_eq!((again.first_sequence, &again.items[0]), (2, &item(10)));
-    // This message exceeds the limit by itself.
+    // Message 2 is refused again although it now starts its frame, so it exceeds the limit of copies on its own.
     answers(
         &mut window,
         refusing(confirm(3, &[]), &[crowded(2), behind]),
@@ -316,7 +316,7 @@ fn a_message_is_not_refused_for_what_others_of_its_frame_reach() {
     assert_eq!(got, [refused, (2, Ok(80))]);
 }
 
-/// A queue that had capacity for the messages before `sequence`, and none for that one.
+/// Builds the confirm of a queue that accepts the messages before `sequence`, and is full from `sequence` on.
 fn full_at(sequence: u64, through_sequence: u64) -> v1::PublishConfirm {
     let taken = u32::try_from(sequence - 1).unwrap();
     let behind = (sequence + 1..=through_sequence)
@@ -411,7 +411,7 @@ fn what_was_stored_behind_a_refusal_is_not_called_undone() {
     let missing = (1, Code::FailedPrecondition, "UNROUTABLE");
     let (progress, _) = answers(&mut window, refusing(confirm(1, &[]), &[missing]));
     assert!(matches!(progress, Progress::Going));
-    // Meanwhile a frame of an earlier stream brought the first one, and its queue was there.
+    // Messages 2 and 3 are accepted: message 1 has since arrived late from an earlier stream, and by then its queue existed.
     let (progress, _) = answers(&mut window, confirm(3, &[(2, 2, 71)]));
     let Progress::Fatal(error) = progress else {
         panic!("{progress:?}")
@@ -440,12 +440,12 @@ fn a_fenced_producer_is_over() {
     assert_eq!((failed, window.len()), (2, 0));
 }
 
-/// What a cluster does with a producer's frames, from any stream in any order.
+/// A model of the cluster, which processes a producer's frames from any stream in any order.
 #[derive(Default)]
 struct Log {
     /// The stored bodies by sequence; empty where no queue took the message.
     stored: Vec<Bytes>,
-    /// The queue is not there.
+    /// Whether the target queue is currently missing.
     unroutable: bool,
     /// The queue is full.
     full: bool,
@@ -505,7 +505,7 @@ impl Log {
     }
 }
 
-/// One stream: what is on its way to the cluster, and what is on its way back.
+/// A simulated stream: the frames in transit to the cluster, and the confirms in transit back.
 #[derive(Default)]
 struct Stream {
     frames: VecDeque<v1::PublishBatch>,
@@ -525,12 +525,12 @@ struct Scene {
     pushed: u32,
     log: Log,
     streams: Vec<Stream>,
-    /// For each answered message, whether it is stored, where that is known.
+    /// What the producer reported for each answered message: whether it was stored, or `None` for an unknown outcome.
     told: BTreeMap<u32, Option<bool>>,
     ended: bool,
 }
 
-/// Whether the message is stored, where that is known.
+/// Whether `result` says that the message was stored; `None` if the outcome is unknown.
 fn stored(result: &Result<Published, Error>) -> Option<bool> {
     match result {
         Ok(_) => Some(true),
@@ -614,7 +614,7 @@ impl Scene {
 }
 
 proptest! {
-    /// This also holds while frames of broken streams are in flight, and while queues come, go and fill up.
+    /// Checks the property even with late frames from broken streams, and with queues that appear, disappear and fill up.
     #[test]
     fn each_message_is_stored_once_in_order_and_told_as_it_is(
         actions in prop::collection::vec((0..6_u8, 0..8_usize), 0..120),
@@ -650,7 +650,7 @@ proptest! {
     }
 }
 
-/// For each message of a producer that ends now: whether its outcome is unknown.
+/// Fails all messages in `window`, and returns for each whether its outcome is reported as unknown.
 fn unknown_at_the_end(window: &mut Window<u32>) -> Vec<bool> {
     let (error, mut unknown) = (
         Error::new(Code::PermissionDenied, "NOT_ALLOWED", ""),
@@ -672,7 +672,7 @@ fn a_right_that_is_taken_ends_the_producer_and_leaves_no_doubt() {
     assert_eq!(confirmed, [(0, Ok(7))]);
     assert_eq!(unknown_at_the_end(&mut decided), [false]);
 
-    // The stream ends before the third is answered.
+    // The same case, but the stream ends before the third message is answered.
     let mut cut = window(3);
     send(&mut cut);
     answers(&mut cut, refusing(confirm(2, &[(1, 1, 7)]), &denied));

@@ -1,4 +1,4 @@
-//! The metadata `authorization` of a client's calls.
+//! The `authorization` header that a client sends with its calls.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -29,12 +29,12 @@ pub(crate) struct Authorization {
 }
 
 impl Authorization {
-    /// Returns `None` for a certificate, which is presented in the handshake.
+    /// Builds the authorization for `login`. Returns `None` for a client certificate, which is presented in the TLS handshake instead.
     pub(crate) fn of(login: &Login) -> Result<Option<Self>> {
         let (header, token_file) = match login {
             Login::Token(token) => (bearer(token, "the token")?, None),
             Login::TokenFile(path) => {
-                // The program may change its working directory.
+                // Store an absolute path, because the program may change its working directory before the file is read again.
                 let full = std::path::absolute(path).unwrap_or_else(|_| path.clone());
                 (bearer_in(path)?, Some(full))
             }
@@ -58,9 +58,9 @@ impl Authorization {
         self.has_worked.store(true, Relaxed);
     }
 
-    /// Reads the token's file again. Returns whether the token now differs from the refused one.
+    /// Reads the token file again. Returns whether the token now differs from `refused`.
     ///
-    /// A rotation may end the old token before it writes the file. So if the token has worked, this waits for the file.
+    /// A rotation may revoke the old token before it writes the new one. So if the old token used to work, this waits for the file to change.
     pub(crate) async fn renew(&self, refused: &Header) -> bool {
         let Some(path) = &self.token_file else {
             return false;

@@ -11,7 +11,7 @@ pub(crate) use secret_file::is_a_secret;
 
 use crate::error::{Error, Result};
 
-/// The login cannot be read or sent; nothing was done. Made by this client.
+/// The error reason for a login that cannot be read or sent, so the call had no effect. It comes from this client, not from a node.
 pub(crate) const INVALID_LOGIN: &str = "INVALID_LOGIN";
 
 const TOKEN: &str = "TICKETRAIL_TOKEN";
@@ -36,14 +36,14 @@ pub enum Login {
     Password {
         /// The user's name.
         user: String,
-        /// Its password.
+        /// The user's password.
         password: String,
     },
     /// A client certificate. It turns TLS on. The files are read again for each new connection, so a running program follows a renewal.
     Certificate {
         /// The PEM file of the certificate, with the intermediate ones.
         certificate: PathBuf,
-        /// The PEM file of its private key.
+        /// The PEM file of the certificate's private key.
         key: PathBuf,
     },
 }

@@ -13,13 +13,13 @@ use crate::error::Result;
 const FILE_BYTES_MAX: usize = 4096;
 const TOKEN_PREFIX: &str = "trk1_";
 
-/// The one line of the file, without its end. Errors call the file `what`, and never quote its text.
+/// Reads the file's single line, without the line ending. Errors describe the file as `what`, and never quote its content.
 pub(super) fn read(path: &Path, what: &str) -> Result<String> {
     let mut bytes = Vec::new();
     let limit = FILE_BYTES_MAX as u64 + 1;
     let read = File::open(path).and_then(|file| file.take(limit).read_to_end(&mut bytes));
     if let Err(error) = read {
-        // A path that names no file may be the secret itself, given in the wrong place.
+        // Keep a suspicious path out of the error: the user may have passed the secret itself instead of a path.
         let is_path = !is_a_secret(path) && (what != super::PASSWORD_FILE || path.is_absolute());
         return Err(invalid(match is_path {
             true => format!("{what} `{}` cannot be read: {error}", path.display()),
@@ -40,7 +40,7 @@ pub(super) fn read(path: &Path, what: &str) -> Result<String> {
     }
 }
 
-/// Whether a token or a key was given in the place of its file.
+/// Whether `path` looks like a token or a PEM key that was passed instead of a file name.
 pub(crate) fn is_a_secret(path: &Path) -> bool {
     let text = path.to_string_lossy();
     text.trim_start().starts_with(TOKEN_PREFIX) || text.contains("-----")

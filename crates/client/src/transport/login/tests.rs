@@ -26,7 +26,7 @@ fn client(login: Login, endpoints: &str) -> Result<Client> {
     ClientOptions::new().login(login).connect_lazy(endpoints)
 }
 
-/// The `authorization` of each attempt of one call, if only `accepted` is let in. No connection is made.
+/// Runs a call against a mock that allows only `accepted`. Returns each attempt's `authorization` header, and the call's result.
 async fn attempts(client: &Client, accepted: &str) -> (Vec<String>, Result<()>) {
     let sent = RefCell::new(Vec::new());
     let call = client.attempt(Repeat::IfNothingDone, Duration::ZERO, (), |_, request| {

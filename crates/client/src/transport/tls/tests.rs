@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use crate::{Client, ClientOptions, Error};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-/// A call that is tried until its deadline takes longer than a test may.
+/// A deadline far beyond the test's own timeout, so that the test fails if a call is retried until its deadline.
 const FOR_LONG: Duration = Duration::from_secs(3_600);
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -35,7 +35,7 @@ impl Nodes {
         ClientOptions::new().ca_pem(&self.ca_text)
     }
 
-    /// The address of a node with a certificate for this name.
+    /// Starts a mock node with a certificate for `name`, and returns its address.
     async fn with_name(&mut self, name: &str) -> String {
         self.start(name, SystemTime::now() + DAY).await
     }
@@ -60,7 +60,7 @@ impl Nodes {
 
     async fn plain(&mut self) -> String {
         self.listen(|mut stream| async move {
-            // What a server of HTTP/2 sends first: its settings.
+            // Send an empty SETTINGS frame, as an HTTP/2 server does at the start of a connection.
             let _ = stream.write_all(&[0, 0, 0, 4, 0, 0, 0, 0, 0]).await;
             let _ = tokio::io::copy(&mut stream, &mut tokio::io::sink()).await;
         })
@@ -83,7 +83,7 @@ impl Nodes {
     }
 }
 
-/// The sentence of each answer is the URI that was asked for.
+/// Serves one TLS connection. Every request gets `NOT_FOUND`, with the request's URI as the error message.
 async fn answer(certificates: Certificates, stream: TcpStream) {
     let accepted = certificates.accept_client(stream, ClientProtocol::Grpc);
     let Ok(stream) = accepted.await else { return };
@@ -206,7 +206,7 @@ async fn an_alert_just_after_the_handshake_is_no_outage() {
             let _open = certificates
                 .accept_client(stream, ClientProtocol::Grpc)
                 .await;
-            // `bad_certificate`
+            // Send the fatal TLS alert `bad_certificate` (42).
             let _ = std::io::Write::write_all(&mut raw, &[21, 3, 3, 0, 2, 2, 42]);
             std::future::pending::<()>().await;
         }
