@@ -1,15 +1,15 @@
-//! Access control: keeps out other pages in the same browser, and network clients without the token or a login.
+//! Access control: keeps out other sites open in the same browser, and network clients that have neither the token nor a login.
 //!
-//! A page of another site may send requests to this machine, and may point its own DNS name here. So a request must name this
-//! machine as its host (or bring the token), and come from our own pages unless it only opens one. A change must also be declared
-//! as JSON: browsers send that across origins only if the server agrees, which we never do.
+//! Another site's page may send requests to this machine, and may point its own DNS name here. So a request must name this machine
+//! in `Host` (or carry the token), and must come from our own pages unless it only opens a page. A mutating request must also have a JSON
+//! content type: browsers send that across origins only if the server allows it, which we never do.
 //!
-//! The token's cookie is `SameSite=Strict`, so no request that another site causes has it. A link from there still leads to its view: see
+//! The token's cookie is `SameSite=Strict`, so no cross-site request carries it. Links from other sites to the console still work: see
 //! [`pages::locked`].
 //!
-//! A request with a login needs no token, and in a closed cluster none does: there `login` lets nobody in without one.
+//! A logged-in request needs no token. Nor does any request if the cluster requires logins, because the `login` module then enforces them.
 //!
-//! HTTP and HTTPS share a port. Whoever is on the network can forge a plain page, so by HTTPS such a page counts as another site's.
+//! HTTP and HTTPS share a port. Anyone on the network can forge an HTTP page, so an HTTPS request from an HTTP page counts as cross-site.
 //!
 //! A proxy may replace `Host`, and then `Origin` cannot be compared with it: see [`Guard::refusal_of_origin`].
 
@@ -30,11 +30,11 @@ use crate::http::credentials::{
 use crate::login::{self, Logins};
 use crate::{api, pages};
 
-/// Allows nothing external and nothing inline, so markup in a user's text stays harmless even where we forget to escape it.
+/// The Content Security Policy. It allows nothing external or inline, so markup in user text is harmless even if we forget to escape it.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; \
                       worker-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-/// Begins the name of the token's cookie.
+/// The name prefix of the cookie that holds the token.
 const COOKIE_PREFIX: &str = "ticketrail-";
 /// A header that our pages send with each change. A page of another origin would need our consent (CORS) to send it.
 const OWN_PAGE: &str = "ticketrail-page";
@@ -42,16 +42,16 @@ const OTHER_SITE: &str = "another site's page asked for this";
 
 /// Checks the host, origin and token of each request.
 pub(crate) struct Guard {
-    /// `None` if the console listens on loopback and has no login of its own.
+    /// The console's access token. `None` if the console listens on loopback and has no login of its own.
     token: Option<String>,
     suffix: CookieSuffix,
 }
 
-/// What [`check`] needs.
+/// The state of the [`check`] middleware.
 pub(crate) struct Gate {
     pub(crate) guard: Guard,
     pub(crate) logins: Arc<Logins>,
-    /// Whether visitors act with the console's own login. Then the token is required even in a closed cluster.
+    /// Whether visitors act with the console's own login. If so, they need the token even when the cluster itself requires logins.
     pub(crate) lends_login: bool,
 }
 
@@ -65,7 +65,7 @@ struct Circumstances {
     is_closed: bool,
 }
 
-/// What becomes of a request.
+/// The guard's decision about a request.
 #[derive(Debug, PartialEq, Eq)]
 enum Verdict {
     Welcome,
@@ -118,7 +118,7 @@ pub(crate) async fn check(
         ("referrer-policy", "no-referrer"),
         ("cross-origin-opener-policy", "same-origin"),
         ("cross-origin-resource-policy", "same-origin"),
-        // Otherwise nginx holds back a stream of events until its buffer is full.
+        // Disable nginx's buffering, which would hold back server-sent events until its buffer is full.
         ("x-accel-buffering", "no"),
         ("cache-control", caching),
     ] {
@@ -141,7 +141,7 @@ impl Guard {
         came: Circumstances,
     ) -> Verdict {
         let text = |name: HeaderName| text(headers, name);
-        // A site that points its own DNS name here has no login, and no certificate with which a proxy would serve it by HTTPS.
+        // Allow any `Host` where DNS rebinding cannot work: the attacking site has no login, and no certificate to be proxied over HTTPS.
         let is_any_name_safe =
             came.has_login || (came.is_closed && headers.contains_key(FETCH_SITE));
         match &self.token {
@@ -194,15 +194,15 @@ impl Guard {
         let Some((scheme, at)) = origin.split_once("://") else {
             return (!origin.is_empty()).then_some(OTHER_SITE);
         };
-        // A plain request may come from a page of ours with `https`, through a proxy.
+        // Accept an `https` origin even on an unencrypted request: it may come from our own page through a proxy that terminates TLS.
         if at == text(headers, HOST) && (scheme == "https" || !came.is_encrypted) {
             return None;
         }
         if text(headers, FETCH_SITE) != "same-origin" && !headers.contains_key(OWN_PAGE) {
             return Some(OTHER_SITE);
         }
-        // The page came through the same proxy. But a proxy that answers to any name also serves a site that lets its name lead there
-        // (DNS rebinding). Such a site has no secret of ours, and no HTTPS.
+        // The request is same-origin, but a proxy rewrote `Host`. A proxy that accepts any host name is open to DNS rebinding, so require
+        // something that an attacking site lacks: one of our secrets, HTTPS, or an origin that is localhost or an IP address.
         let needs_secret = self.token.is_some()
             || came.has_login
             || came.is_closed
@@ -231,7 +231,7 @@ impl Guard {
             true => format!("{SECURE_PREFIX}{cookie}; Secure"),
             false => cookie,
         };
-        // A path that begins with two slashes would lead to another host. Browsers take a backslash for one.
+        // Keep only one leading slash, because `//host` would redirect to another site. Browsers treat a backslash as a slash.
         let address = format!("/{}", address.trim_start_matches(['/', '\\']));
         let headers = [(SET_COOKIE, cookie), (LOCATION, address)];
         (StatusCode::SEE_OTHER, headers).into_response()
@@ -244,7 +244,7 @@ fn given_token(query: &str) -> Option<&str> {
         .find_map(|pair| pair.strip_prefix("token="))
 }
 
-/// The address of a view with all its parameters except the token.
+/// Rebuilds the URL from `path` and `query`, without the `token` parameter.
 fn without_token(path: &str, query: &str) -> String {
     let pairs = query.split('&');
     let kept: Vec<&str> = pairs.filter(|pair| !pair.starts_with("token=")).collect();
@@ -336,7 +336,7 @@ mod tests {
         assert_eq!(post(&[host, ("content-type", "text/plain")]), 415);
         let cross = ("sec-fetch-site", "cross-site");
         assert_eq!(code(&guard, Method::GET, "/api/live", &[host, cross]), 403);
-        // A link on another page may lead here.
+        // A cross-site GET of a page is allowed, so that links from other sites work.
         assert_eq!(code(&guard, Method::GET, "/cluster", &[host, cross]), 200);
     }
 

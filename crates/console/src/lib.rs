@@ -58,10 +58,10 @@ pub use shared::NodeOrder;
 /// How long playgrounds may take to clean up at the end.
 const CLEANUP_MAX: Duration = Duration::from_secs(5);
 
-/// Where the console listens, and what it may do besides.
+/// Where the console listens, and whether it can stop and start nodes.
 #[derive(Debug)]
 pub struct Options {
-    /// With an address that others reach, whoever opens the pages needs the token of [`Console::address`], or a login.
+    /// The address to listen on. If other machines can reach it, visitors need the token from [`Console::address`], or a login.
     pub listen: SocketAddr,
     /// The channel for orders to stop and start nodes, if that is possible.
     pub nodes: Option<mpsc::Sender<NodeOrder>>,
@@ -82,13 +82,13 @@ pub struct Console {
 }
 
 impl Console {
-    /// Begins to listen. The client says which cluster, and which namespace the pages begin with.
+    /// Binds the console's port. `client` determines the cluster, and the namespace that is shown first.
     ///
-    /// If the client has a login, a console on loopback acts as that user for whoever has its token. A console on another address uses
-    /// that login only to record the charts.
+    /// If the client has a login, a console on loopback acts as that user for anyone with the console's token. A console on another address
+    /// uses that login only to record the charts.
     ///
     /// # Errors
-    /// The address is in use or is not this machine's; or others can reach it, and the client uses a node's admin socket.
+    /// The address is in use or is not this machine's; or other machines can reach it, and the client uses a node's admin socket.
     pub async fn bind(client: Client, options: Options) -> io::Result<Self> {
         let listener = TcpListener::bind(options.listen).await?;
         let listen = listener.local_addr()?;
@@ -124,15 +124,15 @@ impl Console {
         Self { may_stay, ..self }
     }
 
-    /// Records the charts with these clients in place of its own, such as those of the nodes' admin sockets. No request is served with
-    /// them, and each user sees only the past of what that user may watch.
+    /// Records the chart history with `recorders`, such as clients of the nodes' admin sockets, instead of the console's own client.
+    /// These clients never serve a request, and each user sees the history of only those queues that the user may watch.
     #[must_use]
     pub fn recording_with(self, recorders: Vec<Client>) -> Self {
         Self { recorders, ..self }
     }
 
-    /// Serves the pages by HTTPS, too, on the same port. While the cluster requires TLS, only this machine gets them in plain.
-    /// The caller reloads the certificates.
+    /// Also serves HTTPS, on the same port. While the cluster requires TLS, plain HTTP is served only to this machine.
+    /// The caller is responsible for reloading the certificates.
     #[must_use]
     pub fn with_certificates(self, certificates: Certificates) -> Self {
         Self {
@@ -204,7 +204,7 @@ impl Console {
             .layer(from_fn_with_state(Arc::clone(&logins), login::admit))
             .layer(from_fn_with_state(gate, guard::check));
         if self.certificates.is_some() {
-            // Before the guard, which would answer a token with a cookie.
+            // The redirect must run before the guard, which would otherwise set the token's cookie over plain HTTP.
             routes = routes.layer(from_fn_with_state(requires_tls, redirect::check));
         }
         let acceptor = Acceptor::new(
@@ -219,7 +219,7 @@ impl Console {
             never = logins.keep_sweeping() => match never {},
             never = live::keep_recording(&self.recorders, &console.record) => match never {},
         };
-        // Streams end with the server; what the playgrounds made in the cluster does not.
+        // Stopping the server ends the event streams, but the playgrounds' resources in the cluster must be deleted explicitly.
         let cleanup = tokio::time::timeout(CLEANUP_MAX, playgrounds.end());
         if cleanup.await.is_err() {
             tracing::debug!("a playground is left to be cleaned up by the next console");

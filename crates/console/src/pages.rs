@@ -1,4 +1,4 @@
-//! The pages, as they are in `pages/`.
+//! Serves the static files of the `pages/` folder.
 
 use std::borrow::Cow;
 use std::path::Path;
@@ -98,12 +98,12 @@ const FILES: &[(&str, &str)] = files![
 pub(crate) fn routes() -> Router {
     Router::new()
         .route("/assets/{name}", get(file))
-        // Each view has an address of its own, which the page itself reads.
+        // Serve the index page for every other path: its script chooses the view from the URL.
         .fallback(get(index))
 }
 
 async fn index(headers: HeaderMap) -> Response {
-    // The cookie of a session comes with a link from another site, too. The page must know that, and start nothing.
+    // Links from other sites carry the session cookie too. Mark the page, so that its script starts nothing, such as a playground.
     if !is_from_here(&headers) {
         return locked("");
     }
@@ -111,10 +111,10 @@ async fn index(headers: HeaderMap) -> Response {
     ([(CONTENT_TYPE, HTML)], page).into_response()
 }
 
-/// The same page for a request that came without the token, with `why` in the place of its content.
+/// The index page for a request without the token, showing `why` instead of its content. `why` is not escaped, so it must not be user input.
 ///
-/// A browser keeps the token's cookie back when a link on another site leads here, and sends it with what this page then asks for. So
-/// whoever has the cookie gets the scripts and sees the view. Everybody else gets no script and reads `why`, which must be no user's text.
+/// A browser omits the token's cookie when it follows a link from another site, but sends it with the requests that this page then makes.
+/// So a visitor who has the cookie still gets the scripts and sees the view. Everybody else gets no scripts, and sees only `why`.
 pub(crate) fn locked(why: &str) -> Response {
     let page = newest("index.html", INDEX)
         .replacen("<header>", "<header hidden>", 1)

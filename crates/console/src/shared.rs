@@ -1,4 +1,4 @@
-//! What the pages of one login share, and nobody else sees. Each request gets one from `login`, and has no other way to the cluster.
+//! Per-login state, which other logins cannot see. Each request gets its `Shared` from `login`, and has no other access to the cluster.
 
 use std::fmt;
 use std::sync::{Arc, Mutex};
@@ -24,30 +24,30 @@ pub(crate) struct Shared {
     pub(crate) console: Arc<ConsoleState>,
 }
 
-/// The argument by which a handler gets the state of its request's login.
+/// The extractor that gives a handler the state of its request's login.
 pub(crate) type UserState = Extension<Arc<Shared>>;
 
 /// The state that all users of the console share.
 pub(crate) struct ConsoleState {
     pub(crate) looks: LiveViews,
-    /// The past of all queues, also of those that a user may not watch.
+    /// The recorded history of all queues. It includes queues that a given user may not watch.
     pub(crate) record: Mutex<History>,
     pub(crate) nodes: Option<mpsc::Sender<NodeOrder>>,
 }
 
 impl Shared {
-    /// The client, in a namespace.
+    /// Returns this login's client, scoped to `namespace`.
     pub(crate) fn of(&self, namespace: &str) -> Client {
         self.client.with_namespace(namespace)
     }
 
-    /// The namespace that pages begin with: the console's, or else the first one that the user may see.
+    /// The namespace to show first: the console's own if the user may see it, or else the first one that the user may see.
     pub(crate) async fn first_namespace(&self) -> String {
         let own = match self.client.namespace() {
             "" => "default",
             namespace => namespace,
         };
-        // An administrator's pages must not wait for a cluster that is down.
+        // An admin may see every namespace, so skip the listing: the admin's pages must load even while the cluster is down.
         if self.require_admin("see all namespaces").is_ok() {
             return own.to_owned();
         }
@@ -56,7 +56,7 @@ impl Shared {
         first.map_or(own, |first| &first.name).to_owned()
     }
 
-    /// The group that a page names, or else its work queue.
+    /// A handle to the consumer group that `of` names, or to the work queue itself if the group name is empty.
     pub(crate) fn group(&self, of: &QueueName) -> ConsumerGroup {
         self.of(&of.namespace).group(&of.queue, &of.group)
     }
@@ -69,7 +69,8 @@ impl Shared {
         }
     }
 
-    /// Guards actions that the console performs without asking a node. A cluster that has never reported a user counts as having none.
+    /// Requires the `admin` right, for actions that no node checks. If the cluster has never reported a user, it is assumed to have no
+    /// users, and the action is allowed.
     pub(crate) fn require_admin(&self, what: &str) -> Result<(), Refused> {
         let login_status = self.login_status.borrow();
         let Some(user) = &login_status.user else {
@@ -90,7 +91,7 @@ impl Shared {
 pub(crate) struct QueueName {
     pub(crate) namespace: String,
     pub(crate) queue: String,
-    /// A consumer group of that stream, in calls that take one. Empty means the queue itself.
+    /// A consumer group of the stream named by `queue`, for calls that accept a group. Empty means the queue itself.
     #[serde(default)]
     pub(crate) group: String,
 }
@@ -104,7 +105,7 @@ impl fmt::Display for QueueName {
     }
 }
 
-/// Somebody at a page wants a node to stop or to start.
+/// A console user's request to stop or start a node.
 #[derive(Debug)]
 pub struct NodeOrder {
     /// The node's id.

@@ -1,7 +1,7 @@
 //! Files that are written together: all or none.
 //!
-//! Each is written and synced under a temporary name in its own folder. Only when all are there do they get their names. So a running
-//! node never reads half a file, and a full disk changes nothing.
+//! Each file is written and synced under a temporary name in its target folder. The files get their final names only when all are written.
+//! So a running node never reads half a file, and a full disk changes nothing.
 
 use std::fs::{self, File, Metadata, OpenOptions};
 use std::io::{self, Write};
@@ -13,7 +13,7 @@ use ticketrail_tls::text;
 use crate::failure::{Failure, Result};
 use crate::show::quoted;
 
-/// No file of settings or certificates is nearly as large.
+/// The size limit for reading a file, far above the size of any configuration or certificate file.
 const FILE_MIB_MAX: u64 = 4;
 
 /// Who may read a new file.
@@ -21,7 +21,7 @@ const FILE_MIB_MAX: u64 = 4;
 pub(crate) enum Readers {
     /// Anyone whom the umask allows.
     Anybody,
-    /// Only its owner, from its first byte on.
+    /// Only the file's owner, from the moment the file is created.
     Owner,
 }
 
@@ -76,13 +76,13 @@ impl FileSet {
         Some(&change.text)
     }
 
-    /// The text that a file has once these are written.
+    /// The text that `path` will have after this set is written: its pending replacement, or else its current contents.
     pub(crate) fn read(&self, path: &Path) -> Result<String> {
         let replacement = self.replacement(path);
         replacement.map_or_else(|| read(path), |text| Ok(text.to_owned()))
     }
 
-    /// Gives the files their names in the order in which they were added. If one fails, those before it are taken back.
+    /// Writes the files and moves them into place, in the order they were added. If one fails, the earlier ones are rolled back.
     pub(crate) fn write(self) -> Result {
         let new = || self.changes.iter().filter(|change| change.is_new());
         if let Some(there) = new().find(|change| is_there(&change.path)) {
@@ -118,7 +118,7 @@ pub(crate) fn write_private(path: &Path, text: &str) -> io::Result<()> {
     Ok(())
 }
 
-/// A file of a folder, without a `./` that nobody typed.
+/// Joins `folder` and `name`, but omits the leading `./` if the folder is `.`.
 pub(crate) fn in_folder(folder: &Path, name: &str) -> PathBuf {
     match folder.as_os_str() == "." {
         true => PathBuf::from(name),
@@ -160,10 +160,10 @@ impl Change {
         if !self.is_new() {
             return fs::rename(&staged.0, &self.path);
         }
-        // Unlike a rename, a link never takes the place of a file that has come meanwhile.
+        // Use a hard link: unlike a rename, it never overwrites a file that was created in the meantime.
         match fs::hard_link(&staged.0, &self.path) {
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {
-                // FAT and some shared folders of virtual machines have no links.
+                // Fall back to a rename: FAT and some shared folders of virtual machines have no hard links.
                 File::create_new(&self.path)?;
                 fs::rename(&staged.0, &self.path).inspect_err(|_| {
                     let _ = fs::remove_file(&self.path);
@@ -215,7 +215,7 @@ impl Staged {
 
 impl Drop for Staged {
     fn drop(&mut self) {
-        // After a rename it is gone already.
+        // Ignore errors: the temporary file no longer exists if it was renamed.
         let _ = fs::remove_file(&self.0);
     }
 }
@@ -254,7 +254,7 @@ fn failed(path: &Path, error: &io::Error) -> Failure {
 }
 
 fn sync_folder_of(path: &Path) {
-    // The file is there either way. Some file systems cannot sync a folder.
+    // Ignore errors: some file systems cannot sync a folder, and the file is in place anyway.
     let _ = File::open(folder_of(path)).and_then(|folder| folder.sync_all());
 }
 
@@ -301,7 +301,7 @@ mod tests {
 
         let mut files = FileSet::default();
         files.replace(&old, "after".to_owned()).unwrap();
-        // The second finds the first, as if another process had written it meanwhile.
+        // Add the same path twice: the second creation finds an existing file, as if another process had just written it.
         files.create(&new, "first".to_owned(), Readers::Anybody);
         files.create(&new, "second".to_owned(), Readers::Anybody);
         let said = files.write().unwrap_err().lines().remove(0);

@@ -1,4 +1,4 @@
-//! A dead letter with corrections, as it is sent again.
+//! Applies a user's corrections to a dead letter before it is sent again.
 
 use std::collections::BTreeSet;
 
@@ -53,7 +53,7 @@ pub fn changed(
 pub fn of_type(old: &HeaderValue, text: &str) -> Option<HeaderValue> {
     match old {
         HeaderValue::Text(_) => Some(HeaderValue::Text(text.to_owned())),
-        // `007` would lose its zeros.
+        // Accept only text that round-trips: as an integer, `007` would lose its leading zeros.
         HeaderValue::Integer(_) => {
             let number = text.parse().ok();
             let number = number.filter(|number: &i64| number.to_string() == text);

@@ -1,6 +1,6 @@
 //! The current state of a cluster, for `top`, `cluster status` and the console.
 //!
-//! The polling is released API of the Rust library, so it is defined there.
+//! The code that polls the cluster is in the Rust client library, because it is part of that library's public API.
 
 use std::time::Duration;
 
@@ -20,9 +20,9 @@ pub fn tls_policy(policy: TlsPolicy) -> &'static str {
     }
 }
 
-/// How long before its end a certificate with this lifetime gets a warning.
+/// How long before expiry to start warning about a certificate with this lifetime.
 ///
-/// cert-manager and certbot renew when a third is left. `deploy/prometheus/alerts.yml` has the same numbers.
+/// cert-manager and certbot renew when a third of the lifetime is left. `deploy/prometheus/alerts.yml` uses the same thresholds as this code.
 pub fn expiry_warning(lifetime: Duration) -> Duration {
     (30 * DAY).min(lifetime / 4)
 }

@@ -18,7 +18,7 @@ pub(super) fn routes() -> Router {
         .route("/api/node", post(order))
 }
 
-/// What this console can do, and where its pages begin.
+/// Returns the console's version, whether it can start nodes, and the namespace to show first.
 async fn console(shared: UserState) -> Answer {
     Ok(Json(json!({
         "namespace": shared.first_namespace().await,

@@ -1,4 +1,4 @@
-//! Who works on a queue and what they hold, and the end of their leases.
+//! Lists a queue's consumers and lease holders, and ends their leases on request.
 
 use axum::extract::Query;
 use axum::routing::{get, post};
@@ -26,7 +26,7 @@ async fn show(shared: UserState, Query(of): Query<QueueName>) -> Answer {
     let fetch = async {
         let (client, group) = (shared.of(&of.namespace), shared.group(&of));
         let (workers, mut leases) = try_join!(workers(&client, &of), group.lease_holders())?;
-        // Whoever has held messages the longest is the most likely to hang.
+        // List first the holders that have held messages the longest: they are the most likely to be stuck.
         let held_for = |holder: &LeaseHolder| holder.held_for.map(|time| time.seconds);
         (leases.holders).sort_by_key(|holder| std::cmp::Reverse(held_for(holder)));
         let holders = leases.holders.iter().take(SHOWN_MAX as usize);
@@ -86,7 +86,7 @@ async fn end(shared: UserState, Json(wanted): Json<End>) -> Answer {
     };
     let ended = match whose {
         Some(whose) => group.end_leases(whose).await?,
-        // The holder has settled its messages meanwhile.
+        // The holder was not found because it has settled its messages meanwhile, so there are no leases to end.
         None => 0,
     };
     Ok(Json(json!({ "ended": ended })))

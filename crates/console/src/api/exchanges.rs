@@ -58,7 +58,7 @@ async fn fetch(client: &Client, name: &str) -> Answer {
     })))
 }
 
-/// The exchanges that route to and from this one. This lists all exchanges, so a page asks only after a change.
+/// Lists the exchanges that route to or from this one. That requires fetching all exchanges, so pages call this only after a change.
 async fn neighbours(shared: UserState, Query(of): Query<ExchangeName>) -> Answer {
     let (client, name) = (shared.of(&of.namespace), &of.exchange);
     let (own, to_it, all) = try_join!(
@@ -82,7 +82,7 @@ async fn neighbours(shared: UserState, Query(of): Query<ExchangeName>) -> Answer
     Ok(Json(json!({
         "bound_from": names(&|other| before.contains(&other.name)),
         "alternate_of": names(&|other| alternate(other) == Some(name)),
-        // Messages that a downstream exchange drops count as unroutable here, but do not reach this exchange's alternate.
+        // Downstream exchanges that may drop messages. Their drops count as unroutable for this exchange, but bypass its alternate.
         "may_lose_at": names(&|other| behind.contains(&other.name) && !keeps_all(other)),
     })))
 }
@@ -151,7 +151,7 @@ struct Keep {
     of: ExchangeName,
     /// The name of the alternate exchange, and of the queue behind it.
     name: String,
-    /// Say what would change, and change nothing.
+    /// If true, only report what would change.
     #[serde(default)]
     preview: bool,
 }
@@ -171,7 +171,7 @@ async fn keep(shared: UserState, Json(wanted): Json<Keep>) -> Answer {
     Ok(Json(json!({ "changes": changes.collect::<Vec<_>>() })))
 }
 
-/// Declares a fanout exchange with a queue as the alternate exchange. A fanout exchange or a queue that has this name is used as it is.
+/// Builds a topology that gives `exchange` an alternate: a fanout exchange bound to a queue, both called `name`. Existing ones are reused.
 async fn topology_with_alternate(
     client: &Client,
     exchange: &str,

@@ -1,4 +1,4 @@
-//! Headers as a form has them. Each value comes as text with its type, because a browser rounds large numbers.
+//! Message headers as a web form submits them. Each value is a string plus its type, because browsers round large numbers.
 
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -21,7 +21,7 @@ pub(super) enum Headers {
 #[derive(Debug, Deserialize)]
 pub(super) struct Typed {
     pub(super) key: String,
-    /// A [`type_word`]. In a binding it may be [`ANY_VALUE`].
+    /// The value's type, as named by [`type_word`]. In a binding it may also be [`ANY_VALUE`].
     r#type: String,
     #[serde(default)]
     text: String,
@@ -34,7 +34,7 @@ impl Default for Headers {
 }
 
 impl Headers {
-    /// The message with these headers.
+    /// Adds these headers to `message`.
     pub(super) fn on(self, message: Message) -> Result<Message, Refused> {
         match self {
             Self::Typed(headers) => headers.iter().try_fold(message, |message, header| {
@@ -49,7 +49,7 @@ impl Headers {
 }
 
 impl Typed {
-    /// The value that a binding wants. `None` means any.
+    /// The header value that a binding matches. `None` matches any value.
     pub(super) fn wanted(&self) -> Result<Option<HeaderValue>, Refused> {
         (self.r#type != ANY_VALUE).then(|| self.value()).transpose()
     }
@@ -74,7 +74,7 @@ impl Typed {
     }
 }
 
-/// A value of each type, and how one is written.
+/// For each header type: (a placeholder value of that type, an example of valid input).
 fn examples() -> [(HeaderValue, &'static str); 6] {
     let time = prost_types::Timestamp::default();
     [

@@ -1,4 +1,4 @@
-//! The keys that wait in a queue or a group.
+//! Lists the message keys that have waiting messages in a queue or consumer group.
 
 use axum::extract::Query;
 use axum::routing::get;
@@ -22,19 +22,19 @@ struct KeysQuery {
     of: QueueName,
     #[serde(default)]
     show: Show,
-    /// Only this key.
+    /// If not empty, only this key is listed.
     #[serde(default)]
     key: String,
 }
 
-/// Which keys come first.
+/// How the list of keys is sorted or filtered.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Show {
     #[default]
     Wait,
     Count,
-    /// Only the keys that a parked message holds.
+    /// Only the keys that are blocked by a parked message.
     Held,
 }
 

@@ -14,7 +14,7 @@ pub(super) fn routes() -> Router {
     Router::new().route("/api/labels", post(change))
 }
 
-/// A change of labels. It applies to the namespace if it names nothing else, so a misspelt field is refused.
+/// A change of labels. The target defaults to the namespace, so unknown fields are rejected: a typo must not select that default.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Change {

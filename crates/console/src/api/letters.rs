@@ -1,4 +1,4 @@
-//! Dead letters: counted, looked at, corrected, sent back.
+//! The API for dead letters: counting, browsing, correcting and redriving them.
 
 mod selection;
 mod summary;
@@ -23,7 +23,7 @@ use crate::http::answer::{Answer, Refused};
 use crate::shared::{QueueName, UserState};
 use selection::LetterFilter;
 
-/// The maximum number of letters scanned for their headers: enough to see what they have in common.
+/// The maximum number of dead letters whose headers are scanned. A sample of this size is enough to find the common values.
 const LOOKED_AT_MAX: usize = 5_000;
 const LOOK_PAGE: u32 = 1_000;
 /// How many of a header's most frequent values are returned.
@@ -80,7 +80,7 @@ async fn list(shared: UserState, Query(query): Query<LettersQuery>) -> Answer {
     })))
 }
 
-/// Which headers the letters have, and how many have which value.
+/// Lists the headers of the selected dead letters, with the number of dead letters per value.
 async fn headers(shared: UserState, Query(query): Query<LettersQuery>) -> Answer {
     let client = shared.of(&query.of.namespace);
     let mut request = PeekRequest {
@@ -151,7 +151,7 @@ async fn delete(shared: UserState, Json(work): Json<NewJob>) -> Answer {
     Ok(Json(job::json(&begun)))
 }
 
-/// A changed message in the place of a letter.
+/// A request to replace a dead letter with a corrected message.
 #[derive(Deserialize)]
 struct Replacement {
     #[serde(flatten)]
@@ -164,7 +164,7 @@ async fn replace(shared: UserState, Json(new): Json<Replacement>) -> Answer {
     let of = new.correction.of.clone();
     let client = shared.of(&of.namespace);
     let (letter, message) = new.correction.old_and_new(&client).await?;
-    // An empty name means the queue or group that gave the letter up.
+    // An empty target name sends the message back to the queue or group that dead-lettered it.
     let to = new.to.unwrap_or_default();
     let publication = Publication::to_queue(to, Message::from(message));
     let published = shared

@@ -22,7 +22,7 @@ pub(super) fn routes() -> Router {
     Router::new().route("/api/stream/unfinished", get(of_whole_stream))
 }
 
-/// What its groups lose when a stream is purged or deleted.
+/// Counts the unfinished messages that each consumer group would lose if the stream were purged or deleted.
 async fn of_whole_stream(shared: UserState, Query(of): Query<QueueName>) -> Answer {
     let client = shared.of(&of.namespace);
     let stream = client.get_queue(&of.queue).await?;
@@ -33,7 +33,7 @@ async fn of_whole_stream(shared: UserState, Query(of): Query<QueueName>) -> Answ
     Ok(Json(by_group(&stream, &groups, counts.collect())))
 }
 
-/// What the new settings of a plan delete.
+/// The messages that a topology plan would delete through its changes to settings.
 pub(super) async fn of_plan(
     shared: &Shared,
     namespace: &str,
@@ -83,7 +83,7 @@ pub(super) async fn of_settings(
         return Ok(None);
     };
     let groups = client.list_groups(&of.queue).await?;
-    // Only to spare the user a refusal: the cluster judges each read.
+    // This check only avoids a permission error. It is not access control: the cluster authorises each read.
     let may_peek = (shared.login_status.borrow().user.iter())
         .flat_map(|user| &user.permissions)
         .any(|one| matches!(one.right(), Right::Peek | Right::Admin));
@@ -115,7 +115,7 @@ fn by_group(stream: &Queue, groups: &[Group], counts: Vec<Count>) -> Value {
     let mut named = Vec::from_iter(groups.iter().map(|group| &group.name).zip(counts));
     named.sort_by_key(|(_, count)| Reverse(count.0));
     named.truncate(GROUPS_NAMED_MAX);
-    // This count includes the groups that the user may not watch.
+    // Unlike `groups`, the stream's own count includes the groups that the user may not watch.
     let all = stream.stream.unwrap_or_default().groups as usize;
     json!({ "queue": stream.name, "groups": named, "more_groups": all.saturating_sub(named.len()) })
 }

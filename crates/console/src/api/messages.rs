@@ -94,7 +94,7 @@ async fn list(shared: UserState, Query(query): Query<PeekQuery>) -> Answer {
     })))
 }
 
-/// A message for a page. A browser rounds large numbers, so pages read the headers from `header_texts`.
+/// The full message as JSON. It includes `header_texts`, the headers as strings, because browsers round large numbers.
 fn whole(peeked: &PeekedMessage) -> Value {
     let content = Message::from(peeked.message.clone().unwrap_or_default());
     let headers = content.headers().map(|(key, value)| {
@@ -133,7 +133,7 @@ async fn show(shared: UserState, Query(one): Query<MessageQuery>) -> Answer {
     let found = find(&client, of, one.id.0, one.offset.map(u64::from)).await?;
     let content = Message::from(found.message.clone().unwrap_or_default());
     let way = Publication::to_exchange(&found.exchange, &found.routing_key, content);
-    // The exchange may be gone since.
+    // Ignore errors: the exchange may have been deleted since the message was published.
     let way = client.explain_route(&way).await.ok();
     let way = way.map(|way| route::json(&found.exchange, &found.routing_key, &way));
     let holders = lease::Holders::of(&client, of, &found).await?;
@@ -145,7 +145,7 @@ async fn show(shared: UserState, Query(one): Query<MessageQuery>) -> Answer {
     })))
 }
 
-/// Asks the cluster, because `deaths` cannot tell: a redriven message keeps them.
+/// Asks the cluster whether the message is a dead letter. A non-empty `deaths` is not proof, since a redriven message keeps that list.
 async fn is_dead_letter(
     client: &Client,
     of: &QueueName,
@@ -248,7 +248,7 @@ impl Body {
     }
 }
 
-/// The value of a header as JSON has it.
+/// Converts a JSON value to a header value. Arrays, objects and null become their JSON text.
 pub(super) fn header(value: Value) -> HeaderValue {
     match value {
         Value::Bool(boolean) => boolean.into(),

@@ -1,4 +1,4 @@
-//! What pages read and do, as JSON. Each answer comes from the cluster; nothing is known here that a program could not ask for.
+//! The JSON API behind the console's pages. All its data comes from the cluster, through calls that any other client could make.
 
 mod bindings;
 mod cluster;
@@ -86,7 +86,7 @@ async fn live(shared: UserState) -> Result<Response, Refused> {
 
 #[derive(Deserialize)]
 struct HistoryOf {
-    /// The queue's incarnation; absent: all queues together.
+    /// The queue's unique id (its incarnation). If absent, the history is the sum of all queues.
     id: Option<u64>,
     span_ms: Option<u64>,
 }

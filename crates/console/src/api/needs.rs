@@ -1,4 +1,4 @@
-//! Puts a line of "What needs you" aside, and takes that back.
+//! Snoozes and unsnoozes an alert in the console's "What needs you" list.
 
 use axum::routing::post;
 use axum::{Json, Router};
@@ -16,7 +16,7 @@ pub(super) fn routes() -> Router {
         .route("/api/needs/back", post(take_back))
 }
 
-/// Identifies a line of "What needs you".
+/// Identifies an alert in the console's "What needs you" list.
 #[derive(Deserialize)]
 struct Line {
     namespace: String,

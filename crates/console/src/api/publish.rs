@@ -1,4 +1,4 @@
-//! A message that somebody wrote into a form.
+//! Publishes a message from the console's form.
 
 use std::time::Duration;
 
@@ -21,11 +21,11 @@ pub(super) fn routes() -> Router {
 #[derive(Deserialize)]
 struct New {
     namespace: String,
-    /// Empty is the default exchange, which takes the name of a queue as the key.
+    /// The exchange to publish to. Empty means the default exchange, whose routing key is a queue name.
     #[serde(default)]
     exchange: String,
     routing_key: String,
-    /// A page repeats a message under the same id, so that it is stored once.
+    /// An idempotency key. The page reuses it when it retries, so that the message is stored only once.
     request_id: Option<String>,
     #[serde(flatten)]
     content: Content,
@@ -61,7 +61,7 @@ async fn publish(shared: UserState, Json(new): Json<New>) -> Answer {
         None => client.publish([publication.clone()]).await?,
     };
     let published = published.first().cloned().unwrap_or_default();
-    // A confirm counts the queues and does not name them. The route names them, unless the bindings have changed since.
+    // The publish result only counts the queues, so ask for the route to name them. Discard the route if its count differs: bindings changed.
     let way = client.explain_route(&publication).await.ok();
     let way = way.filter(|way| way.queue_count == u64::from(published.queues));
     Ok(Json(json!({

@@ -44,7 +44,7 @@ async fn look(client: &Client, of: &QueueName) -> Answer {
         client.queue_stats(&of.queue),
         client.list_bindings(Some(to_it)),
     )?;
-    // Only the groups of a stream have leases.
+    // A stream has no leases itself; only its consumer groups do.
     let holders = match found.stream {
         Some(_) => Vec::new(),
         None => client.lease_holders(&of.queue).await?.holders,
@@ -66,7 +66,7 @@ struct Change {
     of: QueueName,
     /// The changes, with the keys of `queue show --output json`. Null restores a default.
     settings: Map<String, Value>,
-    /// Say what would change, and change nothing.
+    /// If true, only report what would change.
     #[serde(default)]
     preview: bool,
 }
@@ -78,7 +78,7 @@ struct New {
     /// Whether to create a stream instead of a work queue.
     #[serde(default)]
     stream: bool,
-    /// As in a [`Change`].
+    /// The new queue's settings, in the same format as in a [`Change`].
     #[serde(default)]
     settings: Map<String, Value>,
 }
@@ -115,7 +115,7 @@ async fn change_settings(shared: UserState, Json(mut wanted): Json<Change>) -> A
         false => None,
     };
     if !wanted.preview && !fields.is_empty() {
-        // An update refuses settings that its mask does not name.
+        // Send only the changed settings, because an update rejects settings that are not in its field mask.
         let mut named = QueueSettings::default();
         settings::change(&mut named, &wanted.settings)?;
         match group {
@@ -162,7 +162,7 @@ async fn difference(
         ..ApplyTopologyRequest::default()
     };
     let planned = plan::of(client, &request).await?.into_iter();
-    // A plan says `default` for the deliveries, whatever number that is.
+    // Replace the plan's `max_deliveries` entry with ours: the plan just says `default` instead of the effective number.
     let others = planned.flat_map(|change| change.settings);
     let others = others.filter(|setting| setting.name != settings::MAX_DELIVERIES);
     let all: Vec<_> = others.chain(deliveries).collect();
@@ -202,7 +202,7 @@ async fn purge(shared: UserState, Json(purge): Json<Purge>) -> Answer {
 struct Delete {
     #[serde(flatten)]
     of: QueueName,
-    /// The page has said that the queue is empty. Nobody agreed to lose what has arrived since.
+    /// Set if the page showed the queue as empty. The user has not agreed to delete messages that arrived after that.
     #[serde(default)]
     only_if_empty: bool,
 }

@@ -1,5 +1,5 @@
-//! One text, looked for everywhere: in messages, in the names of exchanges, and as the id of a message that has left. What playgrounds
-//! made is left out.
+//! Global search: looks for a text in messages, in exchange names, and as the id of a message that has left its queue. Resources created
+//! by playgrounds are excluded.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -54,7 +54,7 @@ impl Search {
     }
 }
 
-/// One step of a search, of about a second. The page asks for each step, so a search ends with its page.
+/// Runs one step of a message search, which takes about a second. The browser requests each step, so closing the page stops the search.
 async fn messages(shared: UserState, Query(search): Query<Search>) -> Answer {
     let request = SearchMessagesRequest {
         all_namespaces: true,
@@ -86,7 +86,7 @@ async fn outside_playgrounds(client: &Client, all: &[MessageMatch]) -> Result<Ve
     Ok(shown.map(message::match_json).map(with_exact_ids).collect())
 }
 
-/// The exchanges whose name contains the text, in any case.
+/// The exchanges whose name contains the search text, ignoring case.
 async fn exchanges(shared: UserState, Query(search): Query<Search>) -> Answer {
     let text = search.text()?.to_lowercase();
     let mut found = Vec::new();
@@ -132,7 +132,7 @@ async fn last_event(shared: UserState, Query(one): Query<ById>) -> Answer {
     Ok(Json(told))
 }
 
-/// A client for each namespace that is no playground's, the console's own first.
+/// Returns a client for each namespace except those of playgrounds. The console's own namespace comes first.
 async fn namespaces(shared: &Shared) -> Result<Vec<Client>, Error> {
     let mut all = shared.client.list_namespaces().await?;
     all.retain(|one| !is_played(&one.name, &one.labels));
@@ -140,7 +140,7 @@ async fn namespaces(shared: &Shared) -> Result<Vec<Client>, Error> {
     Ok(all.iter().map(|one| shared.of(&one.name)).collect())
 }
 
-/// A namespace may be deleted while it is searched, or be one in which the user may not search.
+/// Turns an error into `None` if the namespace was deleted during the search, or if the user may not search it.
 fn if_still_there<T>(answer: Result<T, Error>) -> Result<Option<T>, Error> {
     match answer {
         Err(error) if error.is(Reason::NamespaceNotFound) || lacks_right(&error) => Ok(None),

@@ -7,7 +7,7 @@ use ticketrail_views::json::settings::set;
 
 use crate::http::answer::Refused;
 
-/// The name of the setting whose default depends on another one.
+/// This setting needs special handling, because its default depends on whether `dead_letter` is set.
 pub(super) const MAX_DELIVERIES: &str = "max_deliveries";
 /// The default of `max_deliveries` with a dead-letter target. Without a target it is 0, which means no limit.
 const DELIVERIES_WITH_TARGET: u32 = 10;
@@ -20,7 +20,7 @@ pub(super) fn let_default_follow(now: &QueueSettings, wanted: &mut Map<String, V
     }
 }
 
-/// How the number of deliveries in force changes, if it does.
+/// The change in the effective `max_deliveries`, if there is one.
 pub(super) fn deliveries_change(
     before: &QueueSettings,
     after: &QueueSettings,
@@ -48,10 +48,10 @@ fn default_deliveries(settings: &QueueSettings) -> u32 {
     }
 }
 
-/// Changes the named settings; null means the default. Returns the names of their fields.
+/// Applies the values in `wanted` to `settings`; null restores a default. Returns the names of the affected fields.
 ///
 /// # Errors
-/// No such setting, or no such value of it.
+/// A setting is unknown, or its value is invalid.
 pub(super) fn change(
     settings: &mut QueueSettings,
     wanted: &Map<String, Value>,

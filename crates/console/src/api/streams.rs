@@ -36,7 +36,7 @@ enum Position {
     Earliest,
     Latest,
     Offset(Exact),
-    /// As in RFC 3339.
+    /// A time in RFC 3339 format.
     Time(String),
 }
 
@@ -82,7 +82,7 @@ async fn newest(client: &Client, stream: &str) -> Result<ReadStreamResponse> {
     let kept = client.get_queue(stream).await?.stream.unwrap_or_default();
     let first = kept.end_offset.saturating_sub(PAGE_SIZE.into());
     match read(client, stream, StreamPosition::Offset(first)).await {
-        // The stream keeps less than a page.
+        // The stream retains less than a full page, so read from its start.
         Err(error) if error.is(Reason::PositionOutOfRange) => {
             read(client, stream, StreamPosition::Earliest).await
         }
@@ -133,7 +133,7 @@ struct Seek {
     #[serde(flatten)]
     of: QueueName,
     to: Position,
-    /// Say what it would do, and leave the group where it is.
+    /// If true, only report what the seek would do, without moving the group.
     #[serde(default)]
     preview: bool,
 }

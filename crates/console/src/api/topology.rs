@@ -1,4 +1,4 @@
-//! The topology of a namespace as a whole: for the map, as a file, and from a file.
+//! A namespace's whole topology: the data for the map page, export to a file, and import from a file.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::Cursor;
@@ -54,7 +54,7 @@ async fn look(client: &Client) -> Answer {
             break;
         }
     }
-    // A map that lacks a way between exchanges misleads more than one that lacks some queues.
+    // Sort exchange-to-exchange bindings first, so that they survive truncation: omitting one misleads more than omitting a queue.
     bindings.sort_by_key(|one: &Binding| matches!(one.destination, Some(Destination::Queue(_))));
     Ok(Json(json!({
         "exchanges": exchanges.iter().take(DRAWN_MAX).map(exchange::json).collect::<Vec<_>>(),
@@ -65,7 +65,7 @@ async fn look(client: &Client) -> Answer {
     })))
 }
 
-/// The names of all namespaces, and the one to show with its labels and its quota.
+/// Returns the names of all namespaces, plus the labels and quota of the selected one.
 async fn namespaces(shared: UserState, Query(shown): Query<Shown>) -> Answer {
     let all = shared.client.list_namespaces().await?;
     let name = match shown.namespace {
@@ -81,7 +81,7 @@ async fn namespaces(shared: UserState, Query(shown): Query<Shown>) -> Answer {
     })))
 }
 
-/// Null without a quota. A `max` of 0 is no limit.
+/// The namespace's quota and usage as JSON, or `None` if it has no quota. A `max` of 0 means no limit.
 fn quota(namespace: &Namespace) -> Option<Value> {
     let (quota, used) = (namespace.quota?, namespace.quota_use.unwrap_or_default());
     Some(json!({
@@ -93,7 +93,7 @@ fn quota(namespace: &Namespace) -> Option<Value> {
 
 #[derive(Deserialize)]
 struct Shown {
-    /// If absent, the namespace that the pages begin with.
+    /// The namespace to show. If absent, the console's initial namespace is used.
     namespace: Option<String>,
 }
 
@@ -115,7 +115,7 @@ struct Import {
     /// Delete what the file does not declare.
     #[serde(default)]
     delete_others: bool,
-    /// The `plan` of an earlier answer. Without it nothing is changed.
+    /// The fingerprint of the plan that the user approved (`plan` in an earlier response). If absent, the import is only previewed.
     agreed: Option<String>,
 }
 
@@ -180,10 +180,10 @@ async fn run_blocking<T: Send + 'static>(
     })
 }
 
-/// The cluster's refusal, with the lines that it is about.
+/// Converts the cluster's error to a response that points to the offending lines of the imported file.
 fn refusal(error: Error, declared: &Declared) -> Refused {
     let with_lines = match declared.refused_for(&error) {
-        // A page has no such option.
+        // Reword the mention of `--delete-others`, a command-line flag that the console does not have.
         Some(mistakes) => {
             Some(mistakes.replace("--delete-others", "deleting what the file does not declare"))
         }
@@ -196,13 +196,13 @@ fn refusal(error: Error, declared: &Declared) -> Refused {
     if let Some(text) = with_lines {
         refused.told["message"] = text.into();
         refused.told["field"] = "file".into();
-        // The violations only repeat this with the API's field names.
+        // Clear the violations: they would only repeat the message, using the API's field names.
         refused.told["violations"] = json!([]);
     }
     refused
 }
 
-/// Adds how far an import came.
+/// Appends to the error message how many of the `planned` changes were made before the import failed.
 fn stopped(mut refused: Refused, planned: usize, left: usize) -> Refused {
     let made = planned.saturating_sub(left);
     if made > 0 {

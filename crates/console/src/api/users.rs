@@ -1,4 +1,4 @@
-//! For administrators: the users, what they changed, and what the nodes refused. The cluster refuses all others.
+//! Admin-only routes: the users, the audit log, and the requests that nodes refused. The cluster rejects callers who are not admins.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -25,7 +25,7 @@ use crate::shared::UserState;
 /// The maximum number of users, and of refusals, on a page.
 const SHOWN_MAX: usize = 200;
 const AUDIT_PAGE_SIZE: u32 = 50;
-/// How long the console keeps reading the audit log, where a page may be empty although more follow.
+/// The time limit for skipping empty pages of the audit log. A page may be empty even though more entries follow.
 const AUDIT_LOOK_MAX: Duration = Duration::from_secs(3);
 
 pub(super) fn routes() -> Router {
@@ -50,7 +50,7 @@ async fn users(shared: UserState, Query(of): Query<Named>) -> Answer {
         all.retain(|one| one.name.to_lowercase().contains(&part));
         let mut uses = Vec::from_iter(activity.nodes.iter().flat_map(|node| &node.secret_uses));
         uses.sort_by_key(|one| order(one.last_at));
-        // Of two uses of one secret, the later one is kept.
+        // The uses are sorted by time, so the map keeps the latest use of each secret.
         let uses = uses.into_iter().map(|one| (one.secret_id.as_str(), one));
         let uses = BTreeMap::from_iter(uses);
         let shown = all.iter().take(SHOWN_MAX).map(|one| user(one, &uses));
@@ -107,7 +107,7 @@ async fn refusals(shared: UserState, Query(of): Query<Named>) -> Answer {
     shared.cache.answer(format!("refusals {of:?}"), fetch).await
 }
 
-/// Adds up the nodes' counts of the same access. The newest line comes first.
+/// Merges the counts that different nodes report for the same access (user, host, program and so on). The most recent comes first.
 fn added_up<'a>(counts: impl Iterator<Item = &'a AccessCount>) -> Vec<Value> {
     let mut sums = BTreeMap::<String, (Value, u64, Option<Timestamp>)>::new();
     for one in counts {
@@ -190,7 +190,7 @@ fn timestamp(field: &str, text: Option<String>) -> Result<Option<Timestamp>, Ref
     })
 }
 
-/// Pages get an empty detail as a text, not as null.
+/// Converts an audit entry to JSON. An empty `detail` becomes an empty string rather than null.
 fn entry(entry: &AuditEntry) -> Value {
     let mut object = audit_entry_json(entry);
     object["detail"] = entry.detail.as_str().into();

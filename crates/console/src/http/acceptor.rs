@@ -32,7 +32,7 @@ pub(crate) struct Arrival {
 }
 
 impl Arrival {
-    /// Whether nobody on the network could read the request.
+    /// Whether the request is safe from eavesdropping: it is encrypted, or comes from loopback.
     pub(crate) fn is_private(self) -> bool {
         self.is_encrypted || self.from.is_loopback()
     }
@@ -83,7 +83,7 @@ async fn open(connection: Connection, certificates: Certificates) -> Option<Stre
     if !begins_with_tls(first[0]) {
         return Some(Stream::plain(connection));
     }
-    // TLS writes its records one by one, and none of them may wait for the next.
+    // Disable Nagle's algorithm: TLS writes its records separately, and each must be sent without delay.
     connection.socket().set_nodelay(true).ok()?;
     let shaken = certificates
         .accept_client(connection, ClientProtocol::Http)

@@ -21,14 +21,14 @@ impl Refused {
         Self { code, told }
     }
 
-    /// A field of the request is wrong.
+    /// A 400 response that reports an invalid request field.
     pub(crate) fn field(field: &str, message: &str) -> Self {
         let mut refused = Self::new(StatusCode::BAD_REQUEST, "INVALID_FIELD", message);
         refused.told["field"] = field.into();
         refused
     }
 
-    /// The login is wrong or missing.
+    /// Whether the request was refused because its login is wrong or missing.
     pub(crate) fn is_about_the_login(&self) -> bool {
         self.code == StatusCode::UNAUTHORIZED
     }

@@ -1,6 +1,6 @@
-//! Answers that the pages of one login share, so that ten open pages cost the cluster what one does.
+//! A response cache shared by the pages of one login, so that ten open pages load the cluster no more than one does.
 //!
-//! Pages repeat their questions at the same moments (`poll` in `server.js`). The first one asks the cluster, and the others get its answer.
+//! All pages poll at the same moments (`poll` in `server.js`). The first request goes to the cluster, and the others share its answer.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
@@ -38,7 +38,7 @@ impl Cache {
         fetched.await.1.clone()
     }
 
-    /// Forgets all answers after a change, so that whoever made it sees it.
+    /// Clears the cache. Called after a change, so that the user sees the change immediately.
     pub(crate) fn forget(&self) {
         lock(&self.slots).clear();
     }

@@ -5,14 +5,14 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use axum::http::HeaderMap;
 use axum::http::header::{AUTHORIZATION, AsHeaderName, COOKIE, HOST};
 
-/// The name prefix of cookies set over HTTPS. If HTTP used the same name, a browser would not let a plain page set it afterwards.
+/// The name prefix of cookies set over HTTPS. HTTP needs a different name, because browsers do not let it overwrite a secure cookie.
 pub(crate) const SECURE_PREFIX: &str = "__Host-";
 /// The header that says which site caused a request. No page can set it, and browsers send it only by HTTPS and to loopback.
 pub(crate) const FETCH_SITE: &str = "sec-fetch-site";
 
-/// Keeps the cookies of two consoles apart. Cookies know no ports, and through tunnels all consoles are on `localhost`.
+/// A cookie-name suffix that distinguishes consoles. Cookies are not scoped by port, and tunnelled consoles all appear as `localhost`.
 ///
-/// It is not random, because each restart would then leave a cookie behind.
+/// The suffix is not random, because each restart would then leave a stale cookie behind.
 #[derive(Clone)]
 pub(crate) struct CookieSuffix(DefaultHasher);
 
@@ -23,7 +23,7 @@ impl CookieSuffix {
         Self(hasher)
     }
 
-    /// Consoles with equal settings still differ in `Host`, which has the port of the tunnel.
+    /// The suffix for this request. It hashes in `Host`, whose port distinguishes tunnelled consoles that have identical settings.
     pub(crate) fn of(&self, headers: &HeaderMap) -> String {
         let mut hasher = self.0.clone();
         headers.get(HOST).hash(&mut hasher);
@@ -31,7 +31,7 @@ impl CookieSuffix {
     }
 }
 
-/// Names and values. A proxy for HTTP/2 may send several headers, and another program on this host may set a cookie that is not ASCII.
+/// The request's cookies as (name, value). Tolerates several `Cookie` headers (from HTTP/2 proxies) and other programs' non-ASCII cookies.
 pub(crate) fn cookies(headers: &HeaderMap) -> impl Iterator<Item = (&str, &str)> {
     let lines = headers.get_all(COOKIE).into_iter();
     let all = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
@@ -43,7 +43,7 @@ pub(crate) fn bearer(headers: &HeaderMap) -> Option<&str> {
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
 }
 
-/// Whether a request that was let in may use the console's own client: it has the token, or there is none.
+/// Whether an admitted request may use the console's own client: it carries the console's token, or the console has no token.
 #[derive(Clone, Copy)]
 pub(crate) struct HasToken(pub(crate) bool);
 
@@ -52,7 +52,7 @@ pub(crate) fn fresh_token() -> String {
     format!("{:032x}", rand::random::<u128>())
 }
 
-/// Whether no other site has caused a request, as far as the browser tells.
+/// False if the browser's `Sec-Fetch-Site` header says that another origin caused the request.
 pub(crate) fn is_from_here(headers: &HeaderMap) -> bool {
     let site = text(headers, FETCH_SITE);
     matches!(site, "" | "none" | "same-origin")

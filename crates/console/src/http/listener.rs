@@ -1,5 +1,5 @@
-//! A listener with a connection limit, since a console beside a node shares its open files. A silent connection is closed to
-//! free its slot.
+//! A listener with a connection limit, because a console in a node's process shares the node's file descriptors. Idle connections are
+//! closed to free their slots.
 
 use std::io;
 use std::net::SocketAddr;
@@ -16,9 +16,9 @@ use tokio::time::{Instant, Sleep, sleep};
 
 /// The connection limit; further connections wait. A browser opens six at most.
 const CONNECTIONS_MAX: usize = 512;
-/// A connection ends after this silence. It is far above the pauses of a stream, and above the time that the cluster takes for a call.
+/// The idle timeout of a connection. It is far longer than the gaps in an event stream, and longer than a call to the cluster takes.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
-/// While a request is read, the deadline moves once per this many bytes, so single bytes keep no connection open.
+/// While a request is read, the idle deadline is extended only once per this many bytes, so a trickle cannot keep a connection open.
 const HEARD_BYTES: usize = 4_096;
 
 /// A listener that limits the number of connections and closes silent ones.
@@ -34,7 +34,7 @@ pub(crate) struct Connection {
     stream: TcpStream,
     silence_max: Duration,
     deadline: Pin<Box<Sleep>>,
-    /// The bytes that must still be read before the deadline moves; 0 between two requests.
+    /// How many more bytes must be read before the idle deadline is extended; 0 between requests.
     unheard_bytes: usize,
     _slot: Option<OwnedSemaphorePermit>,
 }
@@ -55,7 +55,7 @@ impl Listener for Bounded {
     type Addr = SocketAddr;
 
     async fn accept(&mut self) -> (Connection, SocketAddr) {
-        // The semaphore is never closed.
+        // Acquiring cannot fail, because the semaphore is never closed.
         let slot = Arc::clone(&self.slots).acquire_owned().await.ok();
         let (stream, from) = loop {
             let accepted = Listener::accept(&mut self.listener).await;
@@ -152,7 +152,7 @@ mod tests {
     const SILENCE: Duration = Duration::from_secs(1);
     const PATIENCE: Duration = Duration::from_secs(30);
 
-    /// A connection to a server whose `/stream` talks for twice as long as a connection may be silent.
+    /// Starts a test server and connects to it. Its `/stream` route keeps sending for twice the idle timeout.
     async fn connected() -> TcpStream {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
@@ -169,7 +169,7 @@ mod tests {
         TcpStream::connect(address).await.unwrap()
     }
 
-    /// All that the server says until it closes the connection.
+    /// Sends `request`, and returns everything that the server sends until it closes the connection.
     async fn answer_to(request: &str) -> String {
         let (mut stream, mut answer) = (connected().await, String::new());
         stream.write_all(request.as_bytes()).await.unwrap();

@@ -1,5 +1,5 @@
-//! Sends plain requests of other machines to HTTPS while the cluster requires TLS. Else the console would hand out in plain what
-//! the nodes refuse to. Only a console with certificates does this.
+//! Redirects HTTP requests from other machines to HTTPS while the cluster requires TLS. Otherwise the console would expose unencrypted
+//! the data that nodes serve only over TLS. Only a console with certificates redirects.
 
 use std::time::Duration;
 
@@ -16,13 +16,13 @@ use tokio::time::timeout;
 
 use super::acceptor::Arrival;
 
-/// How long a plain request waits for the first answer of a node. Without one, TLS counts as required.
+/// How long an HTTP request waits for a node's first report of the TLS policy. If none arrives, TLS is assumed to be required.
 const POLICY_WAIT_MAX: Duration = Duration::from_secs(3);
 const WHY: &str =
     "the cluster requires TLS, or no node has answered yet: open the console with https://\n";
 
-/// Whether the cluster requires TLS of clients, as nodes last said. `None` until one has answered. A closed cluster
-/// counts as one that does: it hides its policy from anonymous clients, and no login travels in plain.
+/// Whether the cluster requires clients to use TLS, as last reported. `None` until a node has answered. Assumed true for a cluster that
+/// requires logins: it hides its policy from anonymous clients, and logins are never sent unencrypted.
 pub(crate) type RequiresTls = watch::Receiver<Option<bool>>;
 
 pub(crate) async fn check(
@@ -44,15 +44,15 @@ pub(crate) async fn check(
     if kind.is_none_or(|kind| kind != "text/event-stream") {
         return response;
     }
-    // A page may read such a stream for days.
+    // An event stream may stay open for days, so end it as soon as TLS becomes required.
     let required = async move {
-        // An error means that the console ends, which ends the stream, too.
+        // Ignore the error: it means that the console is shutting down, so the stream should end anyway.
         let _ = requires_tls.wait_for(|known| *known == Some(true)).await;
     };
     response.map(|body| Body::from_stream(body.into_data_stream().take_until(required)))
 }
 
-/// The redirect is temporary, because the policy can be taken back.
+/// Redirects the request to HTTPS. The redirect is temporary, because the cluster may stop requiring TLS.
 fn to_https(request: &Request) -> Response {
     let host = request.headers().get(HOST);
     let Some(host) = host.and_then(|host| Authority::try_from(host.as_bytes()).ok()) else {
@@ -143,7 +143,7 @@ mod tests {
         let required = watch::Sender::new(Some(true));
         let nameless = ask("GET /page HTTP/1.0\r\n\r\n", FROM_AFAR, &required).await;
         assert!(answer(nameless).await.contains(" 400 "));
-        // The sender is gone at once, so the request does not wait for it.
+        // The sender is dropped immediately, so the request does not wait for a TLS policy.
         let unknown = ask(PAGE, FROM_AFAR, &watch::Sender::new(None)).await;
         assert!(answer(unknown).await.contains(" 307 "));
     }

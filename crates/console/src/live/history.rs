@@ -44,13 +44,13 @@ struct Series {
     name_hash: u64,
     hour: VecDeque<Sample>,
     day: VecDeque<Sample>,
-    /// The next coarse sample: the peaks of its fine ones, and the sums of their rates.
+    /// Accumulates the next coarse sample from fine samples: the maximum of each gauge, and the sum of each rate.
     gathered: Sample,
     gathered_count: u32,
 }
 
 impl History {
-    /// The history of one logged-in user. There may be many, so it keeps at most an eighth as many samples.
+    /// Creates the history of a logged-in user. There may be many users, so its limit on samples is an eighth of the normal one.
     pub(super) fn sparse() -> Self {
         Self {
             is_sparse: true,
@@ -66,7 +66,7 @@ impl History {
             return;
         }
         self.began_at.get_or_insert(look.at);
-        // After an error the queues are those of an earlier poll, or none at all.
+        // Take no sample after a failed poll: the snapshot's queues are then stale or missing.
         if look.at < self.next_at || look.cluster.error.is_some() {
             return;
         }
@@ -105,7 +105,7 @@ impl History {
         self.samples.insert(0, samples.with(all));
     }
 
-    /// The last `span_ms` of a queue, or of all of them, with one sample before it so that a line leads into it.
+    /// The last `span_ms` of samples of one queue, or of all queues for `None`. One earlier sample lets the chart's line start at its edge.
     pub(super) fn over(&self, incarnation: Option<u64>, span_ms: u64) -> Vec<Sample> {
         let Some(series) = self.samples.get(&incarnation.unwrap_or_default()) else {
             return Vec::new();
@@ -119,8 +119,8 @@ impl History {
         all
     }
 
-    /// Returns a user's samples and events, preceded by older ones from `record`. From `record` it takes only what is in the
-    /// user's `look`.
+    /// Returns this user's samples and events, preceded by older ones from the console-wide `record`. Samples are taken from `record` only
+    /// for the queues in `look`, the user's own snapshot.
     pub(super) fn after(
         &self,
         record: &Self,
@@ -151,7 +151,7 @@ impl History {
         json!({ "samples": samples, "events": events })
     }
 
-    /// The last `span_ms` of these queues together. Their samples are of different times, so each is read at regular steps.
+    /// Sums the samples of `queues` over the last `span_ms`. Their sample times differ, so each series is resampled at regular steps.
     fn sum_of<'a>(&self, queues: impl Iterator<Item = &'a Queue>, span_ms: u64) -> Vec<Sample> {
         let fine_ms = (self.next_at - self.counted_at).max(INTERVAL_MS) as usize;
         let coarse = (HOUR_MS..=DAY_MS).step_by(fine_ms * FINE_PER_COARSE as usize);
@@ -166,7 +166,7 @@ impl History {
             let from = samples.first().map_or(u64::MAX, |first| first.0);
             known_from = known_from.min(from);
             for sum in sums.iter_mut().take_while(|sum| sum.0 >= from) {
-                // A sample covers the time before it.
+                // Use the first sample at or after this time, because a sample describes the interval that precedes it.
                 if let Some(next) = samples.get(samples.partition_point(|one| one.0 < sum.0)) {
                     add(sum, *next, queue);
                 }
@@ -289,7 +289,7 @@ mod tests {
         let day = history.over(Some(7), DAY_MS);
         assert_eq!(day.len(), 23 * 15 + 361);
         assert!(day.is_sorted_by(|one, other| one.0 < other.0));
-        // The peak of what waited, and the means of the rates.
+        // A coarse sample holds the maximum ready count and the mean rates of its fine samples.
         assert_eq!(day[0], (DAY_MS, 8_640, 0, 4.0, 1.0, 0));
         assert_eq!(history.over(Some(7), u64::MAX), day);
         assert_eq!(history.over(Some(8), DAY_MS), []);

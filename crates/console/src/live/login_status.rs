@@ -1,4 +1,4 @@
-//! Checks a login with the cluster every second, so that pages which only read the live view also end when its secret does.
+//! Checks a login with the cluster every second, so that even pages that only read the live view lose access when its secret ends.
 
 use std::time::Duration;
 
@@ -8,9 +8,9 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 const ASK_EVERY: Duration = Duration::from_secs(1);
-/// The first requests wait for the first answer, but no longer than this.
+/// The longest that requests at startup wait for the cluster's first answer about the login.
 const FIRST_ANSWER_MAX: Duration = Duration::from_secs(2);
-/// The console's own login is tried again after a refusal, since its token file may get a new token. Each try is a refusal at a node.
+/// The delay before retrying the console's own refused login, whose token file may get a new token. Nodes count each failed attempt.
 const REFUSED_PAUSE: Duration = Duration::from_secs(10);
 
 /// The status of a login, as the cluster last reported it.
@@ -20,12 +20,12 @@ pub(crate) struct LoginStatus {
     pub(crate) is_asked: bool,
     /// `None` until a node has reported the user. Releases up to 0.2.0 never do.
     pub(crate) user: Option<User>,
-    /// The cluster refuses the login; or there is none, and `anonymous` has no right.
+    /// Whether access is denied: the cluster refuses the login, or there is no login and `anonymous` has no rights.
     pub(crate) is_shut: bool,
 }
 
 impl LoginStatus {
-    /// Follows the login that the console was started with, or `anonymous`. That may be shut out, and let in again.
+    /// Monitors the login that the console was started with, or `anonymous`. Monitoring continues after a refusal, since access may return.
     pub(crate) fn of_own(client: &Client, ended: CancellationToken) -> watch::Receiver<Self> {
         let (client, (told, login_status)) = (client.clone(), watch::channel(Self::default()));
         tokio::spawn(ended.run_until_cancelled_owned(async move {
@@ -40,7 +40,7 @@ impl LoginStatus {
         login_status
     }
 
-    /// Follows a user's login until `ended` is cancelled, and cancels that when the cluster refuses the login.
+    /// Monitors a user's login until `ended` is cancelled. Cancels `ended` itself if the cluster refuses the login.
     pub(crate) fn of_user(
         client: &Client,
         user: User,

@@ -38,7 +38,7 @@ pub(crate) use needs::{Kind, Snooze};
 pub(crate) use per_user::LiveViews;
 pub(crate) use record::keep_recording;
 
-/// The interval between polls. Each queue adds to it, so that polls cost the cluster next to nothing however many queues there are.
+/// The base interval between polls. It grows with the number of queues, so that polling stays cheap for the cluster.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 const LOOK_LATER_PER_QUEUE: Duration = Duration::from_micros(300);
 const FIRST_LOOK_MAX: Duration = Duration::from_secs(10);
@@ -54,7 +54,7 @@ pub(crate) struct Live {
 }
 
 impl Live {
-    /// Starts polling the cluster, until this is dropped or the login ends. Polling pauses while the login is shut out.
+    /// Polls the cluster until the returned view is dropped or the login ends. Polling pauses while the login is denied access.
     pub(crate) fn start(
         history: History,
         client: &Client,
@@ -75,7 +75,7 @@ impl Live {
         };
         let (client, again) = (client.clone(), Arc::clone(&list_again));
         tokio::spawn(async move {
-            // Each poll of a login that is shut out would be a refusal at a node.
+            // Poll only while the login has access. Otherwise the nodes would count every poll as a refused request.
             while poller.is_let_in(&mut login_status).await {
                 tokio::select! {
                     () = poller.keep_looking() => return,
@@ -96,7 +96,7 @@ impl Live {
         self.looks.has_changed().is_err()
     }
 
-    /// Follows the cluster's policy. It stays as it was while no node answers.
+    /// A receiver of the cluster's TLS policy. The last value is kept while no node answers.
     pub(crate) fn requires_tls(&self) -> RequiresTls {
         self.requires_tls.clone()
     }
@@ -106,16 +106,16 @@ impl Live {
         self.looks.borrow().at
     }
 
-    /// Lets the next poll show a change of an exchange.
+    /// Refreshes the list of exchanges now, so that the next poll shows a change that was just made.
     pub(crate) fn list_exchanges_again(&self) {
         self.list_again.notify_one();
     }
 
-    /// The whole snapshot, and then its changes. The stream holds this view, so that it is not evicted for another user's.
+    /// Streams the full snapshot, and then its changes. The stream's `Arc` keeps this view from being evicted for another user's view.
     pub(crate) fn events(
         self: Arc<Self>,
     ) -> impl Stream<Item = std::result::Result<Event, Infallible>> + use<> {
-        // This receiver has already seen the empty initial value, which a page would take for a cluster without queues.
+        // `changed()` on this clone skips the empty initial snapshot, which a page would mistake for a cluster without queues.
         let looks = self.looks.clone();
         stream::unfold((self, looks, None), async |(live, mut looks, told)| {
             looks.changed().await.ok()?;
@@ -133,7 +133,7 @@ impl Live {
         span_ms: u64,
     ) -> Value {
         let mut looks = self.looks.clone();
-        // Until the first poll, it is not known what this user may watch. Without one the answer is empty.
+        // Wait for the first poll, which shows the queues that this user may watch. On a timeout the history is empty.
         let _ = tokio::time::timeout(FIRST_LOOK_MAX, looks.changed()).await;
         let look = Arc::clone(&looks.borrow());
         lock(&self.history).after(&lock(record), &look, incarnation, span_ms)
@@ -161,9 +161,9 @@ struct Poller {
 }
 
 impl Poller {
-    /// Waits until the login is let in. False if the login ends first, or no receiver is left.
+    /// Waits until the cluster accepts the login. Returns false if the login ends first, or all snapshot receivers are dropped.
     async fn is_let_in(&self, login_status: &mut watch::Receiver<LoginStatus>) -> bool {
-        // If the login has ended, the next wait says so.
+        // Ignore the error: if the login has ended, `until_shut` below returns false.
         let _ = login_status.wait_for(|now| now.is_asked).await;
         if login_status.borrow().is_shut {
             self.requires_tls.send_replace(Some(true));

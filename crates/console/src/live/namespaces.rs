@@ -1,4 +1,4 @@
-//! Lists the quotas of namespaces and their exchanges that have lost messages, beside the polls of the queues and less often.
+//! Polls the namespaces' quotas and the exchanges that have lost messages. This runs alongside the queue polls, but less often.
 
 use std::time::Duration;
 
@@ -13,12 +13,12 @@ use super::playground_label::is_played;
 /// The pause after a round is a multiple of the round's duration, so that rounds take a small share of the cluster's time.
 const PAUSE_MIN: Duration = Duration::from_secs(2);
 const PAUSE_PER_ROUND: u32 = 20;
-/// The cap keeps a round that waited for an election from delaying the next one for long.
+/// Caps the pause between polling rounds, so that a round slowed by a leader election does not delay the next one for long.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// The maximum number of exchanges with losses that are kept.
 const LOSING_MAX: usize = 2_000;
 
-/// What one round found.
+/// The result of one polling round: the namespaces that have a quota, and the exchanges that have lost messages.
 pub(super) struct Round {
     pub(super) with_quota: Vec<Namespace>,
     pub(super) losing: Vec<Exchange>,
@@ -36,7 +36,7 @@ pub(super) async fn keep_listing(client: &Client, rounds: &mpsc::Sender<Round>, 
                 }
                 (took * PAUSE_PER_ROUND).clamp(PAUSE_MIN, PAUSE_MAX)
             }
-            // The polls of the queues tell what is wrong with the cluster.
+            // Ignore the error: the queue polls already report problems with the cluster.
             Err(_) => PAUSE_MIN,
         };
         let _ = tokio::time::timeout(pause, again.notified()).await;
@@ -59,7 +59,7 @@ async fn losing(client: &Client, namespaces: &[Namespace]) -> Result<Vec<Exchang
         let inside = client.with_namespace(&namespace.name);
         let exchanges = match inside.list_exchanges().await {
             Ok(exchanges) => exchanges,
-            // Deleted since it was listed.
+            // The namespace was deleted after it was listed.
             Err(error) if error.is(Reason::NamespaceNotFound) => continue,
             Err(error) => return Err(error),
         };

@@ -16,7 +16,7 @@ use crate::mutex::lock;
 /// The maximum number of users that have a live view at once.
 const LOOKS_MAX: usize = 32;
 
-/// A user's name, and when it was created: a new user of an old name gets nothing of the old one's.
+/// (user name, the user's creation time). The time keeps a recreated user from inheriting the view of a deleted user of the same name.
 type Owner = (String, Option<u64>);
 
 /// The live views of the cluster, one for each logged-in user.
@@ -27,7 +27,7 @@ pub(crate) struct LiveViews {
 }
 
 impl LiveViews {
-    /// The live view of this login's user. A new view polls with this login, and ends with it.
+    /// Returns the user's live view, and creates it if needed. A new view polls with `client`, and ends when that client's login ends.
     pub(crate) fn of(
         &self,
         client: &Client,
@@ -75,7 +75,7 @@ mod tests {
 
     use super::*;
 
-    /// Its look waits for an answer that never comes, so it connects to nobody.
+    /// A login whose status check never completes, so that its live view never connects to a node.
     fn login(name: &str) -> watch::Sender<LoginStatus> {
         let user = User {
             name: name.to_owned(),

@@ -1,17 +1,17 @@
-//! The label of all that a playground makes. The live view reports no troubles of such queues.
+//! The label that marks resources created by a playground. The live view raises no alerts for queues with this label.
 
 use ticketrail_client::Labels;
 
-/// By this label alone a playground knows what is its own.
+/// The key of the label that marks a playground's resources. Ownership is decided only by this label.
 const LABEL: &str = "tr.playground";
 
-/// The labels of all that the session of this namespace makes.
+/// The labels to put on every resource that the playground in `namespace` creates.
 pub(crate) fn labels_of(namespace: &str) -> Labels {
     Labels::from([(LABEL.to_owned(), namespace.to_owned())])
 }
 
-/// Whether a playground made the namespace, or the queue or exchange in it, that has these labels. The label names its namespace, so that
-/// what somebody exports from a playground and applies elsewhere is theirs.
+/// Whether the namespace, queue or exchange with these labels belongs to a playground. The label's value must equal `namespace`, so that
+/// a topology exported from a playground and applied in another namespace does not count as a playground's.
 pub(crate) fn is_played(namespace: &str, labels: &Labels) -> bool {
     labels.get(LABEL).is_some_and(|text| text == namespace)
 }

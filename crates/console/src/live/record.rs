@@ -1,7 +1,7 @@
-//! Records all queues while nobody is logged in, so that whoever is paged sees how the trouble began.
+//! Records the history of all queues even while nobody is logged in, so that an on-call operator can see how a problem began.
 //!
-//! Its login may see more than any visitor. So its clients stay in this file, and pages read the record only through
-//! [`History::after`], for the queues that the cluster lists to their own user.
+//! The recorder's login may have more rights than any visitor. So its clients are used only in this file, and pages read the record only
+//! through [`History::after`], which limits it to the queues that their own user may list.
 
 use std::convert::Infallible;
 use std::future::pending;
@@ -22,10 +22,10 @@ use crate::mutex::lock;
 const SLOWER: u32 = 5;
 /// The pause after a node was unreachable. It may be starting.
 const UNREACHABLE_PAUSE: Duration = Duration::from_secs(1);
-/// The pause after a refusal. Each try is a failed login at a node.
+/// The pause after the recorder's login was refused. It is long because a node counts each attempt as a failed login.
 const REFUSED_PAUSE: Duration = Duration::from_secs(300);
 
-/// Uses one client for as long as it gets answers, and then the next.
+/// Records the history for ever. Uses one client until it fails, and then moves on to the next.
 pub(crate) async fn keep_recording(clients: &[Client], record: &Mutex<History>) -> Infallible {
     for client in clients.iter().cycle() {
         let Err(error) = until_lost(client, record).await;
@@ -41,7 +41,7 @@ pub(crate) async fn keep_recording(clients: &[Client], record: &Mutex<History>) 
 }
 
 async fn until_lost(client: &Client, record: &Mutex<History>) -> Result<Infallible> {
-    // A closed cluster does not count this call as a refusal, as it would a poll without a login.
+    // Wait for access using `who_am_i`. A cluster that requires logins counts an anonymous poll as a refused request, but not this call.
     let is_shut_out =
         |told: WhoAmIResponse| !told.open && told.user.is_some_and(|user| user.name == ANONYMOUS);
     while client.who_am_i().await.is_ok_and(is_shut_out) {

@@ -11,7 +11,7 @@ use super::needs::Need;
 use super::playground_label::is_played;
 use super::workers::{self, Worker};
 
-/// Publish times closer than this count as those of the same message, since they are computed from two clocks.
+/// Two publish times closer than this are treated as the same message's. They jitter because they are computed from two clocks.
 const SAME_AGE_MS: u64 = 1_500;
 
 /// A work queue, stream or consumer group, as pages get it. The `name` of a group is that of its stream.
@@ -29,7 +29,7 @@ pub(super) struct Queue {
     /// The names of the first few consumers. `None` if the cluster cannot tell.
     workers: Option<Vec<String>>,
     last_worker: Option<Worker>,
-    /// The queue's troubles, the worst first.
+    /// The queue's alerts, the worst first.
     pub(super) needs: Vec<Need>,
     bytes: u64,
     paused: bool,
@@ -61,7 +61,7 @@ pub(super) struct Queue {
     pub(super) group: Option<GroupPosition>,
 }
 
-/// What a stream keeps. Times are milliseconds since 1970.
+/// The range of messages that a stream retains. Times are milliseconds since 1970.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 struct Kept {
     first_offset: u64,
@@ -70,14 +70,14 @@ struct Kept {
     last_at: Option<u64>,
 }
 
-/// Where a group stands on its stream.
+/// A consumer group's position in its stream.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(super) struct GroupPosition {
     name: String,
     next_offset: u64,
     oldest_pending_offset: u64,
     lag: u64,
-    /// When the oldest message of its lag came, in milliseconds since 1970.
+    /// When the group's oldest unfinished message was published, in milliseconds since 1970.
     pending_at: Option<u64>,
 }
 
@@ -175,7 +175,7 @@ impl Queue {
     }
 }
 
-/// When a message of this age came. If that is about the `known` time, it is the same message, by clocks that differ a little.
+/// Converts a message's `age` at time `at` to its publish time. Returns the previous value `known` if that is close, to hide clock jitter.
 fn began(age: Duration, at: u64, known: Option<u64>) -> u64 {
     let began = at.saturating_sub(millis(age));
     let same = known.filter(|known| known.abs_diff(began) < SAME_AGE_MS);

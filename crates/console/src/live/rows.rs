@@ -8,10 +8,10 @@ use super::needs::{GroupMemory, QueueMemory, StreamMemory};
 use super::playground_label::is_played;
 use super::row::Queue;
 
-/// More time between two polls means that the cluster's clock has jumped, or that this machine has slept.
+/// Caps the time counted between two polls. A longer gap means that the cluster's clock jumped, or that this machine was asleep.
 const PASSED_MS_MAX: u64 = 15_000;
 
-/// What the last poll saw, by incarnation.
+/// The queues and groups as of the last poll, keyed by incarnation (their unique id).
 #[derive(Debug, Default)]
 pub(super) struct Rows {
     queues: HashMap<u64, (Queue, (QueueMemory, StreamMemory))>,
@@ -28,7 +28,7 @@ pub(super) struct Changed {
 }
 
 impl Rows {
-    /// All queues, all groups, and what has changed in the `passed_ms` since the previous poll.
+    /// Records a poll made `passed_ms` after the previous one. Returns (all queues, all groups, the changes since that poll).
     pub(super) fn note(
         &mut self,
         seen: Overview,
@@ -37,7 +37,7 @@ impl Rows {
     ) -> (Vec<Queue>, Vec<Queue>, Changed) {
         let mut before = std::mem::take(self);
         let (mut queues, mut groups, mut changed) = (Vec::new(), Vec::new(), Changed::default());
-        // After an error the rows are those of an earlier poll, and it would seem that nothing gets done.
+        // After a failed poll the rows are stale. Treating them as fresh would make the workers look stuck.
         let is_fresh = seen.queues_error.is_none();
         let watched_ms =
             |known: &Option<Queue>| known.as_ref().map_or(0, |_| passed_ms.min(PASSED_MS_MAX));

@@ -40,9 +40,9 @@ pub(super) struct Cluster {
     pub(super) nodes: Vec<Node>,
     /// Why the last poll failed. The data shown is then from an earlier poll.
     pub(super) error: Option<String>,
-    /// There are more queues than are looked at.
+    /// Whether the cluster has more queues than a poll fetches.
     more_queues: bool,
-    /// There are more consumer groups than are looked at.
+    /// Whether the cluster has more consumer groups than a poll fetches.
     more_groups: bool,
     /// Why publishes are refused now, and at what point they resume.
     publishes_refused: Option<String>,
@@ -55,7 +55,7 @@ pub(super) struct Node {
     pub(super) up: bool,
     /// A remark on the node's condition, if there is anything to note.
     remark: String,
-    /// Why no other node should stop now.
+    /// What is wrong with this node, if that makes it unsafe to stop another node now.
     why_not_well: Option<String>,
     address: String,
     version: String,
@@ -160,7 +160,7 @@ impl Tracker {
     }
 
     fn of_exchanges(&mut self, seen: &Overview, at: u64) -> Vec<Need> {
-        // Until a node has answered, `at` is not the cluster's time.
+        // Record the losses only once a node has reported its clock. Until then, `at` is this machine's time, not the cluster's.
         if let Some(exchanges) = self.listed.take_if(|_| seen.clock.is_some()) {
             self.losses.note(exchanges, at);
         }

@@ -1,4 +1,4 @@
-//! What shows only after many looks: rates between samples, the end of the hour, more events than are kept.
+//! Tests that need many polls: rates between samples, the expiry of samples after an hour, and the limit on events.
 
 use serde_json::{Value, json};
 use ticketrail_client::proto::StreamState;
@@ -28,7 +28,7 @@ impl Watching {
     }
 }
 
-/// All have one name, as in several namespaces, and one message in flight.
+/// A queue with one message in flight. Every queue built here is named `orders`, as if each were in its own namespace.
 fn queue(incarnation: u64, published: u64, acknowledged: u64) -> QueueRow {
     let mut row = QueueRow::default();
     (row.name, row.incarnation) = ("orders".to_owned(), incarnation);
@@ -56,7 +56,7 @@ fn each_queue_has_its_own_rates_since_its_last_sample() {
     assert_eq!(second(Some(2)), (110_000, 119, 1, 3.0, 1.0, 0));
     assert_eq!(second(None), (110_000, 208, 2, 13.0, 3.0, 0));
 
-    // One is made anew: it has no past.
+    // Queue 2 is recreated as incarnation 3, which starts without a history.
     console.look(130, seen(vec![queue(1, 130, 20), queue(3, 900, 0)]));
     assert_eq!(console.history.over(Some(1), HOUR_MS)[2].3, 1.0);
     assert!(console.seconds(Some(2)).is_empty());
@@ -74,7 +74,7 @@ fn a_user_gets_the_recorded_past_of_what_she_may_watch_and_of_nothing_else() {
             seen(vec![growing, idle, queue(3, 901, 0), queue(4, 701, 0)]),
         );
     }
-    // She may not watch queue 3. Since a restore, 4 is the number of another queue.
+    // The user may not watch queue 3. After a restore, incarnation 4 now belongs to a different queue.
     let mut other = queue(4, 1, 0);
     other.name = "mails".to_owned();
     let mut look = Tracker::default().note(seen(vec![queue(1, 36, 0), queue(2, 6, 0), other]));
@@ -117,7 +117,7 @@ fn thousands_of_queues_have_fewer_samples() {
 
 #[test]
 fn of_ten_thousand_groups_a_page_gets_only_changes_and_the_worst_troubles() {
-    // Each group has lost a message. The first one is `lag` behind.
+    // Each group has lost one message. The first group is `lag` messages behind.
     let with_groups = |lag| {
         let mut stream = queue(1, 1, 0);
         stream.stream = Some(StreamState::default());

@@ -26,12 +26,12 @@ pub(super) struct Tls {
 pub(super) struct Certificate {
     /// The certificate's role, in words.
     pub(super) what: &'static str,
-    /// In milliseconds since 1970.
+    /// When the certificate expires, in milliseconds since 1970.
     pub(super) expires_at: u64,
     pub(super) end: End,
 }
 
-/// How near the end of a certificate is.
+/// How close a certificate is to its expiry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum End {

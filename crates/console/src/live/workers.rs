@@ -1,4 +1,4 @@
-//! Who works on a queue, as short as a table or a picture needs it.
+//! Short descriptions of a queue's workers, for tables and diagrams.
 
 use serde::Serialize;
 use ticketrail_client::proto::QueueConsumer;

@@ -22,7 +22,7 @@ use crate::http::credentials::fresh_token;
 use crate::mutex::lock;
 
 pub(crate) const PATHS: [&str; 3] = ["/api/session", "/api/login", "/api/logout"];
-/// The longest name and password fit, also with each byte escaped.
+/// The size limit of a login request. It fits the longest user name and password, even with every byte escaped.
 const BODY_BYTES_MAX: usize = 8 << 10;
 const NAME_BYTES_MAX: usize = 128;
 
@@ -96,11 +96,11 @@ async fn log_in(
             return Err(Refused::field("user", message));
         }
     };
-    // Always a new id: one that the browser brings may be known to somebody else.
+    // Always issue a new session id, to prevent session fixation: an attacker may know the id that the browser sent.
     let (id, user) = (fresh_token(), access.user.clone());
     lock(&logins.sessions).begin(Key::Cookie(id.clone()), access, Instant::now())?;
     end_session(&logins, &headers, arrival);
-    // The audit log has the console's address. This line has the browser's.
+    // Log the browser's address here, because the cluster's audit log sees only the console's address.
     tracing::info!(?user, %from, "a user logged in to the console");
     let cookie = [(SET_COOKIE, logins.cookie.set(&id, &headers, arrival))];
     Ok((cookie, Json(json!({ "user": user }))).into_response())

@@ -1,6 +1,6 @@
 //! The cookie that holds the id of a session.
 //!
-//! It is `SameSite=Lax`, so that a link in a mail opens its page. `guard` refuses all else that another site causes.
+//! It is `SameSite=Lax`, so that a link in an email opens its page. `guard` refuses all other cross-site requests.
 
 use axum::http::HeaderMap;
 
@@ -11,14 +11,14 @@ use crate::http::credentials::{CookieSuffix, SECURE_PREFIX, cookies};
 pub(super) struct Cookie(pub(super) CookieSuffix);
 
 impl Cookie {
-    /// The id that a request brings. By HTTPS only the cookie that HTTPS has set counts: a forged plain page can set the other one.
+    /// The request's session id. Over HTTPS only the secure cookie is accepted, because a forged HTTP page could set the insecure one.
     pub(super) fn id<'a>(&self, headers: &'a HeaderMap, arrival: Arrival) -> Option<&'a str> {
         let own = self.name(headers, arrival);
         let (_, id) = cookies(headers).find(|(name, _)| *name == own)?;
         arrival.is_private().then_some(id)
     }
 
-    /// The cookie has no expiry, so the browser forgets it when it is closed.
+    /// Builds the `Set-Cookie` value for session `id`. It has no expiry, so the cookie lasts until the browser is closed.
     pub(super) fn set(&self, id: &str, headers: &HeaderMap, arrival: Arrival) -> String {
         let secure = if arrival.is_encrypted { "; Secure" } else { "" };
         let name = self.name(headers, arrival);

@@ -1,7 +1,7 @@
-//! Decides as which user a request reaches the cluster. The console checks no secret and no right: it passes on the user's secret.
+//! Decides which user a request acts as. The console checks neither secrets nor rights itself: it passes the user's secret to the cluster.
 //!
-//! [`admit`] gives each request its [`Shared`]: that of its session, of its bearer token, or else the console's own. `calls` logs in and
-//! out, `sessions` remembers who did, and `throttle` slows down guessing.
+//! [`admit`] gives each request the [`Shared`] of its session, of its bearer token, or else of the console's own login. `calls` handles
+//! login and logout, `sessions` tracks who is logged in, and `throttle` slows down password guessing.
 
 mod calls;
 mod cookie;
@@ -40,7 +40,7 @@ use throttle::Throttle;
 
 pub(crate) use calls::{PATHS, routes};
 
-/// Begins each token of a user. Any other `Bearer` is the console's token, or a proxy's business.
+/// The prefix of every user token. A `Bearer` value without it is the console's own token, or is meant for a proxy.
 const TOKEN_PREFIX: &str = "trk1_";
 /// The maximum number of secrets tried at once, each on its own connection. Further logins wait up to `TURN_WAIT_MAX`.
 const TRIES_AT_ONCE_MAX: usize = 8;
@@ -49,7 +49,7 @@ const SWEEP_EVERY: Duration = Duration::from_secs(1);
 
 /// The console's login state, which maps each request to a user.
 pub(crate) struct Logins {
-    /// For those who do not log in: `anonymous`, or the login that the console lends.
+    /// The state for visitors who do not log in. They act as `anonymous`, or with the console's own login.
     own: Arc<Shared>,
     own_ended: CancellationToken,
     cookie: Cookie,
@@ -70,7 +70,7 @@ enum Visitor {
 }
 
 impl Logins {
-    /// Also returns the cluster's TLS policy, as far as the console's own client can see it.
+    /// Creates the login state. Also returns a receiver of the cluster's TLS policy, as seen by the console's own client.
     pub(crate) fn new(
         client: Client,
         console: Arc<ConsoleState>,
@@ -99,7 +99,7 @@ impl Logins {
         Ok((logins, requires_tls))
     }
 
-    /// Ends sessions on time, also those that make no request.
+    /// Periodically removes expired sessions, so that they end on time even if they make no further request.
     pub(crate) async fn keep_sweeping(&self) -> Infallible {
         loop {
             sleep(SWEEP_EVERY).await;
@@ -197,7 +197,7 @@ impl Logins {
         };
         let client = self.own.client.with_login(Some(login))?;
         let told = client.who_am_i().await?;
-        // A node's admin socket takes anybody for an administrator, and a cluster without users for `anonymous`, whatever the secret.
+        // Make sure that a secret was actually checked: an admin socket accepts any secret as an admin, and a cluster without users as `anonymous`.
         let Some(user) = told.user.filter(|_| !told.secret_id.is_empty()) else {
             return Err(not_logged_in(
                 "the cluster has no users, or this console is on an admin socket, so no login is checked: open the address that the console printed",
@@ -241,7 +241,7 @@ pub(crate) async fn admit(
     };
     request.extensions_mut().insert(visitor.clone());
     let path = request.uri().path();
-    // The pages themselves contain nothing of the cluster.
+    // Static pages contain no cluster data, so they need no login. Nor do the login routes.
     let is_for_all = !api::is_api_path(path) || PATHS.contains(&path);
     let (shared, visit) = match visitor {
         _ if is_for_all => return next.run(request).await,
@@ -262,7 +262,7 @@ pub(crate) async fn admit(
     ending_with_the_login(response, &shared, visit)
 }
 
-/// Ends a response when its login ends: a page may read a stream for days.
+/// Makes an event-stream response end when its login ends. Otherwise a page could keep reading it for days.
 fn ending_with_the_login(response: Response, shared: &Shared, visit: Option<Visit>) -> Response {
     let kind = response.headers().get(CONTENT_TYPE);
     if kind.is_none_or(|kind| kind != "text/event-stream") {

@@ -16,7 +16,7 @@ const AGE_MAX: Duration = Duration::from_secs(12 * 60 * 60);
 /// The idle timeout of a session. A visible page is not idle: it streams the live view.
 const IDLE_MAX: Duration = Duration::from_secs(60 * 60);
 const SESSIONS_MAX: usize = 256;
-/// A further session of a user ends the one that was idle the longest, so that one user cannot take all the room.
+/// Beyond this limit, a user's new session evicts that user's longest-idle one, so that one user cannot take all session slots.
 const SESSIONS_PER_USER_MAX: usize = 16;
 
 /// Identifies a request's session. It is a secret, so it has no `Debug`.
@@ -31,7 +31,7 @@ pub(super) struct Sessions {
     all: HashMap<Key, Session>,
 }
 
-/// The access to the cluster with one secret. It ends with the secret, or with its last session.
+/// A cluster client logged in with one secret. It lasts until the secret stops being valid, or the last session that uses it ends.
 pub(super) struct ClusterAccess {
     pub(super) user: String,
     pub(super) secret_id: String,
@@ -45,7 +45,7 @@ struct Session {
     visit: Visit,
 }
 
-/// What a request holds of its session.
+/// A request's handle to its session.
 #[derive(Clone)]
 pub(super) struct Visit {
     pub(super) shared: Arc<Shared>,
@@ -69,7 +69,7 @@ impl Sessions {
         now: Instant,
     ) -> Result<Visit, Refused> {
         self.sweep(now);
-        // A script may send its first requests side by side.
+        // The session may already exist, because a script can send its first requests concurrently.
         if let Some(visit) = self.visit(&key, now) {
             return Ok(visit);
         }
@@ -159,7 +159,7 @@ mod tests {
     use super::*;
     use crate::shared::ConsoleState;
 
-    /// It connects to nobody.
+    /// A test `ClusterAccess` whose client never connects.
     fn access(user: &str, secret_id: &str) -> ClusterAccess {
         let console = ConsoleState {
             looks: Default::default(),

@@ -1,6 +1,7 @@
-//! Slows down the guessing of passwords. The nodes see all browsers as one client, so only the console can tell them apart.
+//! Slows down password guessing. The nodes see all browsers as one client, so only the console can tell the browsers apart.
 //!
-//! A pause is for one address, and never for a user as a whole: else anybody could lock that user out. Tokens cannot be guessed.
+//! A pause applies to one address, never to a user as a whole: otherwise anybody could lock that user out.
+//! Tokens are not throttled, because they cannot be guessed.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
@@ -17,7 +18,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(60);
 const FORGET_AFTER: Duration = Duration::from_secs(15 * 60);
 const COUNTS_MAX: usize = 4_096;
 
-/// An address with the name that it tried, or with all names.
+/// The key of a failure counter: (address, user name). A name of `None` counts the address's attempts for all users.
 type Guesser = (IpAddr, Option<String>);
 
 /// Counts wrong passwords by address, and imposes pauses.
@@ -33,7 +34,7 @@ struct Count {
 }
 
 impl Throttle {
-    /// Counts a password as wrong before it is tried, so that many at once gain nothing. The error says how long to wait.
+    /// Counts an attempt as failed before it is checked, so that parallel attempts cannot bypass the limit. The error is the time to wait.
     pub(super) fn admit(&mut self, from: IpAddr, user: &str, now: Instant) -> Result<(), Duration> {
         (self.counts).retain(|_, count| now - count.last < FORGET_AFTER);
         let [of_user, of_all] = guessers(from, user);

@@ -1,4 +1,4 @@
-//! The tasks of a session: a producer, workers, and one that counts.
+//! The tasks of a playground session: a producer, the workers, and a poller of queue statistics.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,12 +18,12 @@ use super::tally::{Drawn, Held, Marks};
 
 /// How many messages per second are drawn on the page.
 const DRAWN_PER_SECOND: f64 = 200.0;
-/// A publish that is not answered within this time is retried: nodes are killed here.
+/// A publish that is not answered within this time is retried. The timeout is short because playground users kill nodes on purpose.
 const CALL_TIMEOUT: Duration = Duration::from_millis(500);
 const SEND_EVERY: Duration = Duration::from_millis(10);
 const UNDER_WAY_MAX: usize = 256;
 const LOOK_EVERY: Duration = Duration::from_millis(250);
-/// The priority of a message that goes before the others, which have 4.
+/// The priority of urgent messages. Ordinary messages have priority 4.
 const URGENT: u32 = 9;
 
 /// Publishes at the chosen rate, and an urgent message whenever the page asks for one.
@@ -58,11 +58,11 @@ pub(super) async fn send(play: Play, urgent_rx: Arc<Mutex<mpsc::Receiver<()>>>) 
         }
         let rate = play.settings.borrow().rate;
         let now = Instant::now();
-        // At most one second of missed messages is made up for.
+        // If the producer has fallen behind, catch up by at most one second's worth of messages.
         due = f64::min(due + rate * (now - last).as_secs_f64(), rate.max(1.0));
         last = now;
         while is_urgent || (due >= 1.0 && under_way.len() < UNDER_WAY_MAX) {
-            // Sample at random: taking every second message would always pick the same kinds.
+            // Choose the messages to draw at random. Message kinds rotate, so drawing every n-th message would always show the same kinds.
             let is_drawn = is_urgent || rand::random::<f64>() * rate < DRAWN_PER_SECOND;
             if !is_urgent {
                 due -= 1.0;
@@ -92,7 +92,7 @@ async fn reached(play: &Play, publication: &Publication) -> Result<Vec<usize>> {
     Ok(reached.map(|(place, _)| place).collect())
 }
 
-/// A message with the headers by which it is followed.
+/// Builds a message with the tracking headers: when it was sent, and whether the page draws it.
 fn stamped(play: &Play, body: String, is_drawn: bool) -> Message {
     let sent_ms = i64::try_from(play.began.elapsed().as_millis()).unwrap_or_default();
     Message::new(body)
@@ -179,10 +179,10 @@ async fn publish(
     }
 }
 
-/// How long a worker waits for a cluster that is away. Then the session ends, and the page says why.
+/// How long a worker waits for an unreachable cluster. After that the session ends, and the page shows the error.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(60);
 
-/// One worker, on the queue or group whose turn it is.
+/// Runs one simulated worker. Workers are assigned round-robin to the plan's queues and groups.
 pub(super) async fn work(play: Play, worker: usize, prefetch: u32) -> Result<()> {
     let readers = play.plan.readers();
     let queue = worker % readers.len();
@@ -195,7 +195,7 @@ pub(super) async fn work(play: Play, worker: usize, prefetch: u32) -> Result<()>
         .give_up_after(GIVE_UP_AFTER)
         .start();
     let mut consumer = consumer.await?;
-    // A worker starts the next message while the settlement of the last one is stored.
+    // Await settlements in the background, so that the worker can start its next message at once.
     let mut settled = JoinSet::new();
     loop {
         let delivery = tokio::select! {
@@ -222,7 +222,7 @@ pub(super) async fn work(play: Play, worker: usize, prefetch: u32) -> Result<()>
         // Vary the working time a little.
         let part = rand::random_range(0.8..1.2);
         sleep(Duration::from_millis(habits.ms).mul_f64(part)).await;
-        // A lost lease only means that the message is delivered again.
+        // The settlement's outcome is ignored: a lost lease only means that the message is delivered again.
         if rand::random_range(0..100) < habits.fails {
             let reason = REASONS[rand::random_range(0..REASONS.len())];
             play.tally.failed(message, worker, reason);
@@ -244,7 +244,7 @@ fn drawn(id: u64, message: &Message) -> Drawn {
     Drawn { id, is_drawn }
 }
 
-/// Looks at what the queues hold, and at each dead letter once.
+/// Polls the queues' message counts and new dead letters, and records them in the tally.
 pub(super) async fn look(play: Play) -> Result<()> {
     let mut from_offset = 0;
     loop {

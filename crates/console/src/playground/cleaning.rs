@@ -1,5 +1,5 @@
-//! Nothing of a session is left: neither of one that ends, nor of those that a killed console left behind. Nothing else is deleted: a
-//! namespace, queue or exchange is a playground's by its label, never by its name.
+//! Deletes the resources of playground sessions, both when a session ends and after a console was killed. A namespace, queue or
+//! exchange is deleted only if it has the playground label, never because of its name.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::live::playground_label::{is_played, labels_of};
 
 const TRIES: u32 = 10;
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
-/// Namespaces of playgrounds that are older than this, and have lost their queues, are what a killed console left.
+/// A playground namespace counts as left behind by a killed console once it is this many seconds old and its queues have expired.
 const LEFT_BEHIND_S: i64 = 180;
 
 /// Creates the client's namespace for a session, or reuses the session's own. `None` if somebody else has one of this name.
@@ -41,7 +41,7 @@ pub(super) async fn delete_all(client: &Client) -> Result<()> {
     let exchanges = client.list_exchanges().await?.into_iter();
     for exchange in exchanges.filter(|exchange| is_ours(&exchange.labels)) {
         match client.delete_exchange(exchange.name, true).await {
-            // An exchange of somebody else leads to it.
+            // Keep the exchange: an exchange that is not the playground's routes to it.
             Err(error) if error.is(Reason::ExchangeInUse) => {}
             Err(error) if !is_gone(&error) => return Err(error),
             _ => {}
@@ -50,7 +50,7 @@ pub(super) async fn delete_all(client: &Client) -> Result<()> {
     Ok(())
 }
 
-/// Removes a playground's namespace with what it made there, through an election if need be.
+/// Deletes a playground's resources and its namespace. Retries on errors, so that it can outlast a leader election.
 pub(super) async fn clean(client: &Client, namespace: &str) {
     let client = client.with_namespace(namespace);
     for _ in 0..TRIES {
@@ -71,7 +71,7 @@ async fn clean_once(client: &Client) -> Result<()> {
     delete_all(client).await?;
     match client.delete_namespace(name).await {
         Err(error) if error.is(Reason::NamespaceNotEmpty) && !has_played_queues(client).await? => {
-            // Somebody made something of their own in it: it is theirs from now on.
+            // A user has created resources in the namespace. Keep it for them, and remove its playground label.
             let ours = labels_of(name).into_keys().collect();
             let given = client.update_labels(Labelled::Namespace, Labels::new(), ours);
             given.await.map(drop)
@@ -80,14 +80,14 @@ async fn clean_once(client: &Client) -> Result<()> {
     }
 }
 
-/// Streams do not count, since they never end by themselves.
+/// Whether the namespace still has work queues of a playground. Streams are ignored, because they never expire.
 async fn has_played_queues(client: &Client) -> Result<bool> {
     let queues = client.list_queues().await?;
     let mut work = queues.iter().filter(|queue| queue.stream.is_none());
     Ok(work.any(|queue| is_played(client.namespace(), &queue.labels)))
 }
 
-/// Removes what killed consoles left: their queues have ended by themselves. `own` is the namespace of the session that begins.
+/// Deletes playground namespaces left by killed consoles, once their queues have expired. `own` is the new session's namespace.
 pub(super) async fn sweep(client: &Client, own: &Namespace) {
     let Ok(namespaces) = client.list_namespaces().await else {
         return;
@@ -100,7 +100,7 @@ pub(super) async fn sweep(client: &Client, own: &Namespace) {
     }
 }
 
-/// Both times are the cluster's: the clock of this machine may be wrong.
+/// Whether `namespace` is an old playground. `own`'s creation time serves as "now", because this machine's clock may be wrong.
 fn may_be_left_behind(namespace: &Namespace, own: &Namespace) -> bool {
     let times = namespace.created_at.zip(own.created_at);
     is_played(&namespace.name, &namespace.labels)
@@ -124,7 +124,7 @@ mod tests {
     #[test]
     fn only_what_has_the_label_and_is_old_by_the_clusters_clock_is_swept() {
         let played = |id, seconds| made(id, seconds, labels_of(&namespace_of(id)));
-        // One cluster is decades behind this machine, and one is ahead.
+        // Test with a cluster clock decades behind this machine's, and with one far ahead.
         for now in [1_000, 1 << 40] {
             let own = played(1, now);
             assert!(may_be_left_behind(&played(2, now - 180), &own));

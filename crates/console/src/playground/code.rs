@@ -1,4 +1,4 @@
-//! The playground's settings as a program: Python with the package `ticketrail`, and the command line.
+//! Generates sample code that reproduces the playground: a Python program (package `ticketrail`) and shell commands.
 
 use ticketrail_client::Client;
 
@@ -6,7 +6,7 @@ use super::names::{DEAD, REASONS};
 use super::plan::{BACKOFF_MS, KEPT_S, MAX_DELIVERIES, Plan, Rule, Sent, Stream};
 use super::settings::{Overflow, Settings};
 
-/// A comment on TLS for the top of both programs. The console does not know where the reader keeps the CA's certificate.
+/// The TLS hint at the top of both code samples. It is only a comment, since the console does not know where the user's CA file is.
 pub(super) fn how_to_connect(client: &Client) -> String {
     if !client.is_encrypted() {
         return String::new();
@@ -85,7 +85,7 @@ else:
     )
 }
 
-/// A setting that is off is named, too, so that a queue of an earlier run loses it.
+/// The queue settings as Python keyword arguments. Disabled ones are passed as `None`, to clear them on a queue from an earlier run.
 fn python_settings(settings: &Settings) -> String {
     let or_none = |value: Option<String>| value.unwrap_or_else(|| "None".to_owned());
     let seconds = |ms: u64| (ms as f64 / 1_000.0).to_string();
@@ -139,7 +139,7 @@ fn python_publish(plan: &Plan, sent: &Sent) -> String {
     format!("cluster.publish_to_exchange(\"{exchange}\", \"hello\"{key}{headers}{end}")
 }
 
-/// A further argument of a call, or nothing.
+/// The `, key="..."` argument of a Python call, or an empty string if there is no key.
 fn python_key(key: &str) -> String {
     match key {
         "" => String::new(),
@@ -147,7 +147,7 @@ fn python_key(key: &str) -> String {
     }
 }
 
-/// A further argument of a call, or nothing.
+/// The `, headers={...}` argument of a Python call, or an empty string if there are no headers.
 fn python_headers(headers: &[(&str, &str)]) -> String {
     if headers.is_empty() {
         return String::new();

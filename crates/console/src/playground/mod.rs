@@ -34,10 +34,10 @@ use session::Session;
 use settings::Settings;
 
 const SESSIONS_MAX: usize = 8;
-/// The maximum bytes of key and headers in a message that is sent by hand: they are drawn on it.
+/// The maximum bytes of routing key and headers in a manually sent message. They must fit the label that the page draws on it.
 const LABEL_BYTES_MAX: usize = 100;
 
-/// All sessions, each with the login whose page began it. No other login can find it.
+/// All playground sessions. Each is visible only to the login that started it.
 #[derive(Clone, Default)]
 pub(crate) struct Playgrounds {
     sessions: Arc<Mutex<HashMap<u64, Owned>>>,
@@ -51,7 +51,7 @@ impl Playgrounds {
         if sessions.len() >= SESSIONS_MAX {
             return None;
         }
-        // Numbers that JavaScript can hold.
+        // Keep the id small enough for JavaScript to represent exactly.
         let id = rand::random_range(1..=u64::from(u32::MAX));
         let session = Arc::new(Session::start(&owner.client, id, settings));
         sessions.insert(id, (Arc::downgrade(owner), Arc::clone(&session)));

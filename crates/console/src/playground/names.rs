@@ -1,11 +1,11 @@
 //! What things are called in a playground.
 
-/// Where messages go that nobody could work on.
+/// The name of the playground's dead-letter queue.
 pub(super) const DEAD: &str = "dead";
 /// The headers that say when a message was sent, and whether the page draws it.
 pub(super) const SENT_MS: &str = "sent_ms";
 pub(super) const DRAWN: &str = "drawn";
-/// What workers say when they fail.
+/// The failure reasons that simulated workers report.
 pub(super) const REASONS: [&str; 3] = [
     "the database did not answer",
     "the customer has no address",

@@ -11,9 +11,9 @@ use super::names::DEAD;
 use super::settings::{Overflow, Settings};
 use crate::live::playground_label::labels_of;
 
-/// Failures until a message is given up.
+/// The number of failed deliveries after which a message is dead-lettered.
 pub(super) const MAX_DELIVERIES: u32 = 3;
-/// The first wait before a message that failed comes again.
+/// The initial backoff before a failed message is redelivered.
 pub(super) const BACKOFF_MS: u64 = 500;
 /// The idle time after which queues expire, in case a killed console left them behind.
 const IDLE_EXPIRY_MS: u64 = 60_000;
@@ -30,7 +30,7 @@ pub(super) struct Plan {
     pub(super) queues: &'static [&'static str],
     pub(super) stream: Option<Stream>,
     pub(super) bindings: &'static [Rule],
-    /// The kinds of messages, which come by turns. The first one reaches a queue.
+    /// The kinds of messages, published in rotation. The first kind always reaches a queue.
     pub(super) messages: &'static [Sent],
 }
 
@@ -40,11 +40,11 @@ pub(super) struct Stream {
     pub(super) groups: &'static [&'static str],
 }
 
-/// What has workers and waiting messages: a work queue, or a group of a stream.
+/// A source that workers consume from: a work queue, or a consumer group of a stream.
 #[derive(Clone, Copy)]
 pub(super) struct Reader {
     pub(super) queue: &'static str,
-    /// Empty for a work queue.
+    /// The consumer group's name; empty for a work queue.
     pub(super) group: &'static str,
 }
 
@@ -281,7 +281,7 @@ impl Sent {
     }
 }
 
-/// What an exchange looks at, as it is written on a message or a binding: `kern.error`, or `format=png, size=large`.
+/// Formats a routing key and headers as the caption of a message or binding: `kern.error`, or `format=png, size=large`.
 pub(super) fn label(key: &str, headers: &[(&str, &str)]) -> String {
     let key = (!key.is_empty()).then(|| key.to_owned());
     let headers = headers.iter().map(|(key, value)| format!("{key}={value}"));
@@ -307,7 +307,7 @@ fn work(settings: &Settings) -> QueueSettings {
     }
 }
 
-/// What a queue with workers has in common with a group.
+/// The delivery settings that work queues and consumer groups share.
 fn deliveries() -> QueueSettings {
     QueueSettings {
         max_deliveries: Some(MAX_DELIVERIES),

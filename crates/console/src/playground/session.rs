@@ -21,7 +21,7 @@ const TELL_EVERY: Duration = Duration::from_millis(50);
 const STATE_EVERY: u32 = 5;
 /// The delay before a session restarts after an error.
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
-/// How often queues are redeclared, which counts as a use: without workers they would end by their `idle_expiry`.
+/// How often the queues are redeclared. That counts as use, and so keeps `idle_expiry` from deleting queues that have no workers.
 const USE_EVERY: Duration = Duration::from_secs(20);
 
 /// One page's playground: its namespace, producers and workers.
@@ -92,7 +92,7 @@ impl Session {
     }
 
     pub(super) fn send_urgent(&self) {
-        // If the channel is full, one more urgent message would not be noticed.
+        // Drop the request if the channel is full: with so many urgent messages pending, nobody would miss one.
         let _ = self.urgent.try_send(());
     }
 
@@ -100,7 +100,7 @@ impl Session {
         self.play.borrow().clone()
     }
 
-    /// What is new for the page; none once the session ends.
+    /// Waits for the next update to send to the page. Returns `None` once the session ends.
     pub(super) async fn next(&self) -> Option<String> {
         let mut ticks = self.ticks.lock().await;
         tokio::select! {
@@ -149,7 +149,7 @@ async fn play(
     let mut wanted = wanted.clone();
     let (mut senders, mut workers) = (JoinSet::new(), JoinSet::new());
     let mut before: Option<Settings> = None;
-    // Workers that start later measure waiting times from the same moment as the producer.
+    // The time origin that the producer and all workers share for measuring waiting times, including workers that start later.
     let mut began = Instant::now();
     loop {
         let settings = wanted.borrow_and_update().clone();

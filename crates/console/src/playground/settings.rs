@@ -5,7 +5,7 @@ use ticketrail_client::ExchangeType;
 
 use crate::http::answer::Refused;
 
-/// Bounds of the controls: enough to see what happens, and nothing that hurts a cluster.
+/// Upper limits of the controls: high enough for a demonstration, but too low to harm a cluster.
 const RATE_MAX: f64 = 1_000.0;
 const WORKERS_MAX: usize = 12;
 const WORK_MS_MAX: u64 = 60_000;
@@ -16,19 +16,19 @@ const PREFETCH_MAX: u32 = 1_000;
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Settings {
-    /// The type of the exchange, with a small topology for each.
+    /// The exchange type, which selects one of the ready-made topologies.
     pub(super) exchange: Exchange,
     /// Whether to use a stream with two groups and a work queue, instead of the exchange's topology.
     #[serde(default)]
     pub(super) stream: bool,
-    /// Messages a second.
+    /// The publish rate, in messages per second.
     pub(super) rate: f64,
     pub(super) workers: Vec<Worker>,
-    /// How long messages may wait.
+    /// The messages' time to live.
     pub(super) ttl_ms: Option<u64>,
     /// How many messages a queue may hold.
     pub(super) limit: Option<u64>,
-    /// What happens at the limit.
+    /// What a queue does when it reaches `limit`.
     pub(super) overflow: Overflow,
     pub(super) prefetch: u32,
 }

@@ -1,4 +1,4 @@
-//! What happened in a session: for the page to draw, and measured.
+//! Collects a playground session's events, which the page animates, and its statistics.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Mutex;
@@ -32,9 +32,9 @@ struct Inner {
     dead: u64,
     kept: u64,
     waits: VecDeque<(Instant, u64)>,
-    /// Copies, by message and queue, that were confirmed and not delivered yet, or delivered before their confirm was heard of.
+    /// Message copies, keyed by (message id, queue index), for which only the publish confirmation or only the first delivery has been seen.
     followed: HashMap<(u64, usize), Followed>,
-    /// What went wrong last, until something goes right.
+    /// The latest error to show on the page. A successful publish clears it.
     trouble: String,
 }
 
@@ -44,14 +44,14 @@ enum Followed {
     Delivered,
 }
 
-/// Everything since the session began.
+/// Message totals since the session began.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 struct Counts {
-    /// Messages; an exchange makes several copies of one.
+    /// The number of confirmed messages. Each counts once here, and once per queue that it reached in `copies`.
     confirmed: u64,
     copies: u64,
     refused: u64,
-    /// Confirmed and dropped, because no binding took them.
+    /// Messages that were confirmed but dropped, because they matched no binding.
     unroutable: u64,
     received: u64,
     done: u64,
@@ -79,7 +79,7 @@ pub(super) struct Drawn {
     pub(super) is_drawn: bool,
 }
 
-/// What a message is drawn with.
+/// The attributes that determine how the page draws a message.
 #[derive(Clone, Debug, Default, Serialize)]
 pub(super) struct Marks {
     /// The message's key or headers.
@@ -90,7 +90,7 @@ pub(super) struct Marks {
 }
 
 impl Tally {
-    /// A message is stored in these queues, or in none.
+    /// Records a confirmed publish. `queues` are the indexes of the queues that stored the message; empty if it was unroutable.
     pub(super) fn confirmed(&self, message: Drawn, queues: &[usize], marks: &Marks) {
         let mut inner = lock(&self.inner);
         inner.trouble.clear();
@@ -103,7 +103,7 @@ impl Tally {
         inner.draw(message, json!(["published", message.id, queues, marks]));
     }
 
-    /// A message was refused, since a queue was full.
+    /// Records that a publish was refused because a queue was full.
     pub(super) fn refused(&self, is_drawn: bool) {
         let mut inner = lock(&self.inner);
         inner.counts.refused += 1;
@@ -159,7 +159,7 @@ impl Tally {
         inner.draw(message, json!(["died", message.id, queue, reason, failure]));
     }
 
-    /// What the queues hold, and how many messages they dropped.
+    /// Records the queues' current message counts, the number of dead letters, and the total of dropped messages.
     pub(super) fn holds(&self, queues: Vec<Held>, dead: u64, dropped: u64) {
         let mut inner = lock(&self.inner);
         (inner.queues, inner.dead) = (queues, dead);
@@ -170,7 +170,7 @@ impl Tally {
         }
     }
 
-    /// How many messages the stream keeps.
+    /// Records how many messages the stream retains.
     pub(super) fn keeps(&self, kept: u64) {
         lock(&self.inner).kept = kept;
     }
@@ -236,7 +236,7 @@ impl Inner {
         self.events.push_back(event);
     }
 
-    /// The confirm and the first delivery arrive in any order. After both, the copy is no longer tracked.
+    /// Records a copy's publish confirmation or first delivery, which may arrive in either order. After both, the copy is no longer tracked.
     fn follow(&mut self, copy: (u64, usize), heard: Followed) {
         match self.followed.remove(&copy) {
             Some(known) if known != heard => {}
@@ -258,7 +258,7 @@ mod tests {
             is_drawn: id == 1,
         };
         tally.confirmed(message(1), &[0, 1], &Marks::default());
-        // This one is delivered before its producer hears of the confirm.
+        // Message 2 is delivered before its producer receives the confirmation.
         tally.received(message(2), (0, 0), 1, 5);
         tally.confirmed(message(2), &[0], &Marks::default());
         assert_eq!(tally.take(true)["not_received"], 2);

@@ -1,4 +1,4 @@
-//! `audit`
+//! The arguments of `ticketrail audit`.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! A copy of a cluster, and a new cluster from it.
+//! The arguments of `ticketrail backup` and `ticketrail restore`.
 
 use std::path::PathBuf;
 

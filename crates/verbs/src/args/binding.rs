@@ -1,4 +1,4 @@
-//! `binding ...`
+//! The arguments of `ticketrail binding`.
 
 use clap::{Args, Subcommand};
 use ticketrail_views::settings::HeadersMatch;

@@ -1,4 +1,4 @@
-//! `cancel`.
+//! The arguments of `ticketrail cancel`.
 
 use std::fmt;
 

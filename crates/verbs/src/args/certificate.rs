@@ -1,4 +1,4 @@
-//! `certificate`
+//! The arguments of `ticketrail certificate`.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! The cluster: look at it, change who belongs to it.
+//! The arguments of `ticketrail cluster`, which inspects the cluster and changes its members.
 
 use clap::Subcommand;
 

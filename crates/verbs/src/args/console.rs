@@ -1,4 +1,4 @@
-//! `console`: pages for a browser.
+//! The arguments of `ticketrail console`, which serves the web console.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! Contexts: clusters by name, instead of long options.
+//! The arguments of `ticketrail context`. A context stores a cluster's connection options under a name.
 
 use clap::Subcommand;
 

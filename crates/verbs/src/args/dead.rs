@@ -1,4 +1,4 @@
-//! `dead ...`
+//! The arguments of `ticketrail dead`, which manages dead letters.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -194,8 +194,8 @@ pub(crate) struct OneLetter {
     pub(crate) from: Option<String>,
 }
 
-/// Which dead letters; what is given must all fit.
-// This must be the last field wherever it is used: later options would appear under its heading.
+/// Selects dead letters. A dead letter must match all options that are given.
+// Flatten this struct as the last field of its parent, or `--help` would list later options under this struct's heading.
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Which dead letters")]
 pub(crate) struct LetterFilter {

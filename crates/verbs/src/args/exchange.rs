@@ -1,4 +1,4 @@
-//! `exchange ...`
+//! The arguments of `ticketrail exchange`.
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};

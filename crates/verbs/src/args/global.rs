@@ -121,7 +121,8 @@ impl Global {
         endpoints.iter().any(|one| one.starts_with("unix:"))
     }
 
-    /// Notes how each option was given. An empty variable counts as none. An empty flag does not: `--ca "$UNSET"` must not turn TLS off.
+    /// Records each option's source. An empty environment variable counts as unset, but an empty flag does not:
+    /// `--ca "$UNSET"` must not turn TLS off.
     pub(super) fn note_given(&mut self, matches: &ArgMatches) {
         let by = |id: &str| match matches.value_source(id) {
             Some(ValueSource::CommandLine) => By::Flag,
@@ -147,9 +148,9 @@ impl Global {
 pub(crate) struct ChosenLogin {
     pub(crate) login: Option<Login>,
     pub(crate) origin: Origin,
-    /// A context is used, and no option leads to other nodes or trusts another CA.
+    /// Whether a context is in use, and no option overrides it with other endpoints, another server name or another CA.
     pub(crate) reaches_context: bool,
-    /// Naming that context would lead into the same namespace, too.
+    /// Whether selecting the context by name would keep this command's namespace: the context sets the same one, or none.
     pub(crate) keeps_namespace: bool,
 }
 
@@ -161,8 +162,8 @@ pub(crate) enum Origin {
     Flag,
     Variables,
     Context,
-    /// The context has a login, but the options point elsewhere.
+    /// The context's login is not sent, because the options select other endpoints, another server name or another CA.
     Withheld,
-    /// Anyone who can open the admin socket is an administrator.
+    /// No login is needed: anyone who can open the admin socket is an administrator.
     AdminSocket,
 }

@@ -1,4 +1,4 @@
-//! `init`
+//! The arguments of `ticketrail init`.
 
 use std::path::PathBuf;
 

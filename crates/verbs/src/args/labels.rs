@@ -1,4 +1,4 @@
-//! Labels: at `create`, and as the verb `label`.
+//! The arguments for labels, both of the `create` verbs and of the `label` verbs.
 
 use clap::Args;
 

@@ -1,4 +1,4 @@
-//! `lease ...`
+//! The arguments of `ticketrail lease`.
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};

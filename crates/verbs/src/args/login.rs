@@ -1,4 +1,4 @@
-//! `login`
+//! The arguments of `ticketrail login`.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! Messages out: `receive`, `settle`, `consume`.
+//! The arguments of `ticketrail receive`, `settle` and `consume`.
 
 use std::time::Duration;
 

@@ -45,7 +45,7 @@ const ELSEWHERE: [(&str, &str); 16] = [
     ("--session-id", "write --group-key KEY"),
 ];
 
-/// Verbs that users try after a noun, and their equivalents here.
+/// Subcommands that users often guess, as (parent command, guessed verb, actual verb).
 const VERBS: [(&str, &str, &str); 7] = [
     ("dead", "replay", "redrive"),
     ("dead", "retry", "redrive"),
@@ -56,7 +56,7 @@ const VERBS: [(&str, &str, &str); 7] = [
     ("queue", "status", "show"),
 ];
 
-/// Verbs that people look for behind `stream`. A stream is a queue, so they are those of `queue`.
+/// Verbs that users try after `ticketrail stream`, each with the `queue` command to use instead, since a stream is a queue.
 const OF_A_STREAM: [(&str, &str); 6] = [
     ("create", "queue create NAME --kind stream"),
     ("list", "queue list"),
@@ -66,7 +66,7 @@ const OF_A_STREAM: [(&str, &str); 6] = [
     ("delete", "queue delete NAME"),
 ];
 
-/// First words that users try, and their equivalents here.
+/// Top-level commands that users often guess, as (guess, actual command).
 const FIRST_WORDS: [(&str, &str); 5] = [
     ("send", "publish"),
     ("search", "message search"),
@@ -75,12 +75,12 @@ const FIRST_WORDS: [(&str, &str); 5] = [
     ("list", "queue list"),
 ];
 
-/// The mistake in these words, which `command` could not read.
+/// Improves the usage line and the tip of `error`, which clap returned when `command` failed to parse `words`.
 pub(super) fn explained(error: Error, command: Command, words: &[OsString]) -> Error {
     if is_help(&error) {
         return error;
     }
-    // Usage lines show options from the environment as if they had to be typed.
+    // Parse again without the variables of global and defaulted options: clap's usage line would show those options as required.
     let typed =
         command.mut_args(
             |arg| match arg.get_default_values().is_empty() && !arg.is_global_set() {

@@ -481,7 +481,7 @@ mod tests {
         }
     }
 
-    /// The lines of help texts that can be typed.
+    /// Collects the example command lines from the help texts.
     fn examples(command: &Command) -> Vec<String> {
         let help = command.get_after_help().map(ToString::to_string);
         let help = help.unwrap_or_default();

@@ -1,4 +1,4 @@
-//! `namespace`
+//! The arguments of `ticketrail namespace`.
 
 use clap::{Args, Subcommand};
 

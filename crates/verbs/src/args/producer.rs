@@ -1,4 +1,4 @@
-//! `producer ...`
+//! The arguments of `ticketrail producer`.
 
 use clap::Subcommand;
 

@@ -1,4 +1,4 @@
-//! `publish`.
+//! The arguments of `ticketrail publish`.
 
 use std::path::PathBuf;
 use std::time::Duration;

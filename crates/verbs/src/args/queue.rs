@@ -1,4 +1,4 @@
-//! `queue ...`
+//! The arguments of `ticketrail queue`.
 
 use clap::{Args, Subcommand, ValueEnum};
 use ticketrail_views::settings::{QueueChanges, QueueOptions};

@@ -1,4 +1,4 @@
-//! `route ...`
+//! The arguments of `ticketrail route`.
 
 use clap::{Args, Subcommand};
 

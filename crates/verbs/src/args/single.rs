@@ -1,4 +1,4 @@
-//! `message ...`
+//! The arguments of `ticketrail message`.
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};

@@ -1,4 +1,4 @@
-//! `group ...` and `stream ...`
+//! The arguments of `ticketrail group` and `ticketrail stream`.
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
@@ -92,7 +92,7 @@ pub(crate) struct GroupName {
     pub(crate) name: String,
 }
 
-// The option of each verb that takes a work queue or a group.
+// The `--group` option, shared by all verbs that act on either a work queue or a consumer group.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct InGroup {
     /// The consumer group, if the queue is a stream

@@ -1,4 +1,4 @@
-//! `topology ...`
+//! The arguments of `ticketrail topology`.
 
 use std::path::PathBuf;
 
@@ -12,7 +12,7 @@ pub(crate) enum Topology {
     Export,
 }
 
-/// What `topology apply` reads, by an example.
+/// Help text with an example of the file that `topology apply` reads.
 const EXAMPLE: &str = r#"Example:
   ticketrail topology apply shop.toml --dry-run
 

@@ -1,4 +1,4 @@
-//! `transact`.
+//! The arguments of `ticketrail transact`.
 
 use std::time::Duration;
 

@@ -54,7 +54,7 @@ The file has no secrets. Without `namespace`, a permission is for the namespace 
   names = ["orders*"]
   namespace = "shop""#;
 
-/// Words of other brokers for a right.
+/// Other brokers' names for rights, each with the equivalent right in Ticketrail.
 const ELSEWHERE: [(&str, Right); 9] = [
     ("read", Right::Consume),
     ("receive", Right::Consume),

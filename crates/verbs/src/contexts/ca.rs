@@ -10,7 +10,7 @@ use crate::args::By;
 use crate::failure::{Failure, Result};
 use crate::show;
 
-/// One or more CAs that can be used.
+/// One or more trusted CA certificates, already parsed.
 pub(crate) struct Ca {
     pem: Pem,
     trust: Trust,
@@ -70,7 +70,7 @@ impl Ca {
 }
 
 fn warn_of_key(option: &str, pem: &Pem) {
-    // A command that fails reads its options a second time.
+    // Warn only once, although a failing command loads its options a second time.
     static WARNED: Once = Once::new();
     if pem.as_str().contains("PRIVATE KEY-----") {
         WARNED.call_once(|| {

@@ -18,14 +18,14 @@ use crate::file_set::write_private;
 /// The variable that overrides the file's path.
 pub const FILE_VARIABLE: &str = "TICKETRAIL_CONTEXTS_FILE";
 const IN_CONFIG_FOLDER: &str = "ticketrail/contexts.toml";
-/// Enough for hundreds of contexts that each have a bundle of all public CAs.
+/// The size limit of the contexts file: enough for hundreds of contexts that each have a bundle of all public CAs.
 const FILE_MIB_MAX: u64 = 64;
 
 /// All contexts of a user. Unknown keys are refused, because writing the file again would drop them.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ContextsFile {
-    /// None for a user without a home.
+    /// The file's path; `None` if the user has no home directory.
     #[serde(skip)]
     path: Option<PathBuf>,
     pub(crate) current: Option<String>,
@@ -46,7 +46,7 @@ pub(crate) struct Stored {
 }
 
 impl ContextsFile {
-    /// Empty if there is no file.
+    /// Reads the contexts file. A missing file is treated as empty.
     pub(crate) fn read() -> Result<Self> {
         path(|name| std::env::var_os(name)).map_or_else(|| Ok(Self::default()), Self::read_at)
     }
@@ -126,7 +126,7 @@ fn path(variable: impl Fn(&str) -> Option<OsString>) -> Option<PathBuf> {
 }
 
 fn replace(path: &Path, text: &str) -> io::Result<()> {
-    // A symlink stays a symlink.
+    // Resolve symlinks, so that the link's target is replaced and not the link itself.
     let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
     if path.exists() && !path.is_file() {
         let sentence = format!("it is no regular file: set {FILE_VARIABLE} to one");

@@ -1,7 +1,7 @@
-//! Which login a command uses: that of --token-file, else that of the variables, else that of its context.
+//! Chooses a command's login: `--token-file` first, then the environment variables, then the stored context.
 //!
-//! Unlike those for endpoints, these variables also win over a named context. Whoever sets a program's token must not act as the
-//! administrator whose login the context has.
+//! Unlike the endpoint variables, the login variables also override an explicitly named context. Somebody who sets a program's token
+//! must not end up acting as the administrator whose login is stored in the context.
 
 use std::fmt;
 use std::path::Path;
@@ -31,7 +31,7 @@ pub(crate) struct StoredLogin {
     /// The user's name. Unknown if the token was only copied from a file.
     pub(crate) user: Option<String>,
     pub(crate) token: Token,
-    /// `login` got the token for a password. Nobody else has it, so `logout` ends it.
+    /// Whether `ticketrail login` got the token in exchange for a password. Nobody else has such a token, so `logout` revokes it.
     #[serde(default)]
     pub(crate) is_session: bool,
 }
@@ -44,7 +44,7 @@ pub(crate) struct Token(String);
 impl Token {
     const PREFIX: &str = "trk1_";
 
-    /// Reads what a file or a person gave. `source` names that in the error, which never quotes the text.
+    /// Parses a token from a file's contents or from user input. The error names `source`, and never quotes `text`.
     pub(crate) fn read(text: &str, source: &str) -> Result<Self> {
         let text = text.trim();
         match Self::is_one(text) {
@@ -111,7 +111,7 @@ pub(super) fn choose(
     })
 }
 
-/// Whether the command goes to some of the context's nodes, and checks them as the context does.
+/// Whether the command connects only to nodes of the `stored` context, and with that context's CA and server name.
 fn reaches(global: &Global, stored: &Stored) -> bool {
     let nodes = |list: &str| {
         let all = parse_endpoints(list).unwrap_or_default().into_iter();
@@ -146,7 +146,7 @@ fn check_path(path: &Path) -> Result {
     }
 }
 
-/// The variables of a login that are set here.
+/// The names of the login variables that are set, and not empty, in this process's environment.
 pub(crate) fn login_variables() -> Vec<&'static str> {
     let is_set = |name: &&str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
     LOGIN_VARIABLES.into_iter().filter(is_set).collect()

@@ -29,7 +29,7 @@ pub(crate) fn settle(global: Global) -> Result<Global> {
     settle_with(global, ContextsFile::read, of_variables)
 }
 
-/// `read` is called only if a context may be used: a damaged file must not stop a command that names its nodes.
+/// Resolves the options. `read` loads the contexts file only if needed, so a damaged file cannot stop a command that names its nodes.
 fn settle_with(
     mut global: Global,
     read: impl FnOnce() -> Result<ContextsFile>,
@@ -93,7 +93,7 @@ fn fill(global: &mut Global, stored: Stored, name: &str) -> Option<Pem> {
     stored.ca.map(|text| pem_of(name, &text))
 }
 
-/// The CA of a context, as errors name it.
+/// Wraps a context's CA text in a `Pem` whose errors name that context.
 pub(crate) fn pem_of(context: &str, text: &str) -> Pem {
     Pem::text(format!("the context `{context}`"), text)
 }
@@ -111,7 +111,7 @@ pub(crate) fn connector(ca: Option<&Ca>, server_name: Option<&str>) -> Result<Op
     connector.map(Some)
 }
 
-/// Adds to a failure to connect which context was used: nothing on the command line may show that.
+/// Adds the context's name to a connection failure, since the command line may not show which context was used.
 pub(crate) fn named_in(failure: Failure, global: &Global) -> Failure {
     let (Failure::Cluster { error, .. }, Some(name)) = (&failure, &global.context) else {
         return failure;
@@ -137,7 +137,7 @@ pub(crate) fn was_used(name: &str) -> String {
     )
 }
 
-/// The current context and its endpoints, for a remark. A file that cannot be read has none.
+/// The current context, as (name, endpoints). `None` if there is none, or if the contexts file cannot be read.
 pub(crate) fn current() -> Option<(String, String)> {
     let file = ContextsFile::read().ok()?;
     let (name, stored) = file.current().ok()??;
@@ -166,7 +166,7 @@ mod tests {
     use crate::args::{ChosenLogin, Origin};
     use crate::show::Format;
 
-    /// `prod` is current and has a CA. `test` is plain.
+    /// A file with two contexts: `prod` is current and has a CA; `test` uses no TLS.
     fn file() -> Result<ContextsFile> {
         let now = SystemTime::now();
         let (_, ca) = ticketrail_tls::Ca::create(now..now).unwrap();

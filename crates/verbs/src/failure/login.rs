@@ -1,4 +1,4 @@
-//! What to type after a refusal that is about users. The cluster cannot know where a command has its login from.
+//! Suggests commands after a login or permission error. The cluster cannot, since it does not know where the login came from.
 
 use ticketrail_client::Error;
 

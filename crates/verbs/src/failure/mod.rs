@@ -31,7 +31,7 @@ Exit codes:
 
 With --output json, an error is one JSON object on the last line of standard error.";
 
-/// Calls and fields of the API, which no verb has: advice that names them is for programs.
+/// Names of API calls and fields that the command line lacks. Advice that mentions one is removed from error messages.
 const FOR_PROGRAMS: [&str; 33] = [
     "CreateNamespace",
     "CreateQueue",
@@ -86,7 +86,7 @@ pub enum Failure {
         error: Error,
         /// Lines on what to do next.
         hints: Vec<String>,
-        /// What an unknown outcome means.
+        /// What to tell the user if it is unknown whether the call took effect.
         effect: Effect,
         /// Whether the settings that the error names belong to a stream.
         is_of_stream: bool,
@@ -97,7 +97,7 @@ pub enum Failure {
     Unwell(String),
     /// The command line asks for something that makes no sense.
     Usage(String),
-    /// This machine failed.
+    /// A local operation failed, such as reading a file.
     Local(String),
     /// A signal interrupted the command; the text says how far it got, and how to continue.
     Stopped {
@@ -110,7 +110,7 @@ pub enum Failure {
     BrokenPipe,
 }
 
-/// What an unknown outcome means for the user.
+/// What it means for the user when a failed call may or may not have taken effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Effect {
     /// The command is not idempotent, so the user should check before retrying.
@@ -141,7 +141,7 @@ impl Failure {
         }))
     }
 
-    /// Converts the error of a call that comes before any change.
+    /// Converts the error of a preparatory call, made before the command has changed anything.
     pub(crate) fn before_change(error: Error) -> Self {
         Self::from(error).with_effect(Effect::Nothing)
     }
@@ -169,7 +169,7 @@ impl Failure {
         self
     }
 
-    /// Sets what an unknown outcome means.
+    /// Sets what to tell the user if it is unknown whether the call took effect.
     pub fn with_effect(mut self, said: Effect) -> Self {
         if let Self::Cluster { effect, .. } = &mut self {
             *effect = said;
@@ -211,7 +211,7 @@ impl Failure {
             Self::Cluster { .. } | Self::Refused(_) => REFUSED,
             Self::Usage(_) => USAGE,
             Self::Local(_) => LOCAL,
-            // The convention of shells.
+            // By shell convention, the exit code is 128 plus the signal number.
             Self::Stopped { by, .. } => u8::try_from(128 + by.as_raw_value()).unwrap_or(LOCAL),
             Self::BrokenPipe => 0,
         }
@@ -228,7 +228,7 @@ impl Failure {
             } => {
                 let sentence = in_options(for_people(error), error.field());
                 let mut lines = vec![format!("error: {sentence} ({})", error.reason())];
-                // A single violation often is the sentence itself.
+                // Skip violations that the error message already contains, as it often does if there is only one.
                 let violations = error.violations().iter();
                 let violations =
                     violations.filter(|(_, text)| !error.message().contains(text.as_str()));
@@ -257,7 +257,7 @@ impl Failure {
         }
     }
 
-    /// Writes the lines, or an object for programs, and gives the exit code. Standard output has only results, in either format.
+    /// Prints the failure to standard error as text or JSON, and returns the exit code. Standard output is only for results.
     pub fn report(&self, format: Format) -> ExitCode {
         use io::Write;
         let mut stderr = io::stderr().lock();
@@ -266,7 +266,7 @@ impl Failure {
             Format::Json => Vec::from_iter(json::object(self).map(|object| object.to_string())),
         };
         for line in lines {
-            // Nobody is left to tell if even this fails.
+            // Ignore a failed write to standard error: there is nowhere left to report it.
             let _ = writeln!(stderr, "{line}");
         }
         if let Self::Stopped { by, .. } = self {
@@ -276,12 +276,12 @@ impl Failure {
     }
 }
 
-/// The sentence of the cluster, without advice that only a program can take. What helps here is in the hints.
+/// The cluster's error message, without advice about API calls. Advice for the command line is added separately, as hints.
 pub(crate) fn for_people(error: &Error) -> &str {
     match error.reason() {
-        // The hints list the refused items as the user typed them.
+        // A short message is enough: the hints list the refused items as the user typed them.
         "TRANSACTION_REFUSED" => "the transaction was refused, and nothing was done",
-        // These errors suggest a command, in which a name may look like an API call.
+        // Keep these messages whole: they suggest a command, in which a name could be mistaken for an API call.
         "NOT_ALLOWED" | "NOT_LOGGED_IN" => error.message(),
         _ => without_calls(error.message()),
     }

@@ -1,4 +1,4 @@
-//! What to type after a failure of TLS. The library's sentence cannot name flags.
+//! Suggests command-line flags after a TLS failure, which the client library's error message cannot do.
 
 use ticketrail_client::Error;
 

@@ -1,4 +1,4 @@
-//! Suggested commands that can be pasted: the typed one with other options, and others for the same cluster and namespace.
+//! Builds commands for the user to paste: the current command with changed options, or another for the same cluster and namespace.
 
 use std::path::Path;
 
@@ -6,7 +6,7 @@ use crate::args::{By, ENDPOINTS_DEFAULT, Global};
 use crate::contexts;
 use crate::show::quoted;
 
-/// Verbs that are advised and act in a namespace.
+/// Verbs that act in a namespace, and so may need `--namespace` when they appear in a suggested command.
 const IN_A_NAMESPACE: [&str; 12] = [
     "binding", "cancel", "dead", "exchange", "group", "lease", "message", "producer", "publish",
     "queue", "route", "stream",
@@ -47,7 +47,7 @@ pub(crate) fn in_same_place(text: &str, global: &Global) -> String {
     let endpoints =
         Some(&global.endpoints).filter(|these| Some(*these) != usual_endpoints.as_ref());
     let context = global.context.clone().unwrap_or_default();
-    // A CA that was read from a pipe is PEM text by now.
+    // Leave out a CA that was read from a pipe: `global.ca` then holds PEM text instead of a path.
     let ca = global.ca.as_ref().filter(|ca| !ca.contains('\n'));
     let flags = [
         ("context", given.context, Some(&context)),
@@ -61,7 +61,7 @@ pub(crate) fn in_same_place(text: &str, global: &Global) -> String {
     ];
     let flags = flags.into_iter().filter(|(_, by, _)| *by == By::Flag);
     let token_file = global.token_file.as_ref().and_then(|path| path.to_str());
-    // A value that is not a file may be a token that was typed in its place.
+    // Repeat the value only if it names a file: otherwise it may be a secret token, typed in place of the path.
     let token_file = token_file.filter(|path| Path::new(path).is_file());
     let cluster: Vec<_> = flags
         .filter_map(|(name, _, value)| Some((name, value?.as_str())))
@@ -75,7 +75,7 @@ pub(crate) fn in_same_place(text: &str, global: &Global) -> String {
     with_options(text, &cluster, namespace)
 }
 
-/// `cluster`: the flags that lead to the cluster, with their values.
+/// Adds options to the commands suggested in `text`. `cluster` has the connection flags, as (name, value).
 fn with_options(text: &str, cluster: &[(&str, &str)], namespace: Option<&str>) -> String {
     let option = |name: &str, value: &str| format!(" --{name} {}", quoted(value));
     let cluster: String = cluster

@@ -17,7 +17,7 @@ pub(crate) async fn to_delete(context: &Context, what: String) -> Result<bool> {
     ask(context, format!("delete {what} for good?")).await
 }
 
-/// Whether somebody is there who can answer.
+/// Whether the user can be prompted: both standard input and standard error are terminals.
 pub(crate) fn can_ask() -> bool {
     io::stdin().is_terminal() && show::stderr_is_terminal()
 }
@@ -39,7 +39,7 @@ pub(crate) fn is_typed() -> bool {
 struct Process {
     parent: String,
     is_sudo: bool,
-    /// It leads the foreground process group of its terminal, but not its session.
+    /// Whether the process leads its terminal's foreground process group, without being the session leader.
     is_foreground_job: bool,
 }
 
@@ -75,7 +75,7 @@ pub(crate) async fn ask(context: &Context, question: String) -> Result<bool> {
     Ok(is_yes(&answer?))
 }
 
-/// Names the context, which the command line need not show.
+/// A prefix for prompts that names the context in use, which the command line may not show. Empty without a context.
 fn place(context: &Context) -> String {
     let name = context.global.context.as_ref();
     name.map_or_else(String::new, |name| format!("in the context `{name}`: "))

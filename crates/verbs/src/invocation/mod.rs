@@ -37,7 +37,7 @@ impl Context {
         })
     }
 
-    /// For a verb that asks no node. No context and no CA is read, so a wrong one does not stop it.
+    /// Builds a `Context` for a verb that contacts no node. No stored context or CA is read, so an invalid one cannot fail the verb.
     pub(crate) fn without_cluster(global: Global) -> Result<Self> {
         Ok(Self {
             client: Client::connect_lazy(crate::args::ENDPOINTS_DEFAULT)?,

@@ -1,4 +1,4 @@
-//! The namespace of a command that names none, for a user who has no permission in `default`.
+//! Chooses a namespace when the command names none and the user has no permission in `default`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use crate::show;
 const ANSWER_MAX: Duration = Duration::from_secs(3);
 
 impl Context {
-    /// Switches to the user's only namespace, or lists them if there are several. In `default` the command would be refused.
+    /// If no namespace was named and the user has no rights in `default`, switches to their only namespace, or lists their namespaces.
     pub(crate) async fn in_own_namespace(mut self) -> Result<Self> {
         if !self.client.has_login() || self.names_namespace()? {
             return Ok(self);

@@ -1,6 +1,6 @@
-//! What the user of this command may do, for lookups that only add advice.
+//! Checks the current user's rights before optional lookups, which only add advice to the output.
 //!
-//! Such a lookup must not be refused: administrators would find it among the refusals, and give a right that nobody needs.
+//! A refused lookup would appear in the list of refusals, and lead administrators to grant a right that nobody needs.
 
 use ticketrail_client::Client;
 use ticketrail_client::proto::{Permission, Right, WhoAmIResponse};
@@ -27,7 +27,7 @@ pub(crate) async fn may_here(client: &Client, right: Right, name: &str, group: &
     rights.may(right, client.namespace(), name, group)
 }
 
-/// Whether the client has no login, and the cluster is closed.
+/// Whether the client has no login, and the cluster gives anonymous clients no permissions.
 pub(crate) async fn is_shut_out(client: &Client) -> bool {
     let is_nobody = |me: WhoAmIResponse| me.user.is_some_and(|user| user.permissions.is_empty());
     !client.has_login() && client.who_am_i().await.is_ok_and(is_nobody)
@@ -68,7 +68,7 @@ pub(crate) fn overlaps(own: &Permission, wanted: &Permission) -> bool {
         && (own.group.is_empty() || wanted.group.is_empty() || meet(&own.group, &wanted.group))
 }
 
-/// A pattern is a name, or the beginning of names followed by `*`.
+/// Whether `name` matches `pattern`, which is either an exact name or a prefix followed by `*`.
 pub(crate) fn matches(pattern: &str, name: &str) -> bool {
     let beginning = pattern.strip_suffix('*');
     beginning.map_or(pattern == name, |beginning| name.starts_with(beginning))

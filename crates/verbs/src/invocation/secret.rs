@@ -1,4 +1,4 @@
-//! How a secret comes in and goes out: never by an option, and never with an echo.
+//! Reads and writes passwords and tokens. They are never passed as an option's value, and never echoed when typed.
 
 use std::fs;
 use std::io::{self, BufRead, IsTerminal, Read, Write};
@@ -17,7 +17,7 @@ use crate::failure::{Failure, Result};
 use crate::file_set::{FileSet, Readers, folder_of, is_there, quoted_path};
 use crate::process::signals;
 
-/// More than any password or token has. The cluster checks the real bounds.
+/// The read limit for a secret, above the length of any password or token. The cluster checks the real bounds.
 const LINE_BYTES_MAX: u64 = 4 << 10;
 
 /// Refuses an unencrypted connection before a secret is typed. A node could refuse only after the secret has crossed the network.
@@ -40,7 +40,7 @@ fn is_private(endpoint: &str) -> bool {
     host == "localhost" || ip.is_ok_and(|ip| ip.is_loopback())
 }
 
-/// Asks at a terminal, or else reads one line of standard input. `what`: "the password of `ada`".
+/// Reads a secret from a terminal prompt, or else as one line of standard input. `what` names it, as in "the password of `ada`".
 pub(crate) async fn read(what: &str) -> Result<String> {
     let quiet = match io::stdin().is_terminal() {
         true => Some(EchoOff::begin(what)?),
@@ -48,7 +48,7 @@ pub(crate) async fn read(what: &str) -> Result<String> {
     };
     let reading = tokio::task::spawn_blocking(|| line(io::stdin().lock()));
     let read = tokio::select! {
-        // The terminal gets its echo back before the process ends.
+        // Catch stop signals, so that the terminal's echo is restored before the process exits.
         by = signals::stop_signal(), if quiet.is_some() => {
             let text = "stopped: nothing was changed".to_owned();
             return Err(Failure::Stopped { by, text });
@@ -78,7 +78,7 @@ pub(crate) async fn read_new(what: &str) -> Result<String> {
 fn line(input: impl BufRead) -> io::Result<String> {
     let (mut input, mut bytes) = (input.take(LINE_BYTES_MAX), Vec::new());
     input.read_until(b'\n', &mut bytes)?;
-    // In UTF-16 the line feed byte is only half of a character.
+    // For UTF-16, read the rest of the input: the line feed byte was only half of a character.
     if bytes.contains(&0) || matches!(Encoding::marked(&bytes), Some((Encoding::Utf16(_), _))) {
         input.read_to_end(&mut bytes)?;
     }
@@ -118,7 +118,7 @@ impl Drop for EchoOff {
 pub(crate) struct TokenFile(PathBuf);
 
 impl TokenFile {
-    /// The token file of a new user. An existing file may belong to another user.
+    /// Checks the path for a new user's token. An existing file is refused, since it may hold another user's token.
     pub(crate) fn new(path: &Path) -> Result<Self> {
         if is_there(path) {
             return Err(Failure::Refused(format!(
@@ -159,7 +159,7 @@ impl TokenFile {
         &self.0
     }
 
-    /// A program that reads the file meanwhile finds the old token or the new one.
+    /// Writes the token atomically: a concurrent reader sees either the old token or the new one.
     pub(crate) fn write(&self, token: &str) -> Result {
         let (mut files, text) = (FileSet::default(), format!("{token}\n"));
         let written = match is_there(&self.0) {

@@ -14,7 +14,7 @@ pub const EXIT_AT_ONCE: u8 = 5;
 /// Signals within this time count as one request: `timeout` signals both its command and the process group.
 const ONE_REQUEST: Duration = Duration::from_millis(300);
 
-/// The first request that [`watch`] heard.
+/// The first stop signal that [`watch`] received.
 static FIRST: OnceLock<SignalKind> = OnceLock::new();
 
 /// Resolves at the first request to end. The signals are watched from the first poll on.
@@ -30,7 +30,7 @@ pub async fn stop_signal() -> SignalKind {
     }
 }
 
-/// Like [`to_stop`], but a second request exits at once, as a crash would, which loses nothing that was confirmed.
+/// Like [`to_stop`], but a second signal exits the process at once. As in a crash, no confirmed data is lost.
 pub(crate) async fn to_stop_or_end() {
     watch_strictly().cancelled().await;
 }
@@ -132,7 +132,7 @@ fn watched() -> Option<Watched> {
 
 /// Whether the parent made this process ignore the signal, as `nohup` does. That lasts until the signal is watched.
 fn is_ignored(signal: SignalKind) -> bool {
-    // SAFETY: an action of zeros is a valid one, and without a new action the call only writes the present one into it.
+    // SAFETY: a zeroed `sigaction` is valid, and with a null new action the call only writes the current action into `action`.
     unsafe {
         let mut action: libc::sigaction = std::mem::zeroed();
         let read = libc::sigaction(signal.as_raw_value(), std::ptr::null(), &raw mut action);
@@ -140,8 +140,8 @@ fn is_ignored(signal: SignalKind) -> bool {
     }
 }
 
-/// Ends this process as the signal would have, had nobody watched it: so a shell ends its loop, too, and a service manager sees
-/// no failure.
+/// Terminates this process by raising `signal` with its default action. A calling shell then stops its loop, too, and a service
+/// manager records no failure.
 pub(crate) fn end_by(signal: SignalKind) {
     let number = signal.as_raw_value();
     // SAFETY: neither touches memory of ours; the default action needs no handler.

@@ -1,4 +1,4 @@
-//! The environment variables that describe the message of a command of `consume --exec`.
+//! The environment variables through which `consume --exec` describes a message to the command that it runs.
 
 const MESSAGE_ID: &str = "TICKETRAIL_MESSAGE_ID";
 
@@ -20,12 +20,12 @@ pub(crate) const OF_A_MESSAGE: [&str; 12] = [
     "TICKETRAIL_DEDUPLICATION_ID",
 ];
 
-/// Whether this process is the command of a `consume`, or was started by one.
+/// Whether this process was started, directly or indirectly, by `consume --exec`.
 pub(crate) fn is_in_a_command() -> bool {
     std::env::var_os(MESSAGE_ID).is_some()
 }
 
-/// Whether a variable is one of those that describe a command's message.
+/// Whether `name` is one of the environment variables in which `consume --exec` describes a message.
 pub fn is_of_a_message(name: &str) -> bool {
     name.starts_with(HEADER) || OF_A_MESSAGE.contains(&name)
 }

@@ -1,4 +1,4 @@
-//! A declaration that fits although an operator has changed the queue or group since.
+//! Reports an operator's later changes to a queue or group, when declaring it again succeeds in spite of them.
 
 use serde_json::{Value, json};
 use ticketrail_client::proto::SettingChange;

@@ -8,13 +8,13 @@ use tokio::sync::Mutex;
 use super::source::Source;
 use super::target::{Target, obstacle};
 
-/// How long the obstacle of a dead-letter target is cached.
+/// How long to cache the reason why a dead-letter target does not accept messages.
 const OBSTACLE_AGE_MAX: Duration = Duration::from_secs(1);
 
-/// Says where the messages are that a queue gave up.
+/// Looks up and describes where a message went after its queue stopped retrying it.
 pub(crate) struct Whereabouts {
     client: Client,
-    /// What dead letters wait for, and when that was looked up.
+    /// The cached lookup, as (what must happen before the dead-letter target accepts messages, time of the lookup).
     obstacle: Mutex<Option<(Option<String>, Instant)>>,
 }
 
@@ -70,7 +70,7 @@ pub(crate) fn list_held_keys(source: &Source) -> String {
     format!("ticketrail queue keys {} --held", source.typed())
 }
 
-/// Where a parked message is, and until when: until its target takes it, or else somebody decides.
+/// Describes where a message is parked. `until` is what it waits for; with `None`, the user has to decide what to do with it.
 pub(crate) fn parked(source: &Source, until: Option<&str>) -> String {
     match until {
         Some(until) => format!("parked in {source} until {until}"),

@@ -49,7 +49,7 @@ pub(crate) async fn run(
     };
     let updated = client.update_labels(of, given(&changes.set)?, changes.remove.clone());
     let labels = updated.await.map_err(|error| match error.field() {
-        // Nobody typed the name of this field.
+        // Reword the error: the API's field name `set` means nothing to a command-line user.
         Some("set") => Failure::Refused(error.message().replace("`set`", "the labels")),
         _ => error.into(),
     });

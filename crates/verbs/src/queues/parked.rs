@@ -11,7 +11,7 @@ use super::target::{Target, obstacle};
 use crate::invocation::Context;
 use crate::show::quoted;
 
-/// Says of a queue that messages are parked in it, if there are any, and what they wait for.
+/// Prints how many messages are parked in a queue, if any, and what they wait for.
 pub(crate) async fn tell(context: &Context, source: &Source, queue: &Queue, stats: &QueueStats) {
     tell_held(context, source, stats);
     let count = stats.parked.saturating_sub(stats.held_keys);
@@ -27,13 +27,13 @@ pub(crate) async fn tell(context: &Context, source: &Source, queue: &Queue, stat
     context.remark(&text);
 }
 
-/// What the dead letters of a queue wait for, where their target does not take them.
+/// Describes what must happen before the queue's dead-letter target accepts messages; `None` if no obstacle is known.
 pub(crate) async fn until(context: &Context, queue: &Queue) -> Option<String> {
     let target = Target::of(queue.settings.as_ref()?)?;
     obstacle(&context.client, target).await
 }
 
-/// Why messages that a queue gave up are parked in it.
+/// Explains why `source` keeps its dead letters parked instead of passing them on.
 pub(crate) async fn why(context: &Context, source: &Source) -> Option<String> {
     // If the lookup fails, the remark is left out.
     let found = source.get(&context.client).await.ok()?;

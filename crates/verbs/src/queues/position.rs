@@ -7,7 +7,7 @@ use ticketrail_views::text::times;
 use crate::failure::{Failure, Result};
 use crate::invocation::Context;
 
-/// Resolves a position by the cluster's clock. Calls on groups take no stream id, so a read checks it.
+/// Converts a position for the API, using the cluster's clock. A stream id in it is checked by a read, since group calls take none.
 pub(crate) async fn meant(
     context: &Context,
     stream: &str,

@@ -8,10 +8,10 @@ use ticketrail_client::{Client, ConsumerGroup, Error};
 use crate::args::{GroupName, InGroup};
 use crate::show::quoted;
 
-/// The advice for a verb that was given a stream alone.
+/// The advice for a command that names a stream but no consumer group.
 pub(crate) const ADD_GROUP: &str = "choose the group: add --group GROUP";
 
-/// A work queue, or a group of a stream. It is displayed as sentences name it.
+/// A work queue, or a group of a stream. `Display` formats its name for use inside a sentence.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Source {
     pub(crate) queue: String,
@@ -31,7 +31,7 @@ impl Source {
         Self::new(queue, option.group.as_deref().unwrap_or_default())
     }
 
-    /// Its name with a noun, for the beginning of a sentence.
+    /// The source's name, preceded by a noun such as "queue", for the beginning of a sentence.
     pub(crate) fn with_noun(&self) -> String {
         match self.group.is_empty() {
             true => format!("queue {self}"),
@@ -39,7 +39,7 @@ impl Source {
         }
     }
 
-    /// The arguments that name it in a verb such as `dead list`.
+    /// The command-line arguments that select this source in a verb such as `dead list`.
     pub(crate) fn typed(&self) -> String {
         match self.group.as_str() {
             "" => quoted(&self.queue),
@@ -47,7 +47,7 @@ impl Source {
         }
     }
 
-    /// The command that does `verb` to it: one of `queue` or of `group`.
+    /// The command line that applies `verb` to this source: `ticketrail queue VERB ...` or `ticketrail group VERB ...`.
     pub(crate) fn command(&self, verb: &str) -> String {
         let queue = quoted(&self.queue);
         match self.group.as_str() {
@@ -60,7 +60,7 @@ impl Source {
         client.group(&self.queue, &self.group)
     }
 
-    /// Its settings and state. A group comes in the form of a queue.
+    /// Fetches the source's settings and state. A group is converted to a `Queue`.
     pub(crate) async fn get(&self, client: &Client) -> Result<Queue, Error> {
         match self.group.is_empty() {
             true => client.get_queue(&self.queue).await,
@@ -70,7 +70,7 @@ impl Source {
         }
     }
 
-    /// A request for all its messages.
+    /// A request to peek at all messages of this source.
     pub(crate) fn peek(&self) -> PeekRequest {
         PeekRequest {
             queue: self.queue.clone(),

@@ -34,7 +34,7 @@ impl fmt::Display for Target<'_> {
     }
 }
 
-/// What parked dead letters for this target wait for, if known, as the end of a sentence with "until".
+/// Describes what must happen before `target` accepts dead letters, if known. The text is worded to follow "until".
 pub(crate) async fn obstacle(client: &Client, target: Target<'_>) -> Option<String> {
     let (Target::Queue(name) | Target::Exchange(name)) = target;
     if !may_here(client, Right::Watch, name, "").await {

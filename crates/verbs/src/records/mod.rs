@@ -18,12 +18,12 @@ const RECORD_BYTES_MAX: usize = 16 * 1024 * 1024;
 pub(crate) enum Split {
     /// The whole input is one record, byte for byte.
     Whole,
-    /// Each line is one, without its end; an empty line is an empty record.
+    /// Each line is a record, without its line ending; an empty line is an empty record.
     Lines,
     /// Blank lines stand between records; a record keeps its inner line feeds and loses the last one.
     Stanzas,
-    /// These bytes stand between records, which keep their line ends; what follows the last one is a record if it is not
-    /// empty. A line feed among them is any line end: `\n` or `\r\n`.
+    /// These bytes separate the records, which keep their line endings. Input after the last separator is a record unless it is empty.
+    /// A line feed in the separator matches either `\n` or `\r\n`.
     Separator(Vec<u8>),
 }
 
@@ -65,11 +65,11 @@ pub(crate) struct Record {
     pub(crate) body: Bytes,
     /// The line of the input in which it begins, from 1.
     pub(crate) line: u64,
-    /// It is the last one of a [growing](Records::growing) input, and its end is not written yet.
+    /// Whether this is the last record of a [growing](Records::growing) input, and its delimiter has not been written yet.
     pub(crate) is_unfinished: bool,
 }
 
-/// The records of an input, in their order. What [`Text`] understands is read as UTF-8; other bytes pass.
+/// An iterator over the records of an input. Encodings that [`Text`] recognises are converted to UTF-8; other bytes are unchanged.
 pub(crate) struct Records {
     input: Text,
     split: Split,
@@ -85,8 +85,8 @@ impl Records {
         }
     }
 
-    /// Says whether somebody still writes the input. Then its end does not end a record: only a line end, a blank line or the
-    /// separator does.
+    /// Sets whether the input is still being written. If so, end of file does not complete a record: only a line ending, a blank line
+    /// or the separator does.
     pub(crate) fn growing(mut self, is_growing: bool) -> Self {
         self.input.is_growing = is_growing;
         self
@@ -167,7 +167,7 @@ impl Records {
         }
     }
 
-    /// A record behind which the input ends without a line end, blank line or separator.
+    /// Builds the last record when the input ends without a final line ending, blank line or separator.
     fn at_the_end(&self, record: Vec<u8>, line: u64) -> io::Result<Option<Record>> {
         Ok(finished(record, line)?.map(|record| Record {
             is_unfinished: self.input.is_growing,

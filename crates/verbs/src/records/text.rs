@@ -1,6 +1,6 @@
-//! Text as editors save it, read as UTF-8; where it is cut into lines, with a line feed at the end of each.
+//! Converts text from the encodings that editors use to UTF-8. When splitting by lines, also normalises line endings to `\n`.
 //!
-//! Nothing waits for more than it takes to tell what the text is, so that a slow input is not held up.
+//! The reader waits for no more bytes than it needs to detect the format, so that a slow input is not held up.
 
 use std::io::{self, BufRead, Read};
 
@@ -14,9 +14,9 @@ pub(super) struct Text {
     cut_by: CutBy,
     /// The input is still being written: a partial character or line end at its end is no error, and is left for the next run.
     pub(super) is_growing: bool,
-    /// None until enough of the input is there to tell.
+    /// `None` until enough input has been read to detect the encoding.
     encoding: Option<Encoding>,
-    /// Whether a carriage return alone ends a line, as it does where there are no line feeds; none until that is known.
+    /// Whether a lone carriage return ends a line, which is the case in input without line feeds. `None` until that is known.
     returns_end_lines: Option<bool>,
     /// Bytes that are read but not yet decoded.
     raw: Vec<u8>,
@@ -28,7 +28,7 @@ pub(super) struct Text {
     /// Line feeds that are consumed.
     line_feeds: u64,
     ended: bool,
-    /// The decoding error that follows the decoded text.
+    /// A decoding error, to be reported once the text decoded before it has been read.
     broken: Option<&'static str>,
 }
 
@@ -79,7 +79,7 @@ impl Text {
             CutBy::Lines | CutBy::TextOfLines | CutBy::Text => {
                 Some((Encoding::unmarked(head, self.is_growing), 0))
             }
-            // Zeros may stand between messages.
+            // Do not guess the encoding: zero bytes may be separators here, rather than a sign of UTF-16.
             CutBy::Control | CutBy::Nothing => Some((Encoding::Bytes, 0)),
         })
     }
@@ -98,14 +98,14 @@ impl Text {
         }
     }
 
-    /// Moves what is decoded to what is ready; where lines are cut, with a line feed for each line end.
+    /// Moves bytes from `decoded` to `ready`. When splitting by lines, converts each line ending to a line feed.
     fn end_lines(&mut self) {
         if self.cut_by != CutBy::Lines {
             self.ready.append(&mut self.decoded);
             return;
         }
         let is_last = self.ended || self.broken.is_some();
-        // What follows tells whether the last carriage return is half of a line end.
+        // Hold back a trailing carriage return until the next byte shows whether it is part of `\r\n`.
         let waits = !is_last && self.decoded.last() == Some(&b'\r');
         let whole = self.decoded.len() - usize::from(waits);
         let mut rest = &self.decoded[..whole];
@@ -128,7 +128,7 @@ impl Text {
             rest = &rest[place + 1..];
             match rest.first() {
                 Some(b'\n') => {}
-                // A line end that was cut in two.
+                // Treat a carriage return at the very end of the input as a truncated `\r\n`.
                 None if is_last && !self.is_growing => self.ready.push(b'\n'),
                 _ => self.ready.push(alone),
             }

@@ -1,4 +1,4 @@
-//! What the nodes have counted of refusals and of calls without a login, added up over all of them.
+//! Counts of refused calls and of calls without a login, summed over all nodes.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ pub(crate) struct Total {
 /// The key by which counts are merged.
 pub(crate) type Subject = [String; 5];
 
-/// Adds up one of the lists of each node. The one that was last seen comes last.
+/// Sums, over all nodes, the counts that `list` selects from each node's response. The most recently seen total comes last.
 pub(crate) fn totals(
     activity: &LoginActivity,
     list: impl Fn(&GetLoginActivityResponse) -> &Vec<AccessCount>,
@@ -60,12 +60,12 @@ pub(crate) fn subject(count: &AccessCount) -> Subject {
     ]
 }
 
-/// A time as something that can be compared.
+/// Converts a timestamp to a sort key.
 pub(crate) fn order(time: Option<Timestamp>) -> Option<(i64, i32)> {
     time.map(|time| (time.seconds, time.nanos))
 }
 
-/// The last start of a node that answered. What it saw before is forgotten.
+/// The time since which the counts are complete: the latest start of any responding node, since a restart resets a node's counts.
 pub(crate) fn complete_since(activity: &LoginActivity) -> String {
     let starts = activity.nodes.iter().map(|node| node.since);
     second(starts.max_by_key(|since| order(*since)).flatten().as_ref())

@@ -60,7 +60,7 @@ fn headers(binding: &Binding) -> String {
     headers.collect::<Vec<_>>().join(separator)
 }
 
-/// Text that looks like another type, such as a number, is quoted: it does not match that number.
+/// Formats a header condition. Text that looks like another type is quoted, since the text "3" does not match the number 3.
 fn header(header: &HeaderMatch) -> String {
     let key = name(&header.key);
     match value(header) {

@@ -56,7 +56,7 @@ pub(crate) fn summary(changes: &[TopologyChange]) -> String {
     parts.collect::<Vec<_>>().join("; ")
 }
 
-/// `2 queues, 1 binding`, of one kind of change; empty where there is none.
+/// Counts the changes of one kind, as in `2 queues, 1 binding`. Empty if there are none.
 pub(crate) fn counted(changes: &[TopologyChange], kind: ChangeKind) -> String {
     let words = ["queue", "group", "exchange", "binding", "namespace"];
     let mut counts = [0_u64; 5];

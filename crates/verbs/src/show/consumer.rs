@@ -19,7 +19,7 @@ const TITLES: [&str; 7] = [
     "#IN FLIGHT",
 ];
 
-/// A table of a queue's workers, or a sentence about the last one. `None` if none is known.
+/// A table of a queue's workers or, if it has none now, a sentence about its most recent worker. `None` if no worker is known.
 pub(crate) fn text(workers: &QueueConsumers, clock: Clock) -> Option<String> {
     if workers.consumers.is_empty() {
         return workers.last.as_ref().map(|one| last(one, clock));

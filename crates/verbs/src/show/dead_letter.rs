@@ -37,7 +37,7 @@ const GROUPS_TOLD_MAX: usize = 5;
 /// The maximum number of failure kinds listed.
 const FAILURES_TOLD_MAX: usize = 10;
 
-/// A table of dead letters. Where none has a failure or a header, there is no such column.
+/// A table of dead letters. The failure and header columns are each omitted if empty in every row.
 pub(crate) fn table(rows: &[[String; 10]]) -> String {
     super::table_of(&TITLES, rows, &["LAST FAILURE", "HEADERS"])
 }
@@ -63,7 +63,7 @@ pub(crate) fn row(letter: &PeekedMessage, clock: Clock) -> [String; 10] {
     ]
 }
 
-/// What distinguishes a dead letter from others with its id: `offset 1, rejected in `shipping``.
+/// Describes a dead letter so that it can be told from others with the same message id: "offset 1, rejected in `shipping`".
 pub(crate) fn place(letter: &PeekedMessage) -> String {
     let death = last_death(&letter.deaths).map(|death| {
         format!(
@@ -75,7 +75,7 @@ pub(crate) fn place(letter: &PeekedMessage) -> String {
     format!("offset {}{}", letter.offset, death.unwrap_or_default())
 }
 
-/// How many there are, from where and why: `3 dead letters in `late`: 2 expired in `jobs`, 1 rejected in `orders``.
+/// Summarises dead letters by source and reason: "3 dead letters in `late`: 2 expired in `jobs`, 1 rejected in `orders`".
 pub(crate) fn counted(summary: &DeadLetterSummary, queue: &str, group: &str) -> String {
     let groups = added_up(summary, |group| {
         (&group.source_queue, &group.source_group, group.reason)
@@ -102,8 +102,8 @@ pub(crate) fn counted(summary: &DeadLetterSummary, queue: &str, group: &str) -> 
     )
 }
 
-/// Why their last deliveries failed, the most frequent first: a count and a reason in each line. Reasons that differ only in their
-/// numbers are shown as their pattern. Empty if no failure is recorded.
+/// Lists why the dead letters' last deliveries failed, most frequent first, with a count and a reason per line. Reasons that differ only
+/// in their numbers are shown as one pattern. Empty if no failure is recorded.
 pub(crate) fn by_failure(summary: &DeadLetterSummary) -> Vec<String> {
     let mut groups = added_up(summary, |group| {
         (&group.failure_pattern, group.failure_kind)
@@ -128,7 +128,7 @@ pub(crate) fn by_failure(summary: &DeadLetterSummary) -> Vec<String> {
     lines
 }
 
-/// The groups that have the same key, with the sum of their counts; the most first.
+/// Buckets the summary's groups by `key`. Returns (total count, groups) for each bucket, largest total first.
 fn added_up<'a, K: Eq + Hash>(
     summary: &'a DeadLetterSummary,
     key: impl Fn(&'a DeadLetterGroup) -> K,
@@ -245,7 +245,7 @@ fn age(time: Option<&Timestamp>, clock: Clock) -> String {
     time.map_or_else(|| "-".to_owned(), |time| show_about(clock.since(time)))
 }
 
-/// What happened to messages that were given up for a reason.
+/// Words the reason why a message became a dead letter as a short phrase, such as "expired".
 pub(super) fn in_words(reason: DeathReason) -> &'static str {
     match reason {
         DeathReason::Unspecified => "given up",

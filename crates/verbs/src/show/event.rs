@@ -11,7 +11,7 @@ pub(crate) fn table(events: &[MessageEvent]) -> String {
     let mut table = super::table(&["TIME", "QUEUE", "#OFFSET", "EVENT"]);
     for event in events {
         table.add_row([
-            // Always with milliseconds, so that the column is even.
+            // Use the JSON time format: it always has milliseconds, so all rows have the same width.
             time_json(event.time.as_ref()).unwrap_or_default(),
             super::group::cell(&event.queue, &event.group),
             event.offset.to_string(),

@@ -1,4 +1,4 @@
-//! Failed deliveries: how many, and how and why the last one failed. A reason is any consumer's text, so it is never printed as it is.
+//! Formats failed deliveries: how many, and how and why the last one failed. Reasons are untrusted consumer text, never printed raw.
 
 use ticketrail_client::{FailureKind, Failures};
 use ticketrail_views::text::units::count_of;
@@ -9,7 +9,7 @@ use super::name;
 /// How many characters of a reason fit a column.
 const REASON_CHARS: usize = 40;
 
-/// `failed 3 times, last nacked: no gas`.
+/// Summarises a message's failures, as in `failed 3 times, last nacked: no gas`.
 pub(crate) fn text(failures: &Failures) -> String {
     let last = last(failures.kind(), &failures.reason);
     match failures.count {

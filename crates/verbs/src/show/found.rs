@@ -17,7 +17,7 @@ const TITLES: [&str; 7] = [
     "FOUND IN",
     "TEXT",
 ];
-/// The cluster bounds an excerpt, and puts the match into its middle. So it is cut only if the text that was sought is very long.
+/// The most characters shown of an excerpt. The cluster already trims it around the match, so only very long search texts exceed this.
 const EXCERPT_CHARS: usize = 200;
 
 pub(crate) fn table(matches: &[MessageMatch], with_namespaces: bool) -> String {

@@ -22,7 +22,7 @@ const TITLES: [&str; 11] = [
     "STATE",
 ];
 
-/// A table of groups. Where retention has cut nothing from any of them, there is no such column.
+/// A table of groups. The column for messages lost to retention is omitted if no group has lost any.
 pub(crate) fn table(
     groups: &[Group],
     with_stream: bool,
@@ -98,7 +98,7 @@ pub(crate) fn pairs(
     pairs
 }
 
-/// What a group has in common with a work queue.
+/// Converts a group to a `Queue`, filling in the fields that the two have in common.
 pub(crate) fn as_queue(group: &Group) -> Queue {
     Queue {
         namespace: group.namespace.clone(),
@@ -120,7 +120,7 @@ pub(crate) fn cell(queue: &str, group: &str) -> String {
     }
 }
 
-/// A work queue or a group as a sentence names it.
+/// Formats the name of a work queue or a group for use inside a sentence.
 pub(crate) fn in_sentence(queue: &str, group: &str) -> String {
     match group {
         "" => format!("`{}`", name(queue)),

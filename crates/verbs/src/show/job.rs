@@ -53,7 +53,7 @@ fn what(job: &Job) -> String {
     }
 }
 
-/// Where a redrive sends dead letters; none where each goes back.
+/// The destination of a redrive job; `None` if each dead letter returns to where it came from.
 fn target(job: &Job) -> Option<String> {
     let to = job.to.as_ref()?;
     Some(match to.exchange.as_str() {

@@ -1,4 +1,4 @@
-//! Keys and deduplication ids: the keys that wait, and what a queue is set to do with both.
+//! Formats a queue's waiting message keys, and its settings for keys and deduplication.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::{duration, failures, message, name};
 
 pub(crate) use ticketrail_views::json::key::{is_held, json};
 
-/// The deduplication window of a queue that names none.
+/// The default deduplication window.
 const WINDOW: Duration = Duration::from_secs(5 * 60);
 
 const TITLES: [&str; 6] = [
@@ -40,7 +40,7 @@ pub(crate) fn table(keys: &[WaitingKey], clock: Clock) -> String {
     super::table_of(&TITLES, &rows.collect::<Vec<_>>(), &["FAILURES"])
 }
 
-/// `key customer-12`, for a message that has one.
+/// Formats a message's group key, as in `key customer-12`; `None` if it has no key.
 pub(super) fn of_message(properties: Option<&Properties>) -> Option<String> {
     let key = &properties?.group_key;
     (!key.is_empty()).then(|| format!("key {}", name(key)))

@@ -17,7 +17,7 @@ const TITLES: [&str; 7] = [
     "#ENDS IN",
 ];
 
-/// A table of holders; their queues stand there only if they are given.
+/// A table of lease holders. The `QUEUE` column is omitted if it is empty in every row.
 pub(crate) fn table(rows: &[[String; 7]]) -> String {
     super::table_of(&TITLES, rows, &["QUEUE"])
 }

@@ -30,10 +30,10 @@ pub(crate) const PEEKED_TITLES: [&str; 7] = [
 const BODY_CHARS: usize = 60;
 /// How many characters of the headers fit their column.
 const HEADERS_CHARS: usize = 40;
-/// The priority of a message that names none.
+/// The default priority of a message.
 const PRIORITY: u32 = 4;
 
-/// A receipt as people copy it.
+/// Encodes a receipt as URL-safe base64, for users to copy and paste.
 pub(crate) fn receipt(receipt: &Receipt) -> String {
     URL_SAFE_NO_PAD.encode(receipt.as_bytes())
 }
@@ -66,7 +66,7 @@ pub(crate) fn delivery_json(delivery: &Delivery) -> Value {
     Value::Object(object)
 }
 
-/// A delivery as it is printed: the body alone, JSON, or as `for_people` shows it.
+/// Renders a delivery: only the body if `is_raw`, else as JSON if that is the output format, else with `for_people`.
 pub(crate) fn printed(
     delivery: &Delivery,
     (show, is_raw): (Show, bool),
@@ -161,7 +161,7 @@ fn priority(message: &Message) -> Option<String> {
     (priority != PRIORITY).then(|| format!("priority {priority}"))
 }
 
-/// The exchange that a message came through, and its key there; none for one that was published to its queue.
+/// The exchange and routing key that a message was published with; `None` if it was published directly to its queue.
 fn origin(exchange: &str, routing_key: &str) -> Option<String> {
     let key = match routing_key {
         "" => String::new(),
@@ -208,7 +208,7 @@ pub(super) fn state_with_time(peeked: &PeekedMessage) -> String {
     }
 }
 
-/// The message that another one replaced.
+/// Describes the original message that a corrected message replaced.
 pub(super) fn corrected_from(letter: &CorrectedFrom) -> String {
     let (id, offset, queue) = (letter.message_id, letter.offset, name(&letter.queue));
     format!("corrected from message {id} at offset {offset} of `{queue}`")
@@ -230,7 +230,7 @@ pub(super) fn body_text(body: &[u8]) -> String {
     }
 }
 
-/// The first characters of its body, in one line.
+/// The first characters of a message's body, on one line.
 pub(super) fn beginning(peeked: &PeekedMessage) -> String {
     let body: &[u8] = match &peeked.message {
         Some(message) => &message.body,

@@ -67,7 +67,7 @@ impl Show {
         self.format == Format::Json
     }
 
-    /// A sentence for people, or an object for programs.
+    /// Prints a command's result: `object` if the output format is JSON, else `sentence`.
     pub fn done(self, sentence: &str, object: &Value) -> io::Result<()> {
         if self.is_json() {
             self.json(object)
@@ -97,7 +97,7 @@ impl Show {
     }
 }
 
-/// What follows a message that is printed.
+/// The terminator of a printed message: a line feed, or nothing if one raw body is the whole output (`is_only`).
 fn end(is_only: bool) -> &'static [u8] {
     if is_only { b"" } else { b"\n" }
 }
@@ -109,13 +109,13 @@ fn write(bytes: &[u8], end: &[u8]) -> io::Result<()> {
     stdout.flush()
 }
 
-/// A remark that is not part of the output.
+/// Prints a line to standard error, keeping it out of the command's output.
 pub fn remark(text: &str) {
-    // Remarks are for people at a terminal; if it is gone, so are they.
+    // Ignore write errors: if standard error is closed, nobody is there to read the remark.
     let _ = writeln!(io::stderr().lock(), "{text}");
 }
 
-/// Whether a person sees the remarks.
+/// Whether standard error, where remarks are printed, is a terminal.
 pub fn stderr_is_terminal() -> bool {
     io::stderr().is_terminal()
 }
@@ -194,7 +194,7 @@ pub(crate) fn pairs(pairs: &[(&str, String)]) -> String {
     join_trimmed(lines)
 }
 
-/// A point in time for people: with milliseconds only where it has some. JSON takes [`time_json`].
+/// Formats a time for text output, with milliseconds only if they are not zero. JSON output uses [`time_json`].
 pub(crate) fn time(time: Option<&prost_types::Timestamp>) -> Option<String> {
     time.map(ToString::to_string)
 }

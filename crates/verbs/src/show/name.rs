@@ -1,8 +1,8 @@
 //! Escapes names for tables, where leading, trailing and repeated blanks are hard to see. Also for routing keys and headers,
 //! which may contain terminal control characters.
 
-/// A name as every table shows it: as it is, unless another one would look the same by its blanks. Then it is in quotes, and
-/// what is there but not seen, such as a no-break space, is written by its number. No two names are shown alike.
+/// Formats a name for a table, so that no two names look alike. A name with ambiguous whitespace is quoted, and its invisible
+/// characters, such as a no-break space, are escaped by code point.
 pub fn name(name: &str) -> String {
     let is_clear = !name.starts_with([' ', '"'])
         && !name.ends_with(' ')
@@ -23,7 +23,7 @@ pub fn name(name: &str) -> String {
     shown
 }
 
-/// Blanks other than the plain one, control characters, and characters of no width. Joiners have none either, but belong to words and signs.
+/// Whether this is a control character, zero-width, or whitespace other than a space. Joiners are exempt: words and emoji need them.
 fn is_unseen(character: char) -> bool {
     let zero_width = ['\u{ad}', '\u{200b}', '\u{2060}', '\u{feff}'];
     let is_blank = character.is_whitespace() && character != ' ';

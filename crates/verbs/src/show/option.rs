@@ -2,7 +2,7 @@
 
 use ticketrail_views::settings::SETTINGS;
 
-/// Fields that are no row of [`SETTINGS`], and their options. A part of a field, such as `headers[3].key`, has the same one.
+/// (API field, option) pairs for fields that are not in [`SETTINGS`]. A subfield such as `headers[3].key` maps to its parent's option.
 const OPTIONS: &[(&str, &str)] = &[
     ("properties.ttl", "--ttl"),
     ("properties.delay", "--delay"),
@@ -62,7 +62,7 @@ const OPTIONS: &[(&str, &str)] = &[
     ("open.consumer_priority", "--consumer-priority"),
 ];
 
-/// Phrases about fields, and their equivalents for options.
+/// Replacements for error messages, as (phrase that names API fields, the same phrase with command-line options).
 const WORDS: [(&str, &str); 5] = [
     ("there is no dead_letter", "there is no --dead-letter"),
     ("`max_age` says", "--keep-age says"),
@@ -76,7 +76,7 @@ const WORDS: [(&str, &str); 5] = [
 
 /// The option that fills a field, such as `items[0].message.properties.delay`.
 pub(crate) fn option(field: &str) -> Option<&'static str> {
-    // A wrong option affects every message alike.
+    // Drop the prefix that says which message it was, since an option applies to all messages.
     let field = field
         .rsplit_once("message.")
         .map_or(field, |(_, in_it)| in_it);
@@ -92,7 +92,7 @@ pub(crate) fn option(field: &str) -> Option<&'static str> {
     })
 }
 
-/// What the cluster says of a field, with the option in its place.
+/// Rewrites the cluster's error message about `field`, so that it names the command-line option instead.
 pub(crate) fn in_options(sentence: &str, field: Option<&str>) -> String {
     let option = field.and_then(|field| Some((field, option(field)?)));
     match option {

@@ -1,4 +1,4 @@
-//! Standard output for messages that are acknowledged once they have arrived.
+//! Writes messages to standard output and detects when the reader has received them, so that they can be acknowledged.
 
 use std::fs::{File, FileType};
 use std::io::{self, Write};
@@ -13,17 +13,17 @@ use rustix::net::{SendFlags, send};
 
 /// How many times to poll without a pause whether a message was read: a waiting reader takes it at once.
 const LOOKS_AT_ONCE: u32 = 100;
-/// Later pauses are the time waited so far divided by this, so a fairly fast reader waits little for its next message.
+/// The pause between polls is the time waited so far divided by this, so a fairly fast reader waits little for its next message.
 const PAUSE_PART: u32 = 8;
 const PAUSE_MAX: Duration = Duration::from_millis(50);
 /// How long a live reader may leave a message unread. Then it counts as arrived, since it was written in full: some programs
 /// read only after this process has exited.
 pub(crate) const LEFT_MAX: Duration = Duration::from_secs(1);
-/// The limit for all messages together, until the reader has taken one.
+/// The total time to wait for the reader, summed over all messages. The limit is lifted once the reader has read a message.
 const ALL_LEFT_MAX: Duration = Duration::from_secs(5);
 
-/// Standard output that knows when a message has arrived: in a file or a terminal once it is written, in a pipe or a socket once
-/// its reader has taken it. What is left in there is lost with its reader, and that may be thousands of messages.
+/// Standard output that detects when a message has arrived: once written for a file or terminal, once read for a pipe or socket.
+/// Unread data in a pipe or socket, possibly thousands of messages, is lost when the reader exits.
 #[derive(Debug)]
 pub(crate) struct Output {
     file: File,
@@ -71,10 +71,10 @@ impl Output {
         })
     }
 
-    /// Writes a message and what follows it, and returns when they have arrived. A reader may block the output
-    /// for `blocked_max`.
+    /// Writes a message and its terminator, and returns once they have reached the reader. The reader may block the write for at most
+    /// `blocked_max`.
     ///
-    /// After an error nobody knows how much of it was written: it has not arrived.
+    /// After an error the message may be partly written, and counts as not delivered.
     pub(crate) fn deliver(&mut self, message: &[u8], blocked_max: Duration) -> io::Result<()> {
         let bytes = [message, self.end].concat();
         if self.kind == Kind::Other {
@@ -134,7 +134,7 @@ impl Output {
         let written = Instant::now();
         let mut looks = 0;
         loop {
-            // Checked first: a reader that is gone reads nothing afterwards.
+            // Check this before `is_taken`, so that a reader that reads the message and exits between the checks is not taken for a failure.
             let is_gone = is_gone(&self.file);
             if self.is_taken() {
                 self.patience = Duration::MAX;
@@ -207,7 +207,7 @@ mod tests {
 
     type Reader = Box<dyn Read + Send>;
 
-    /// A pipe, as shells make them, and a socket, as `spawn` of Node does.
+    /// Two connected reader and output pairs: a pipe, as shells use, and a socket, as Node.js's `spawn` uses.
     fn connected() -> [(Reader, Output); 2] {
         let output = |file: OwnedFd| Output::new(file.into(), b"\n").unwrap();
         let (pipe, writer) = io::pipe().unwrap();

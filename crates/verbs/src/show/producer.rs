@@ -1,4 +1,4 @@
-//! Producers that keep their place under a name.
+//! Formats named producers, whose progress the cluster remembers.
 
 use serde_json::{Value, json};
 use ticketrail_client::proto::NamedProducer;

@@ -22,7 +22,7 @@ const TITLES: [&str; 10] = [
     "LIMITS",
 ];
 
-/// A table of queues. Where none has a limit or is a stream, there is no such column. `receivers`: how many programs call Receive on a queue.
+/// A table of queues, without the columns for limits and streams if unused. `receivers` counts the programs calling `Receive` on a queue.
 pub(crate) fn table(queues: &[(Queue, QueueStats)], receivers: impl Fn(&Queue) -> u32) -> String {
     let rows = queues
         .iter()

@@ -1,4 +1,4 @@
-//! The way of a message, drawn as a tree: exchanges, what their bindings take, and the queues at its end.
+//! Draws a message's route as a tree of exchanges, matching bindings and destination queues.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ pub(crate) use ticketrail_views::json::route::json;
 /// The maximum width of the column for what bindings match: a binding may have 64 KiB of headers.
 const TAKEN_CHARS_MAX: usize = 60;
 
-/// The picture, and below it the queues.
+/// Renders the route as a tree that starts at `exchange`, followed by the destination queues.
 pub(crate) fn picture(exchange: &str, route: &ExplainRouteResponse) -> String {
     let mut tree = Tree::new(route);
     tree.lines.push(match exchange {
@@ -51,7 +51,7 @@ fn queues(route: &ExplainRouteResponse) -> String {
 
 /// An edge that leaves an exchange.
 struct Arrow<'a> {
-    /// Why a message goes there; empty where the binding names nothing.
+    /// The arrow's label, which says why a message takes this edge. Empty for a binding without a key or headers.
     taken: String,
     to: Target<'a>,
 }
@@ -67,7 +67,7 @@ struct Tree<'a> {
     arrows: BTreeMap<&'a str, Vec<Arrow<'a>>>,
     /// Whether all hops were reported, so that an exchange without arrows really has none.
     is_whole: bool,
-    /// Exchanges that were drawn: several ways may lead to one.
+    /// The exchanges drawn so far, tracked because several paths may lead to the same exchange.
     drawn: BTreeSet<&'a str>,
     lines: Vec<String>,
 }
@@ -86,7 +86,7 @@ impl<'a> Tree<'a> {
         }
     }
 
-    /// Draws what is behind the exchange of the last line.
+    /// Draws the subtree below `exchange`, whose name is already on the last line of `self.lines`.
     fn draw(&mut self, exchange: &'a str, indent: &str) {
         let Some(arrows) = self.arrows.remove(exchange) else {
             let remark = match self.drawn.contains(exchange) {

@@ -8,7 +8,7 @@ use ticketrail_views::text::units::{count_of, show_bytes, show_count, show_durat
 
 use super::{duration, key, limits};
 
-/// Its retention in a few words: `keeps 7d, 10GiB`.
+/// Summarises a stream's retention, as in `keeps 7d, 10GiB`.
 pub(super) fn in_short(settings: &QueueSettings) -> String {
     let mut parts = vec![match retention(settings, "") {
         limits if limits.is_empty() => "keeps all".to_owned(),

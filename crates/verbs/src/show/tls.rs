@@ -1,4 +1,4 @@
-//! The TLS of nodes: their policy, their certificates, and what somebody must know of them.
+//! Formats the TLS state of nodes: policy, certificates, and warnings for the operator.
 
 use std::time::{Duration, SystemTime};
 
@@ -25,7 +25,7 @@ pub(crate) fn expires(certificate: &CertificateInUse) -> Option<SystemTime> {
     SystemTime::try_from(certificate.expires_at?).ok()
 }
 
-/// The whole days that are left; none if it has expired.
+/// The number of whole days until `end`; `None` if `end` is in the past.
 pub(crate) fn days_left(end: SystemTime, now: SystemTime) -> Option<u64> {
     let left = end.duration_since(now).ok()?;
     Some(left.as_secs() / DAY.as_secs())
@@ -43,7 +43,7 @@ pub(crate) fn remarks<'a>(
             .iter()
             .filter_map(|one| expiry(id, tls, one, now))
         {
-            // Nodes share a CA, and one certificate may have two uses.
+            // Skip duplicates, which arise because nodes share a CA and one certificate may have two uses.
             if !remarks.contains(&remark) {
                 remarks.push(remark);
             }
@@ -137,7 +137,7 @@ pub(crate) fn json(tls: &NodeTls) -> Value {
     })
 }
 
-/// The object of a node, with the key `tls` if the node has a certificate.
+/// Adds the key `tls` to a node's JSON object, if the node has a certificate.
 pub(crate) fn with_json(mut node: Value, tls: Option<&NodeTls>) -> Value {
     if let Some(tls) = tls {
         node["tls"] = json(tls);
@@ -151,7 +151,7 @@ mod tests {
 
     use super::*;
 
-    /// Its certificate ends on this day of 1970, and that of its CA 100 days later.
+    /// A node whose certificate expires on day `day` of 1970, and whose CA expires 100 days later.
     fn node(day: u32) -> NodeTls {
         let certificate = |used_for: CertificateUse, name: &str, day: u32| CertificateInUse {
             used_for: used_for.into(),

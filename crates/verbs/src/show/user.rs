@@ -13,7 +13,7 @@ use super::{name, or_dash, quoted, second, table_of, time_json};
 
 pub(crate) use ticketrail_client::ANONYMOUS;
 
-/// Rights on the same names: what one `user allow` gives.
+/// A set of rights on the same namespace, name and group, as one `ticketrail user allow` command grants them.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Grant<'a> {
     pub(crate) rights: Vec<Right>,
@@ -22,7 +22,7 @@ pub(crate) struct Grant<'a> {
     pub(crate) group: &'a str,
 }
 
-/// Cluster-wide rights come first, and each stands alone.
+/// Groups permissions by what they apply to. Cluster-wide rights come first, each in its own `Grant`.
 pub(crate) fn grants<'a>(permissions: impl IntoIterator<Item = &'a Permission>) -> Vec<Grant<'a>> {
     let mut on: BTreeMap<_, BTreeSet<Right>> = BTreeMap::new();
     for one in permissions {
@@ -47,7 +47,7 @@ impl Grant<'_> {
         self.rights.iter().any(|right| right.is_cluster_wide())
     }
 
-    /// What follows "may": "publish `orders*` in namespace `shop`".
+    /// Describes the grant so that it completes "the user may ...", as in "publish `orders*` in namespace `shop`".
     pub(crate) fn in_words(&self) -> String {
         match self.rights[..] {
             [Right::Admin] => return "administer the cluster".to_owned(),
@@ -70,7 +70,7 @@ impl Grant<'_> {
         words
     }
 
-    /// Like `in_words`, seen from the namespace `here`. If that is not `default`, `default` is named, too.
+    /// Like `in_words`, but also names the namespace `default` if the current namespace, `here`, is a different one.
     pub(crate) fn in_words_beside(&self, here: &str) -> String {
         let is_unnamed = self.namespace == "default" && !self.name.is_empty();
         match is_unnamed && !matches!(here, "" | "default") {
@@ -111,7 +111,7 @@ pub(crate) fn is_admin(user: &User) -> bool {
     rights_of(user).contains(&Right::Admin)
 }
 
-/// One permission as it follows "may".
+/// Describes one permission so that it completes "the user may ...".
 pub(crate) fn permission_in_words(permission: &Permission) -> String {
     grants([permission]).iter().map(Grant::in_words).collect()
 }

@@ -8,7 +8,7 @@ use clap::{Command, CommandFactory};
 
 use crate::args::Arguments;
 
-/// The files and folders that belong to specific verbs.
+/// Pairs of (source path prefix, verbs whose options the files under that prefix may mention).
 const SPEAK_FOR: [(&str, &[&str]); 36] = [
     ("verbs/dev/", &["dev", "serve"]),
     ("show/user", &["user"]),
@@ -45,7 +45,7 @@ const SPEAK_FOR: [(&str, &[&str]); 36] = [
     ("verbs/queue", &["queue"]),
     ("verbs/receive", &["receive", "settle"]),
     ("environment.rs", &["serve"]),
-    // This file also names options of the command that it suggests.
+    // `verbs/route` suggests a `binding` command, so it also mentions that command's options.
     ("verbs/route", &["route", "binding"]),
     ("verbs/transact", &["transact"]),
     ("verbs/topology", &["topology"]),
@@ -131,7 +131,7 @@ fn unknown(program: &Command, file: &str, line: &str) -> Vec<String> {
     for phrase in line
         .split(['`', '"', ';'])
         .flat_map(|part| part.split("ticketrail "))
-        // These options belong to another program.
+        // Skip `systemctl` commands, whose options are not ours.
         .filter(|phrase| !phrase.contains("systemctl "))
     {
         let command = named(program, phrase);
@@ -141,7 +141,7 @@ fn unknown(program: &Command, file: &str, line: &str) -> Vec<String> {
                 Some(command) => has(command, option),
                 None => is_here(option),
             };
-            // More dashes are those of PEM.
+            // More than two leading dashes mean a PEM marker, not an option.
             if !is_known && !option.is_empty() && !option.starts_with('-') {
                 wrong.push(format!("--{option}"));
             }

@@ -29,7 +29,7 @@ pub(super) async fn run(context: &Context, args: &Audit) -> Result {
     let global = &context.global;
     let filter = ListAuditEntriesRequest {
         user: args.user.clone().unwrap_or_default(),
-        // Filtering by a context's namespace would hide changes to users and nodes.
+        // Filter only by an explicit `--namespace`: using the context's namespace would hide changes to users and nodes.
         namespace: match global.given.namespace {
             By::Flag => global.namespace.clone(),
             By::Variable | By::Nobody => String::new(),
@@ -172,7 +172,7 @@ impl Columns {
     }
 }
 
-/// A table without rows is not printed.
+/// Prints a rendered table, with or without its title line. Prints nothing if it has no rows.
 fn print_table(context: &Context, table: &str, with_titles: bool) -> Result {
     match table.split_once('\n') {
         Some((_, rows)) => Ok(context.show.line(if with_titles { table } else { rows })?),
@@ -238,7 +238,7 @@ async fn refusals(context: &Context, args: &Audit, filter: &ListAuditEntriesRequ
     }
 }
 
-/// The nodes filter only by the user.
+/// Whether `count` matches the filter's namespace, name and time range. Checked here because the nodes filter only by user.
 fn fits(count: &AccessCount, filter: &ListAuditEntriesRequest) -> bool {
     let wanted = count.wanted.clone().unwrap_or_default();
     let is_within = |pattern: &str, name: &str| pattern.is_empty() || matches(pattern, name);
@@ -248,7 +248,7 @@ fn fits(count: &AccessCount, filter: &ListAuditEntriesRequest) -> bool {
         && (filter.until.is_none() || order(count.first_at) < order(filter.until))
 }
 
-/// Tracks an outage while following: a log collector must survive an election, which is reported once.
+/// Tracks a cluster outage during `--follow`, which must keep running through an election and report the outage only once.
 #[derive(Default)]
 struct Outage {
     is_told: bool,

@@ -151,7 +151,7 @@ async fn delete(context: &Context, options: &BindingOptions) -> Result {
     context.done(&sentence, &object)
 }
 
-/// The existing binding that differs at most in its header types, if there is exactly one. Typed header values are always text.
+/// The one existing binding, if unique, that differs at most in its header types. Header values from the command line are always text.
 async fn only_alike(context: &Context, binding: &proto::Binding) -> Option<proto::Binding> {
     let filter = match binding.destination.clone()? {
         Destination::Queue(queue) => BindingFilter::Queue(queue),

@@ -20,7 +20,7 @@ use crate::show::{self, name};
 const CANCELLED_MAX: u64 = 1_000_000;
 /// The maximum number of ids that are listed individually.
 const TOLD_MAX: usize = 20;
-/// The maximum number of messages whose copies are looked up: a filter holds no more ids.
+/// The maximum number of messages whose copies are looked up, which is the most ids that fit in one filter.
 const SOUGHT_MAX: usize = 1_000;
 
 pub(super) async fn run(context: &Context, args: Cancel) -> Result {
@@ -44,7 +44,7 @@ pub(super) async fn run(context: &Context, args: Cancel) -> Result {
         if !copies.is_empty() {
             show::remark(&in_several(&copies, count));
             let question = "cancel them in all of these queues?".to_owned();
-            // A script is not asked, because existing scripts rely on cancelling all copies.
+            // Prompt only at a terminal: existing scripts rely on cancelling all copies without confirmation.
             if !args.consent.yes && consent::can_ask() && !consent::ask(context, question).await? {
                 return Err(Failure::Refused("nothing was cancelled".to_owned()));
             }
@@ -69,7 +69,7 @@ pub(super) async fn run(context: &Context, args: Cancel) -> Result {
     }
 }
 
-/// Those of these messages that wait in more than one queue, with their queues.
+/// Finds the messages among `ids` that are delayed in more than one queue, and maps each id to those queues.
 async fn copies(context: &Context, ids: &[u64]) -> Result<BTreeMap<u64, Vec<String>>> {
     let mut copies: BTreeMap<u64, Vec<String>> = BTreeMap::new();
     let queues = queues_with_delays(context).await?;
@@ -111,7 +111,7 @@ async fn forecast(context: &Context, args: &Cancel, ids: &[u64]) -> Result<Vec<L
     Ok(losses)
 }
 
-/// Those of these messages that can be cancelled in a queue.
+/// Returns the subset of `ids` that can be cancelled in `queue`.
 async fn delayed_in(context: &Context, queue: &str, ids: &[u64]) -> Result<Vec<u64>> {
     let request = PeekRequest {
         queue: queue.to_owned(),
@@ -125,14 +125,14 @@ async fn delayed_in(context: &Context, queue: &str, ids: &[u64]) -> Result<Vec<u
     };
     let (most, mut found) = (u32::try_from(ids.len()).unwrap_or(u32::MAX), Vec::new());
     let looked = each_message(context, request, most, |message| {
-        // One that was delivered waits for its retry, and is not cancelled.
+        // Skip messages that were delivered before: they are waiting for a retry, and cannot be cancelled.
         if message.delivery_count == 0 {
             found.push(message.message_id);
         }
         Ok(())
     });
     match looked.await {
-        // Deleted since it was listed.
+        // The queue was deleted after it was listed.
         Err(Failure::Cluster { error, .. }) if error.is(Reason::QueueNotFound) => Ok(Vec::new()),
         looked => looked.map(|_| found),
     }
@@ -144,7 +144,7 @@ async fn queues_with_delays(context: &Context) -> Result<Vec<String>> {
     Ok(queues.into_iter().map(|queue| queue.name).collect())
 }
 
-/// Names each queue in which messages wait that have copies; `named` messages are to be cancelled.
+/// Builds a warning that lists, per queue, the messages with copies in several queues. `named` is the total number to cancel.
 fn in_several(copies: &BTreeMap<u64, Vec<String>>, named: usize) -> String {
     let mut by_queue: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
     for (id, queues) in copies {

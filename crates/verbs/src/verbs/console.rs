@@ -80,7 +80,7 @@ impl Https {
         loop {
             sleep(RELOAD_EVERY).await;
             let (files, certificates) = (self.files.clone(), self.certificates.clone());
-            // Neither a slow disk nor a standard error that blocks may hold up the pages.
+            // Reload on a blocking thread, so that a slow disk or a blocked standard error cannot delay serving pages.
             let look = spawn_blocking(move || match certificates.reload(files.read()) {
                 Reload::Unchanged => {}
                 Reload::Replaced => remark("new certificates are in use"),
@@ -88,7 +88,7 @@ impl Https {
                     "warning: the new certificates are not used: {why}"
                 )),
             });
-            // After a panic the old certificates stay, and the next look tries again.
+            // If the reload panics, the old certificates stay in use until the next attempt.
             let _ = look.await;
         }
     }

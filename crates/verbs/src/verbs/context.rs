@@ -1,4 +1,4 @@
-//! `ticketrail context`: clusters by name. No verb of it connects to a node.
+//! `ticketrail context`: manages named connection settings for clusters. None of its subcommands connects to a node.
 
 use serde_json::{Value, json};
 use ticketrail_client::ClientOptions;
@@ -9,7 +9,7 @@ use crate::contexts::{self, Ca, ContextsFile, Stored, StoredLogin, Token};
 use crate::failure::{Failure, Result};
 use crate::show::{self, Show};
 
-/// The largest CA of a context. `consume` hands it to its commands in a variable, and Linux takes 128 KiB in one.
+/// The size limit of a context's CA. `consume` passes the CA to its commands in an environment variable, which Linux limits to 128 KiB.
 const CA_BYTES_MAX: usize = 100 << 10;
 
 pub(super) fn run(global: &Global, verb: Contexts) -> Result {
@@ -61,7 +61,7 @@ pub(super) fn run(global: &Global, verb: Contexts) -> Result {
     }
 }
 
-/// The context that the flags describe. Variables may be those of another cluster.
+/// Builds a context from the command-line flags only. Environment variables are ignored, since they may refer to another cluster.
 fn of_flags(global: &Global) -> Result<Stored> {
     let given = global.given;
     if given.endpoints != By::Flag {
@@ -148,7 +148,7 @@ fn add(
     Ok(())
 }
 
-/// Whether two contexts share an address and, with TLS, a CA. One of each survives a change of members or of the CA.
+/// Whether two contexts share at least one address and, with TLS, one CA. That still holds after a change of members or of the CA.
 fn is_same_cluster(old: &Stored, new: &Stored) -> bool {
     let addresses = |stored: &Stored| -> Vec<String> {
         let endpoints = stored.endpoints.split(',');

@@ -19,7 +19,7 @@ use crate::invocation::rights::is_shut_out;
 const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
-/// What an endpoint says.
+/// The result of checking one endpoint's health.
 struct HealthReport {
     endpoint: String,
     is_well: Result<bool, Error>,
@@ -71,7 +71,7 @@ pub(super) async fn run(context: &Context, args: Health) -> Result {
     }
 }
 
-/// Further lines for a failure, if the cause may be on this side.
+/// Hints to add to a failed health check if the cause may be this client's configuration.
 fn hints(context: &Context, said: &[HealthReport]) -> String {
     let errors = || said.iter().filter_map(|one| one.is_well.as_ref().err());
     let tls = errors().find_map(tls_advice).map(str::to_owned);
@@ -109,9 +109,9 @@ async fn look(context: &Context, of: HealthOf) -> Vec<HealthReport> {
 async fn ask(client: &Client, of: HealthOf) -> (Result<bool, Error>, Option<GetClusterResponse>) {
     let is_well = client.health(of).await;
     let seen = match (&is_well, of) {
-        // On a closed cluster, each probe without a login would be recorded as a refusal.
+        // Skip the details if the cluster requires a login and we have none: each probe would be recorded as a refusal.
         (Ok(true), HealthOf::Readiness) if is_shut_out(client).await => None,
-        // A node that cannot report details has still answered.
+        // The details are optional: failing to fetch them does not change the health result.
         (Ok(_), HealthOf::Readiness) => client.cluster().await.ok(),
         _ => None,
     };
@@ -123,7 +123,7 @@ impl HealthReport {
         matches!(self.is_well, Ok(true))
     }
 
-    /// Whether TLS failed. Something answers there, so the node is not down.
+    /// Whether the check failed in the TLS handshake. The endpoint did respond then, so the node is not down.
     fn fails_tls(&self) -> bool {
         matches!(&self.is_well, Err(error) if error.reason() == "TLS_FAILED")
     }

@@ -1,9 +1,9 @@
-//! The machine of a node, as people write it and as ssh and scp want it.
+//! Parses a node's host name, and formats it for `ssh` and `scp` commands.
 
 use crate::show::quoted;
 
 const CLIENT_PORT: u16 = 7_400;
-/// Where the package's service has its settings.
+/// The configuration folder of the packaged systemd service.
 pub(super) const SETTINGS_FOLDER: &str = "/etc/ticketrail";
 /// The name of the settings file in that folder.
 pub(super) const SETTINGS: &str = "ticketrail.toml";
@@ -25,7 +25,7 @@ pub(super) fn is_here(host: &str) -> bool {
     host == "localhost" || host == "[::1]" || host.starts_with("127.")
 }
 
-/// Addresses as one word of a shell, which would take brackets for a pattern.
+/// Quotes addresses for the shell if needed; it would treat the brackets of an IPv6 address as a glob.
 pub(super) fn quoted_address(text: &str) -> String {
     let without = text.replace(['@', ','], "");
     match quoted(&without) == without {

@@ -33,7 +33,7 @@ type Held = (Source, LeaseHolder);
 
 async fn list(context: &Context, queue: Option<&Source>) -> Result {
     let (held, others) = match queue {
-        // A stream has no leases of its own.
+        // A stream has no leases of its own, so list those of its groups.
         Some(source) if source.get(&context.client).await?.stream.is_some() => {
             all_held(context, groups_with_leases(context, &source.queue).await?).await?
         }
@@ -104,7 +104,7 @@ async fn all_held(context: &Context, sources: Vec<Source>) -> Result<(Vec<Held>,
                 all.extend(held);
                 others += more;
             }
-            // Deleted since it was listed.
+            // The queue or group was deleted after it was listed.
             Err(error) if error.is(Reason::QueueNotFound) || error.is(Reason::GroupNotFound) => {}
             Err(error) => return Err(error.into()),
         }
@@ -173,8 +173,8 @@ async fn end(context: &Context, source: &Source, whose: &Whose) -> Result {
     context.done(&sentence, &object)
 }
 
-/// The one holder with this id, or whose random id begins so. A name that a program chose must be whole: `worker-1` may have settled its
-/// messages meanwhile, and does not mean `worker-10` then.
+/// Finds the holder with the id `wanted`. A unique prefix is accepted only for random ids: if `worker-1` has just settled its messages,
+/// that name must not select `worker-10`.
 fn holder(holders: &[LeaseHolder], wanted: &str, source: &Source) -> Result<(String, LeasesOf)> {
     let named = holders
         .iter()
@@ -208,7 +208,7 @@ fn holder(holders: &[LeaseHolder], wanted: &str, source: &Source) -> Result<(Str
     Ok((id.clone(), of))
 }
 
-/// Whether it is a session, or an attempt that is named like a UUID.
+/// Whether the holder's id looks random: it is a session id, or a `Receive` attempt id that resembles a UUID.
 fn has_random_id(holder: &LeaseHolder) -> bool {
     let id = lease::id(holder).unwrap_or_default();
     let is_like_uuid = id.len() >= 32 && id.chars().all(|c| c.is_ascii_hexdigit() || c == '-');
@@ -260,7 +260,7 @@ mod tests {
         let all = held(holders());
         let text = in_words(&all, 0, Some(&"late".into()));
         assert!(text.starts_with("5 messages held; "), "{text}");
-        // The first holder may be a healthy one.
+        // With several holders the suggested command has a placeholder, since the first holder may be a healthy one.
         let command = "ticketrail lease end late --holder HOLDER";
         assert!(text.ends_with(command), "{text}");
         let text = in_words(&all[..1], 0, None);

@@ -63,7 +63,7 @@ pub(super) async fn log_in(context: &Context, args: LogIn) -> Result {
     };
     store(context_name, Some(login))?;
     if let Some(old) = replaced {
-        // The old token is no longer stored, and expires anyway. Revoking it keeps the user's list of secrets short.
+        // Revoke the old token, only to keep the user's list of secrets short. Errors are ignored: it is no longer stored, and will expire.
         let _ = end_session(context, &old.token).await;
     }
     tell(
@@ -76,7 +76,7 @@ pub(super) async fn log_in(context: &Context, args: LogIn) -> Result {
     Ok(())
 }
 
-/// The context that keeps the login: it must lead to the nodes that the command goes to.
+/// The name of the context to store the login in. That context must point to the nodes that this command connects to.
 fn keeping_context(context: &Context) -> Result<&str> {
     let global = &context.global;
     match global.context.as_deref() {
@@ -128,7 +128,7 @@ async fn start_session(
     Ok(client.add_secret(request).await?)
 }
 
-/// Gives the context a session of a new password, in place of the one that ended with the old password.
+/// Logs in with the new password and stores the session in the context, since changing the password ended the old session.
 pub(super) async fn renew_session(context: &Context, user: &str, password: String) -> Result {
     let added = start_session(context, user, password).await?;
     let login = StoredLogin {
@@ -155,7 +155,7 @@ fn tell(context: &Context, user: &str, place: &str, end: Option<prost_types::Tim
     context.done(&sentence, &object)
 }
 
-/// The file is read again: it may have changed while somebody typed.
+/// Saves or clears a context's login. Rereads the contexts file, which may have changed while the user was typing.
 fn store(context_name: &str, login: Option<StoredLogin>) -> Result {
     let mut file = ContextsFile::read()?;
     let mut stored = file.get(context_name)?.clone();
@@ -228,7 +228,7 @@ pub(super) async fn who_am_i(context: &Context) -> Result {
             "none: that of the context `{context_name}` goes only to its own nodes, with its CA"
         ),
         Origin::AdminSocket => "the admin socket".to_owned(),
-        // Only a refusal says what the node makes of the certificate.
+        // Make a call that needs a login: only its error says why the node did not accept the certificate.
         Origin::Variables if user.name == ANONYMOUS => match context.client.cluster().await {
             Err(error) if error.is(Reason::NotLoggedIn) => format!("none: {}", error.message()),
             _ => "a certificate that belongs to no user, or is not trusted: then the node's log says why".to_owned(),

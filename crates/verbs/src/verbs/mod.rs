@@ -87,7 +87,7 @@ async fn run_with_advice(arguments: Arguments, server: Server) -> Result {
         Err(_) => (failure, global),
     };
     let failure = failure.with_advice(|text| in_same_place(text, &global));
-    // An effect that the verb set itself is kept: for example, a job does not end when it is no longer followed.
+    // Override only the default `Effect`. A verb may have set its own: for example, a job keeps running after following it has failed.
     let says_nothing = matches!(
         &failure,
         Failure::Cluster {
@@ -115,7 +115,7 @@ fn with_exchange(verb: &Verb) -> &'static str {
     }
 }
 
-/// How this verb is done to one group of the stream NAME.
+/// The advice to give if the user names a stream, but `verb` needs one of its groups. `NAME` is a placeholder for the stream.
 fn with_group(verb: &Verb) -> &'static str {
     match verb {
         Verb::Queue(Queue::Pause { .. }) => "pause one group: ticketrail group pause NAME GROUP",
@@ -163,7 +163,7 @@ fn is_repeatable(verb: &Verb) -> bool {
         Verb::Cluster(_) | Verb::Route(_) | Verb::Topology(_) => true,
         Verb::Queue(verb) => !matches!(verb, Queue::Delete { .. } | Queue::Purge { .. }),
         Verb::Group(verb) => !matches!(verb, Group::Seek(_) | Group::Delete { .. }),
-        // A retry would also redrive or delete newer messages, or take them from their consumer.
+        // These are not idempotent: a retry would also redrive or delete newer messages, or take them from their consumer.
         Verb::Dead(verb) => !matches!(verb, Dead::Redrive(_) | Dead::Delete { .. }),
         Verb::Lease(verb) => !matches!(verb, Lease::End { .. }),
         Verb::Exchange(verb) => !matches!(verb, Exchange::Delete { .. }),
@@ -179,7 +179,7 @@ fn is_repeatable(verb: &Verb) -> bool {
     }
 }
 
-/// `namespace` is set to the one in which a verb on queues works, for the advice after a failure.
+/// Runs the verb. A verb on queues sets `namespace` to the namespace that it used, for the advice after a failure.
 async fn dispatch(arguments: Arguments, server: Server, namespace: &mut String) -> Result {
     let context = || Context::new(arguments.global.clone());
     let mut in_namespace = async || {

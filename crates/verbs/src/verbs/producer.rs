@@ -1,4 +1,4 @@
-//! `ticketrail producer ...`: names under which messages are published once.
+//! `ticketrail producer ...`: manages named producers, which make publishing idempotent.
 
 use serde_json::json;
 use ticketrail_client::Reason;

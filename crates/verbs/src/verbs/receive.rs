@@ -17,7 +17,7 @@ use crate::queues::source::Source;
 use crate::show::output::{Output, too_slow};
 use crate::show::{self, message};
 
-/// The shortest time that the reader has to take a message, where its lease is shorter.
+/// The minimum time that the reader of standard output gets to read a message, even if less of its lease remains.
 const PATIENCE_MIN: Duration = Duration::from_secs(1);
 
 pub(super) async fn receive(context: &Context, args: Receive) -> Result {
@@ -84,7 +84,7 @@ async fn print_and_acknowledge(
     let all_printed = deliveries.iter().try_for_each(|delivery| {
         let left = delivery.lease_remaining();
         if is_leased && left.is_zero() {
-            // Another consumer may have the message by now.
+            // The lease has expired, so do not print the message: another consumer may have it by now.
             return Err(too_slow());
         }
         output.deliver(&printed(context, args, delivery), left.max(PATIENCE_MIN))?;
@@ -167,7 +167,7 @@ async fn report_given_up(context: &Context, args: &Settle, answers: &[Settled]) 
             *counts.entry(place).or_default() += 1;
         }
     }
-    // On a stream, the lines would have to name the group, and only the cluster can derive that from a receipt.
+    // Print nothing for a stream: the report would have to name the group, which only the cluster can derive from a receipt.
     if counts.is_empty()
         || !source
             .get(&context.client)

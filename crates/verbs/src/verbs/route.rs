@@ -1,4 +1,4 @@
-//! `ticketrail route ...`: which way a message would go, and for one that would reach nobody, what is missing.
+//! `ticketrail route ...`: shows how a message would be routed and, if it would reach no queue, what is missing.
 
 use ticketrail_client::proto::binding::Destination;
 use ticketrail_client::proto::{Binding, ExplainRouteResponse};
@@ -54,7 +54,7 @@ pub(super) async fn leads_nowhere(context: &Context, exchange: &str, key: &str) 
     Ok(true)
 }
 
-/// What may have been meant, and what would let the message arrive.
+/// Hints for an unroutable message: what the user may have meant, and which binding would let it reach a queue.
 async fn ways_out(
     context: &Context,
     args: &Explain,
@@ -79,7 +79,7 @@ async fn ways_out(
     in_words(&args.exchange, &end, found.nearest.as_ref())
 }
 
-/// `first` is the exchange that the message is sent to.
+/// Explains, line by line, why a message published to the exchange `first` reaches no queue.
 fn in_words(first: &str, end: &DeadEnd, nearest: Option<&Binding>) -> Vec<String> {
     let mut lines = Vec::new();
     if end.lacks_headers {

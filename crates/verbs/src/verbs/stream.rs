@@ -1,4 +1,4 @@
-//! `ticketrail stream read`: a look at a stream that leaves no trace.
+//! `ticketrail stream read`: reads a stream's messages without changing any state.
 
 use ticketrail_client::proto::PeekedMessage;
 use ticketrail_views::text::position::Position;

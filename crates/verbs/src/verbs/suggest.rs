@@ -23,15 +23,15 @@ const NAMESPACES_ASKED_MAX: usize = 20;
 pub(super) struct VerbHints {
     /// Whether creating the missing object would help.
     pub(super) may_create: bool,
-    /// The command for an exchange, NAME, that was given as a queue.
+    /// The command to suggest if the user gave an exchange's name instead of a queue's. `NAME` is the placeholder for it.
     pub(super) with_exchange: &'static str,
     /// The advice where the stream NAME was given without a group.
     pub(super) with_group: &'static str,
-    /// Whether it works only on a stream.
+    /// Whether the verb works only on streams.
     pub(super) wants_stream: bool,
 }
 
-/// Adds to a refusal what may help: to one about an unknown name, which one may have been meant, or how to create it.
+/// Adds hints to a cluster error. For an unknown name, they suggest a similar name, or the command that creates the object.
 pub(super) async fn explained(context: &Context, failure: Failure, verb: VerbHints) -> Failure {
     let Failure::Cluster { error, .. } = &failure else {
         return failure;
@@ -64,7 +64,7 @@ fn has(error: &Error, key: &str) -> bool {
 /// The hint for a missing queue, whose name is under `key` in the error.
 async fn queue(context: &Context, error: &Error, key: &str, verb: VerbHints) -> Option<String> {
     let wanted = error.metadata(key)?;
-    // The default exchange has no name, and a second failure would only hide the first.
+    // Check whether the name is an exchange other than the unnamed default one. Lookup errors are ignored, to keep the original error.
     if !wanted.is_empty() && context.client.get_exchange(wanted).await.is_ok() {
         return Some(is_exchange(wanted, verb.with_exchange));
     }
@@ -233,7 +233,7 @@ fn is_told(sentence: &str, nearest: &str) -> bool {
     sentence.contains("did you mean") || sentence.contains(&format!("`{nearest}`"))
 }
 
-/// Lists all members, since similar-looking node ids are not related.
+/// The hint for an unknown node id. It lists all members, since suggesting a similar id would be meaningless.
 async fn members(context: &Context) -> Option<String> {
     let cluster = context.client.cluster().await.ok()?;
     let nodes: Vec<_> = cluster

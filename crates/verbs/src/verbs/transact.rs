@@ -88,7 +88,7 @@ fn in_words(args: &Transact, done: &Transacted) -> String {
     lines.join("\n")
 }
 
-/// Why it failed, with a line for each refused item.
+/// Converts a transaction's error, adding a line for each refused item.
 fn explained(args: &Transact, request_id: &str, error: Error) -> Failure {
     let settled = error.refused_settlements().iter().filter_map(|item| {
         let settled = settlements(args).nth(item.index)?;

@@ -1,4 +1,4 @@
-//! Why a message reaches no queue, and what would let it arrive. `ticketrail route explain` and the pages put this into their own words.
+//! Works out why a message reaches no queue, and how to fix that. `ticketrail route explain` and the console each word the result.
 
 use std::collections::BTreeSet;
 
@@ -31,13 +31,13 @@ pub struct DeadEnd {
     pub exchange: String,
     /// Whether the last exchange routes by headers, and the message has none.
     pub lacks_headers: bool,
-    /// A key that the nearest binding takes, and that is close to the message's.
+    /// A routing key that is similar to the message's, and that the closest binding would match.
     pub meant_key: Option<String>,
     /// A header whose text equals the nearest binding's value, but whose type differs.
     pub mistyped_header: Option<String>,
     /// A new binding that would match the message, and the type of its exchange. It has the nearest binding's destination, if any.
     pub missing: Option<(ExchangeType, Binding)>,
-    /// A key of a direct exchange that would take the message if it were a pattern.
+    /// A direct exchange's binding key that is compared literally, but would match the message as a topic pattern.
     pub literal_pattern: Option<String>,
     /// The alternate exchange, which does not get the message because a binding has taken it.
     pub passed_alternate: Option<String>,
@@ -85,7 +85,7 @@ pub async fn type_of(client: &Client, exchange: &str) -> ExchangeType {
     settings.r#type()
 }
 
-/// The hops of a route from exchange to exchange.
+/// The exchange-to-exchange hops of a route, as (from, to).
 pub fn hops(route: &ExplainRouteResponse) -> Vec<(&str, &str)> {
     let hops = route.steps.iter().filter_map(|hop| hop.step.as_ref());
     let hops = hops.filter_map(|hop| match hop {
@@ -104,7 +104,7 @@ pub fn looks_like_pattern(key: &str) -> bool {
     key.contains('*') || key.split('.').any(|word| word == "#")
 }
 
-/// The first exchange on the route that nothing leads on from.
+/// The first exchange on the route that has no outgoing hop.
 fn end_of_route<'a>(first: &'a str, route: &'a ExplainRouteResponse) -> &'a str {
     let hops = hops(route);
     let leads_on = |exchange: &str| hops.iter().any(|(from, _)| *from == exchange);

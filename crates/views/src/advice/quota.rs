@@ -3,9 +3,9 @@
 const NEARLY_FULL_PERCENT: u128 = 90;
 const FULL_PERCENT: u128 = 99;
 
-/// Whether a quota of bytes is full, and the words that follow the name of its namespace. `None` while it has room.
+/// The warning for a full or nearly full byte quota, as (is full, text to append to the namespace's name). `None` otherwise.
 ///
-/// A quota is seldom used to its last byte. It is full when a usual message does not fit.
+/// A quota is seldom used to its last byte, so it counts as full once a message of `mean_bytes` no longer fits.
 #[must_use]
 pub fn warning(used: u64, max: u64, mean_bytes: u64) -> Option<(bool, String)> {
     let percent = (100 * u128::from(used)).checked_div(max.into())?;

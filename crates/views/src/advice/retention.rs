@@ -1,6 +1,6 @@
-//! What a lower retention would cut. The cluster has no call for that, so this reads messages, within bounds.
+//! Predicts which messages a lower retention would delete. The API has no call for that, so this reads messages, within limits.
 //!
-//! If the user may not peek, or the reading fails or takes too long, the result is an estimate and says so.
+//! If the user may not peek, or reading fails or takes too long, the result is marked as an estimate.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -16,7 +16,7 @@ use crate::json::duration;
 const READING_MAX: Duration = Duration::from_secs(10);
 const PAGE: u32 = 1_000;
 
-/// The limits that become lower.
+/// The new values of the retention limits that an update lowers.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Limits {
     messages: Option<u64>,
@@ -32,11 +32,11 @@ pub struct Count(pub u64, pub Precision);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Precision {
-    /// It was counted.
+    /// The count is exact.
     Exact,
-    /// It is an estimate.
+    /// The count is an estimate.
     About,
-    /// It is an upper bound.
+    /// The count is an upper bound.
     AtMost,
 }
 
@@ -48,7 +48,7 @@ impl Count {
 }
 
 impl Limits {
-    /// None if no limit of the stream becomes lower.
+    /// The retention limits that are lower in `new` than in `old`; `None` if there are none.
     pub fn lowered(old: &QueueSettings, new: &QueueSettings) -> Option<Self> {
         let age = |settings: &QueueSettings| duration(settings.max_age.as_ref());
         let limits = Self {
@@ -115,7 +115,7 @@ struct StreamScan<'a> {
     client: &'a Client,
     name: &'a str,
     stream: &'a StreamState,
-    /// `None` if the user may not read.
+    /// When to stop reading messages; `None` if the user has no right to read them.
     deadline: Option<Instant>,
 }
 
@@ -160,7 +160,7 @@ impl StreamScan<'_> {
         while bytes > max
             && let Some(Some(page)) = self.read(reader.next_page()).await
         {
-            // The cluster knows only the total size of the messages of one publish.
+            // Treat the messages of one publish as equal in size, since the cluster knows only their total size.
             for batch in page.chunk_by(|one, next| one.position == next.position) {
                 let size = batch.iter().map(stored_bytes).sum();
                 cut += needed(bytes.saturating_sub(max), batch.len() as u64, size);
@@ -169,7 +169,7 @@ impl StreamScan<'_> {
         }
         let unread = self.kept().saturating_sub(cut);
         cut += needed(bytes.saturating_sub(max), unread, bytes);
-        // The newest message stays, however large it is.
+        // Retention always keeps the newest message, however large it is.
         Count(cut.min(self.kept().saturating_sub(1)), Precision::About)
     }
 
@@ -214,7 +214,7 @@ impl StreamScan<'_> {
     }
 }
 
-/// How many of `count` equal messages with `bytes` in all must go to free `excess` bytes.
+/// How many of `count` equally sized messages, `bytes` in total, must be deleted to free `excess` bytes.
 fn needed(excess: u64, count: u64, bytes: u64) -> u64 {
     let needed = (u128::from(excess) * u128::from(count)).div_ceil(bytes.max(1).into());
     u64::try_from(needed).map_or(count, |needed| needed.min(count))

@@ -1,4 +1,4 @@
-//! Bindings: what they take, and where it goes.
+//! Bindings as JSON.
 
 use serde_json::{Value, json};
 use ticketrail_client::HeaderValue;
@@ -10,7 +10,7 @@ use super::message::{header_json, header_text};
 /// The `type` of a header condition that matches any value.
 pub const ANY_VALUE: &str = "any";
 
-/// A binding: what it takes, and where that goes.
+/// A binding as JSON: what it matches, and its destination.
 pub fn json(binding: &Binding) -> Value {
     let (queue, to_exchange) = destination(binding);
     let wanted = binding.headers.iter().map(|header| {
@@ -38,8 +38,8 @@ pub fn with_labels(binding: &Binding) -> Value {
     object
 }
 
-/// A binding for a page: with its labels, and each header's value also as `text` with its `type`. A browser rounds large numbers, and
-/// must be able to name the very binding again.
+/// A binding as JSON for the web console: with its labels, and each header value also as `text` with its `type`. Browsers round large
+/// numbers, but the console needs the exact values to refer to the binding later.
 pub fn exact(binding: &Binding) -> Value {
     let mut object = with_labels(binding);
     for (place, header) in binding.headers.iter().enumerate() {
@@ -51,7 +51,7 @@ pub fn exact(binding: &Binding) -> Value {
     object
 }
 
-/// The type of a header's value, as pages name it.
+/// The name of a header value's type, as the web console uses it.
 pub fn type_word(value: &HeaderValue) -> &'static str {
     match value {
         HeaderValue::Text(_) => "text",
@@ -63,7 +63,7 @@ pub fn type_word(value: &HeaderValue) -> &'static str {
     }
 }
 
-/// The value that a header must have; none where any will do.
+/// The value that a header must have; `None` if any value matches.
 pub fn value(header: &HeaderMatch) -> Option<HeaderValue> {
     let value = header.value.clone()?.value?;
     Some(value.into())
@@ -77,7 +77,7 @@ pub fn match_word(binding: &Binding) -> &'static str {
     }
 }
 
-/// The queue and the exchange that a binding leads to. At most one is set.
+/// A binding's destination, as (queue, exchange). At most one of the two is set.
 pub(crate) fn destination(binding: &Binding) -> (Option<&str>, Option<&str>) {
     match &binding.destination {
         Some(Destination::Queue(queue)) => (Some(queue), None),

@@ -1,4 +1,4 @@
-//! What changes in a topology.
+//! Topology changes as JSON.
 
 use serde_json::{Value, json};
 use ticketrail_client::proto::topology_change::Subject;
@@ -37,7 +37,7 @@ pub fn settings(changes: &[SettingChange]) -> Value {
     changes.iter().map(one).collect()
 }
 
-/// A change for a page, with a [`binding::exact`] binding.
+/// A topology change as JSON for the web console, with any binding in the form of [`binding::exact`].
 pub fn exact(change: &TopologyChange) -> Value {
     let mut object = json(change);
     if let Some(Subject::Binding(binding)) = &change.subject {

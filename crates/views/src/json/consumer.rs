@@ -5,7 +5,7 @@ use ticketrail_client::proto::{QueueConsumer, QueueConsumers};
 
 use super::{hex, text, time};
 
-/// A consumer with a stream, or a program that calls `Receive`.
+/// A consumer as JSON. It is either a streaming consumer, or a program that calls `Receive`.
 pub fn json(consumer: &QueueConsumer) -> Value {
     let has_stream = !consumer.session_id.is_empty();
     json!({

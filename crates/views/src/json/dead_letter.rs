@@ -1,4 +1,4 @@
-//! Dead letters: messages, with who gave them up and why.
+//! Dead letters as JSON.
 
 use serde_json::Value;
 use ticketrail_client::last_death;
@@ -6,7 +6,7 @@ use ticketrail_client::proto::PeekedMessage;
 
 use super::{message, text, time};
 
-/// A dead letter: the message, and who gave it up last, when and why.
+/// A dead letter as JSON: the message, and which queue last dead-lettered it, when and why.
 pub fn json(letter: &PeekedMessage) -> Value {
     let mut object = message::peeked_json(letter, true);
     let death = last_death(&letter.deaths);

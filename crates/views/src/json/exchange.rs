@@ -25,7 +25,7 @@ pub fn type_word(settings: &ExchangeSettings) -> &'static str {
     settings.r#type().word()
 }
 
-/// The exchange that gets what no binding takes.
+/// The alternate exchange, which receives the messages that match no binding.
 pub fn alternate(settings: &ExchangeSettings) -> Option<&str> {
     text(&settings.alternate_exchange)
 }

@@ -7,7 +7,7 @@ use ticketrail_client::{HeaderValue, MessageFilter};
 use super::message::{failure_kind, header_json, reason};
 use super::{text, time};
 
-/// A filter: what is not set is null, or empty.
+/// A message filter as JSON. Unset criteria are null or empty.
 pub fn json(filter: &MessageFilter) -> Value {
     let headers = filter.headers.iter().map(|header| {
         let value = value(header).as_ref().map(header_json);
@@ -39,7 +39,7 @@ pub fn failure_kinds(filter: &MessageFilter) -> Vec<&'static str> {
     filter.failure_kinds().map(failure_kind).collect()
 }
 
-/// The value that a header must have; none where any will do.
+/// The value that a header must have; `None` if any value matches.
 pub fn value(header: &Header) -> Option<HeaderValue> {
     let value = header.value.clone()?.value?;
     Some(value.into())

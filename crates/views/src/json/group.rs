@@ -1,4 +1,4 @@
-//! Consumer groups of streams: where they stand, and how they are moved.
+//! Consumer groups and the results of seeks as JSON.
 
 use serde_json::{Value, json};
 use ticketrail_client::proto::{Group, SeekGroupResponse};

@@ -6,7 +6,7 @@ use ticketrail_client::proto::{Job, JobKind};
 
 use super::{filter, text, time};
 
-/// A job: what it does, and how far it is.
+/// A job as JSON, with its kind and its progress.
 pub fn json(job: &Job) -> Value {
     let to = job.to.as_ref();
     let kind = match job.kind() {

@@ -1,4 +1,4 @@
-//! Keys that wait, each with the message that it waits for.
+//! Blocked message keys as JSON, each with the message that blocks it.
 
 use serde_json::{Value, json};
 use ticketrail_client::MessageState;

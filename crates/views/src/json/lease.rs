@@ -1,11 +1,11 @@
-//! Who holds messages of a queue.
+//! Lease holders as JSON.
 
 use serde_json::{Value, json};
 use ticketrail_client::proto::LeaseHolder;
 
 use super::{hex, seconds};
 
-/// Somebody who holds messages of a queue.
+/// A holder of leases on messages of `queue`, as JSON.
 pub fn json(queue: &str, holder: &LeaseHolder) -> Value {
     json!({
         "queue": queue,

@@ -1,4 +1,4 @@
-//! Messages as they lie in their queues.
+//! Stored messages as JSON.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -11,7 +11,7 @@ use ticketrail_client::{DeathReason, DeathRecord, FailureKind, Failures, HeaderV
 
 use super::{seconds, text, time};
 
-/// A message as it lies in its queue.
+/// A peeked message as JSON, including its state in the queue.
 pub fn peeked_json(peeked: &PeekedMessage, with_body: bool) -> Value {
     let message = Message::from(peeked.message.clone().unwrap_or_default());
     let mut object = message_json(&message);
@@ -87,7 +87,7 @@ pub fn failures_json(failures: &Failures) -> Value {
     })
 }
 
-/// The message that another one replaced.
+/// A reference to the original message that a corrected message replaced, as JSON.
 pub fn corrected_from_json(letter: &CorrectedFrom) -> Value {
     json!({ "queue": letter.queue, "offset": letter.offset, "message_id": letter.message_id })
 }
@@ -129,7 +129,7 @@ pub fn properties_json(properties: &Properties) -> Map<String, Value> {
     set.map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
-/// The value of a header: a number or a truth value as such, all else as text.
+/// A header value as JSON. Numbers and booleans keep their type; everything else becomes a string.
 pub fn header_json(value: &HeaderValue) -> Value {
     match value {
         HeaderValue::Integer(number) => (*number).into(),
@@ -169,7 +169,7 @@ pub fn header_text(value: &HeaderValue) -> String {
     }
 }
 
-/// Why a queue gave a message up, in a word.
+/// The one-word name of the reason why a message was dead-lettered.
 pub fn reason(reason: DeathReason) -> &'static str {
     match reason {
         DeathReason::Unspecified => "unknown",

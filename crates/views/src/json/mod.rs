@@ -1,4 +1,4 @@
-//! The things of a cluster as JSON: as the pages get them, and as `--output json` prints them. Programs rely on their names.
+//! The cluster's objects as JSON, for the web console and for `--output json`. Programs rely on the field names.
 
 pub mod binding;
 pub mod change;
@@ -19,7 +19,7 @@ pub mod user;
 
 use serde_json::Value;
 
-/// A duration in JSON: seconds, with milliseconds behind the point.
+/// A duration as a JSON number of seconds, with millisecond precision.
 pub fn seconds(value: Option<&prost_types::Duration>) -> Value {
     duration(value).map_or(Value::Null, |duration| {
         Value::from(duration.as_millis() as f64 / 1000.0)

@@ -2,7 +2,7 @@
 
 use ticketrail_client::proto::NodeRole;
 
-/// What a node is in Raft, in a word.
+/// The one-word name of a node's Raft role.
 pub fn role(role: NodeRole) -> &'static str {
     match role {
         NodeRole::Leader => "leader",

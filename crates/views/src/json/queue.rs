@@ -29,7 +29,7 @@ pub fn json(queue: &Queue, stats: Option<&QueueStats>) -> Value {
     })
 }
 
-/// What a stream keeps.
+/// A stream's state as JSON, including the range of messages that it retains.
 pub fn stream_json(stream: &StreamState) -> Value {
     json!({
         "first_offset": stream.first_offset,

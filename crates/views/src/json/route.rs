@@ -11,7 +11,7 @@ pub fn json(exchange: &str, key: &str, route: &ExplainRouteResponse) -> Value {
     written(exchange, key, route, binding::json)
 }
 
-/// Like `json`, for a page, with [`binding::exact`] bindings.
+/// Like `json`, but for the web console: bindings are in the form of [`binding::exact`].
 pub fn exact(exchange: &str, key: &str, route: &ExplainRouteResponse) -> Value {
     written(exchange, key, route, binding::exact)
 }

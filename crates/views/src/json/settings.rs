@@ -1,4 +1,4 @@
-//! The settings of a queue, in seconds and words.
+//! Queue settings as JSON, with durations in seconds and enum values as words.
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

@@ -18,7 +18,7 @@ const IS_FIRST_AT_ONCE: bool = true;
 /// The only setting whose parts an update mask can name separately.
 const BACKOFF: &str = "retry_backoff";
 
-/// The options turn the retry backoff off, and also set a part of it.
+/// The error for options that both turn the retry backoff off and set one of its parameters.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("--retry-backoff none cannot be combined with other backoff options")]
 pub struct BackoffConflict;
@@ -73,7 +73,7 @@ impl Update {
         self.fields.iter().any(|field| limits.contains(field))
     }
 
-    /// Completes the update for a queue without backoff, which has no existing parts to keep.
+    /// Turns a partial backoff update into a full one, using defaults. For a queue that has no backoff, and so no values to keep.
     pub fn completed(mut self, changes: &QueueChanges) -> Self {
         self.settings.retry_backoff = Some(completed(&changes.settings.retry));
         self.fields.retain(|field| !field.starts_with(BACKOFF));
@@ -232,7 +232,7 @@ pub fn refuses(settings: &QueueSettings) -> bool {
     )
 }
 
-/// Whether a message that is given up holds its key.
+/// Whether a message that fails for good blocks the later messages with its key (the policy `hold`).
 pub fn holds(settings: &QueueSettings) -> bool {
     settings.on_key_failure() == KeyFailurePolicy::Hold
 }

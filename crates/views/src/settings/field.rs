@@ -22,7 +22,7 @@ pub enum Field {
     Rate(Access<Option<f64>>),
     /// A flag without a value, off by default.
     Switch(Access<bool>),
-    /// An enum, with the name of its value in the help, and its words. The first word is the default.
+    /// An enum, as (accessor, value placeholder in `--help`, possible values). The first value is the default.
     Choice(Access<i32>, &'static str, &'static [Word]),
     /// The dead-letter target.
     Target,
@@ -70,7 +70,7 @@ impl Field {
         Ok(())
     }
 
-    /// The value as people read it, if it is set and has no parts. The default of a choice counts as not set.
+    /// The value as display text. `None` if it is unset, a choice at its default, or a compound setting such as the backoff.
     pub(crate) fn text(self, values: &QueueSettings) -> Option<String> {
         Some(match self {
             Self::Duration(field) | Self::DurationOrNone(field) => {
@@ -133,7 +133,7 @@ pub(super) fn or_none<T>(
 }
 
 pub(super) fn wire_duration(duration: std::time::Duration) -> Duration {
-    // The command line cannot express a duration that does not fit.
+    // The default is never used: any duration that the command line can express fits a protobuf duration.
     duration.try_into().unwrap_or_default()
 }
 

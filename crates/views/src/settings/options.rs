@@ -8,7 +8,7 @@ use ticketrail_client::QueueSettings;
 use super::parts::{BackoffOptions, RetentionOptions, RetryOptions, TargetOptions};
 use super::{Field, Owner, RETRY_OPTIONS, SETTINGS, Setting, Word};
 
-/// The help begins with these settings. The others follow in the order of the table.
+/// The settings that `--help` lists first. The others follow in the order of `SETTINGS`.
 const FIRST_IN_HELP: [&str; 5] = [
     "lease_duration",
     "max_deliveries",
@@ -16,7 +16,7 @@ const FIRST_IN_HELP: [&str; 5] = [
     "on_reject",
     "single_active_consumer",
 ];
-/// The row whose flag is one of [`RetentionOptions`].
+/// The name of the one row of `SETTINGS` whose flag is defined in [`RetentionOptions`].
 const KEEP_FOREVER: &str = "keep_forever";
 
 /// The settings that a command line or a topology file gives.
@@ -24,7 +24,7 @@ const KEEP_FOREVER: &str = "keep_forever";
 pub struct QueueOptions {
     /// All values but the backoff.
     pub(crate) values: QueueSettings,
-    /// The settings that flags name, without the backoff.
+    /// The names of the settings for which a flag was given, except the backoff.
     named: Vec<&'static str>,
     pub(crate) retry: RetryOptions,
     pub(super) backoff: BackoffOptions,
@@ -97,7 +97,7 @@ impl QueueOptions {
     }
 }
 
-/// A flag of a queue, as the help of a group shows it. Flags that a group lacks are only hidden, so that the cluster refuses them by name.
+/// Adapts a queue flag's help for group commands. Flags that groups lack are hidden but still parsed, so the cluster's error can name them.
 pub fn of_a_group(arg: Arg) -> Arg {
     let id = arg.get_id().as_str();
     let has_flag = |row: &&Setting| row.name == id || row.off.is_some_and(|(flag, _)| flag == id);

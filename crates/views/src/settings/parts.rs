@@ -1,4 +1,4 @@
-//! The flags of the settings that have several: the dead-letter target, the retry backoff, and a stream's retention.
+//! Settings that have several flags each: the dead-letter target, the retry backoff, and a stream's retention.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The columns of the table of settings.
+//! The types that describe one row of the `SETTINGS` table.
 
 use ticketrail_client::QueueSettings;
 
@@ -17,13 +17,13 @@ pub struct Setting {
     pub flag: &'static str,
     /// The help of the flag. Settings with several flags have theirs in `parts.rs`.
     pub(super) help: &'static str,
-    /// The help for a group, if it differs by more than "a new queue" and "this queue".
+    /// The flag's help for a group. If `None`, `help` is used, with "a new queue" and "this queue" reworded for a group.
     pub(super) group_help: Option<&'static str>,
     /// The flag of `update` that removes the setting, and its help. A [`Field::Switch`] needs one.
     pub(super) off: Option<(&'static str, &'static str)>,
     /// Whether an export writes a [`Field::Choice`] that was explicitly set to its default.
     pub(crate) exports_default: bool,
-    /// The label and the text in `queue show` and `group show`; `{}` stands for the value. `None` if they have code for the setting.
+    /// The (label, text) in `queue show` and `group show`; `{}` stands for the value. `None` if those commands format the setting themselves.
     pub(super) shown: Option<(&'static str, &'static str)>,
     /// The text in the column LIMITS of `queue list`; `{}` stands for the value.
     pub(super) listed: Option<&'static str>,
@@ -34,7 +34,7 @@ pub struct Setting {
 /// A field in the console's form.
 #[derive(Debug, Clone, Copy)]
 pub struct Form {
-    /// Fields are sorted by this number, and then as in the table.
+    /// The sort key of the field in the form. Ties keep the order of `SETTINGS`.
     pub order: u8,
     /// The label. The page adds ", in seconds" for a duration.
     pub label: &'static str,
@@ -44,7 +44,7 @@ pub struct Form {
     pub hint: &'static str,
 }
 
-/// Something that has settings.
+/// The kind of object that a setting can apply to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Owner {
@@ -57,7 +57,7 @@ pub enum Owner {
 }
 
 impl Owner {
-    /// The labels and texts that the table gives `queue show` and `group show`.
+    /// The (label, text) lines for `queue show` and `group show`, from the settings that have a `shown` template.
     pub fn shown(self, values: &QueueSettings) -> impl Iterator<Item = (&'static str, String)> {
         self.settings().filter_map(|setting| {
             let (label, text) = setting.shown?;
@@ -65,7 +65,7 @@ impl Owner {
         })
     }
 
-    /// The texts that the table gives `queue list`.
+    /// The texts for the LIMITS column of `queue list`, from the settings that have a `listed` template.
     pub fn listed(self, values: &QueueSettings) -> impl Iterator<Item = String> {
         self.settings()
             .filter_map(|setting| Some(setting.listed?.replace("{}", &setting.field.text(values)?)))
@@ -78,7 +78,7 @@ impl Owner {
     }
 }
 
-/// A setting of the API as topology files name it.
+/// Maps a setting's API name to its key in topology files.
 pub fn written_name(name: &str) -> &str {
     match name {
         "lease_duration" => "lease",

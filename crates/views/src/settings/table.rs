@@ -183,7 +183,7 @@ const KIND: &[Word] = &[
            help: "Messages are kept, and each group gets all of them: see `ticketrail group`" },
 ];
 
-/// The columns that a row leaves out. Every row sets the first four.
+/// Default values for the fields that a row of `SETTINGS` omits. Every row sets `name`, `flag`, `owners` and `field` itself.
 const BLANK: Setting = Setting {
     name: "",
     field: Target,

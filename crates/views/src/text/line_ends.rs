@@ -1,12 +1,12 @@
-//! Line ends of a text that was changed in a browser or an editor, which may have rewritten all of them.
+//! Restores a text's line endings after a browser or an editor may have rewritten them.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
 /// A line's text, and its end: `\r\n`, `\n`, `\r`, or nothing for the last one.
 type Line<'a> = (&'a str, &'a str);
 
-/// The lines of `new` with the line ends of `old`. A line that is in both ends as it did, a changed one as the line that it replaces, and
-/// an added one as its neighbour.
+/// Returns `new` with the line endings of `old`. An unchanged line keeps its ending, a changed line gets that of the line it replaces,
+/// and an added line gets that of its neighbour.
 pub fn restored(old: &str, new: &str) -> String {
     let (old, new) = (lines(old), lines(new));
     let same = |(old, new): &(&Line<'_>, &Line<'_>)| old.0 == new.0;
@@ -30,11 +30,11 @@ pub fn restored(old: &str, new: &str) -> String {
                 .unwrap_or(next),
         };
         next = was + 1;
-        // The last line of the old text has no end to give.
+        // Exclude the old text's last line, which has no line ending to copy.
         let ended = &old[..old.len() - 1];
         let kept = ended.get(was).or(ended.last()).filter(|_| !end.is_empty());
         let end = kept.map_or(*end, |(_, end)| end);
-        // A `\r` and the `\n` of an empty line behind it would be one line end.
+        // After a `\r`, end an empty line with `\r`, too: a `\n` would merge with it into a single `\r\n`.
         let joins = line.is_empty() && end == "\n" && text.ends_with('\r');
         text.extend([*line, if joins { "\r" } else { end }]);
     }

@@ -7,12 +7,12 @@ pub mod units;
 
 use std::io::{self, BufRead};
 
-/// The limit of a text, which is that of a message body.
+/// The size limit for reading a text, the same as for a message body.
 const TEXT_MIB_MAX: u64 = 16;
 
-/// All of a text as editors save it, in UTF-8 and with a line feed at each line end.
+/// Reads all of `input`, converting it from the encodings that editors use to UTF-8, and `\r\n` to `\n`.
 ///
-/// What cannot be read is an error that names its line.
+/// The error for undecodable input names the line.
 pub fn read_text(input: Box<dyn BufRead + Send>) -> io::Result<String> {
     let text = ticketrail_tls::text::read(input, TEXT_MIB_MAX)?;
     Ok(text.replace("\r\n", "\n"))

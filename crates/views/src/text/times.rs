@@ -10,7 +10,7 @@ use prost_types::Timestamp;
 const DAY: Duration = Duration::from_secs(86_400);
 const EPOCH: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
 
-/// A time as somebody wrote it.
+/// A time as the user typed it, before it is resolved to an instant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TimeInput {
     /// A time with an explicit zone.
@@ -110,7 +110,7 @@ fn clock(text: &str) -> Option<Time> {
 
 /// The zone of `TZ` or of this machine; UTC if that cannot be found.
 fn system_zone() -> TimeZone {
-    // The C library takes a `TZ` such as `CET-1CEST`, without dates for daylight saving time, and assumes these.
+    // A `TZ` such as `CET-1CEST` has no dates for daylight saving time. Append the default dates that the C library assumes.
     let with_dates = || TimeZone::posix(&(std::env::var("TZ").ok()? + ",M3.2.0,M11.1.0")).ok();
     let zone = TimeZone::try_system().ok().or_else(with_dates);
     zone.unwrap_or(TimeZone::UTC)
@@ -121,7 +121,7 @@ fn next_showing(time: Time, now: i64, zone: &TimeZone) -> Option<i64> {
     let (shown_now, _) = local(now, zone)?;
     let days = shown_now.date().yesterday().ok()?.series(1.day());
     days.map(|day| day.to_datetime(time)).find_map(|shown| {
-        // A time that the clocks have jumped over is past.
+        // A local time that a daylight saving change has already skipped counts as past.
         let offset = zone.to_ambiguous_timestamp(shown).offset();
         let was_skipped = matches!(offset, AmbiguousOffset::Gap { .. }) && shown <= shown_now;
         let mut times = times_showing(shown, zone).into_iter();

@@ -98,7 +98,7 @@ pub fn show_about(duration: Duration) -> String {
     }
 }
 
-/// The shortest exact form, as it is read again: `1GiB`, `65537B`.
+/// Formats a size in the shortest exact form that can be parsed back: `1GiB`, `65537B`.
 pub fn show_size(bytes: u64) -> String {
     // Not TiB, which release 0.2.0 cannot read in an exported file.
     let mut units = SIZES.iter().rev().skip(1);

@@ -44,7 +44,7 @@ where
     let mut root = match DeTable::parse(text) {
         Ok(root) => root,
         Err(error) => {
-            // Later errors may only be consequences of this one.
+            // Stop at a syntax error, since later errors may only be its consequences.
             add(&error);
             return T::default();
         }
@@ -67,7 +67,7 @@ where
     T::default()
 }
 
-/// Removes the smallest entry that is at this place or contains it, at most `depth` tables below this one.
+/// Removes the innermost entry that contains the span `place`, descending at most `depth` levels. Returns whether one was removed.
 fn take_out(table: &mut DeTable<'_>, place: &Range<usize>, depth: usize) -> bool {
     let mut parts = table.iter();
     let found = parts.find(|(key, value)| key.span() == *place || has(value, place));
@@ -87,7 +87,7 @@ fn take_out(table: &mut DeTable<'_>, place: &Range<usize>, depth: usize) -> bool
     is_done || table.remove(&key).is_some()
 }
 
-/// Whether a value is at this place, or any part of it. Mistakes are at the place of a key or of a value.
+/// Whether `place`, the span of an error, is the span of `value` or of a key or value nested in it.
 fn has(value: &Spanned<DeValue<'_>>, place: &Range<usize>) -> bool {
     let is_below = match value.get_ref() {
         DeValue::Table(table) => table

@@ -1,4 +1,4 @@
-//! Values of headers in a file: those of TOML, and a small table for what TOML has no value for.
+//! Header values in a topology file: plain TOML values, or an inline table for those that TOML cannot express.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -10,7 +10,7 @@ use toml::{Table, Value};
 const MUST: &str = "the value of a header is text in quotes, a number, true or false; or { exists = true } for any value, \
                     { time = \"2026-01-31T12:00:00Z\" }, or { base64 = \"/wA=\" } for bytes";
 
-/// The value that a header must have; none where any will do.
+/// The value that a header must have; `None` if any value matches.
 #[derive(Debug)]
 pub(super) struct HeaderCondition(pub(super) Option<HeaderValue>);
 

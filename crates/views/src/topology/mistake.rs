@@ -40,7 +40,7 @@ impl<'a> Lines<'a> {
         1 + self.ends.partition_point(|end| *end < place)
     }
 
-    /// The line of a mistake, and what it is.
+    /// Describes a parse error, as (line number, explanation).
     pub(super) fn in_words(&self, error: &Error) -> (usize, String) {
         let number = self.number(error.span().map_or(0, |span| span.start));
         let written = self.text.lines().nth(number - 1).unwrap_or_default();
@@ -54,7 +54,7 @@ impl<'a> Lines<'a> {
     }
 }
 
-/// Serde's error for an unknown "field" or "variant", for names that are not constants.
+/// Builds serde's "unknown field" or "unknown variant" error, for a list of valid names that is not `'static`.
 pub(super) fn unknown_name<E: serde::de::Error>(what: &str, wrong: &str, known: &[&str]) -> E {
     let known = known.join("`, `");
     E::custom(format!("unknown {what} `{wrong}`, expected `{known}`"))
@@ -64,7 +64,7 @@ pub(super) fn unknown_name<E: serde::de::Error>(what: &str, wrong: &str, known: 
 fn unknown(message: &str) -> Option<(&str, &str, Vec<&str>)> {
     let (what, rest) = message.strip_prefix("unknown ")?.split_once(" `")?;
     let (wrong, known) = rest.split_once("`, expected ")?;
-    // Names stand in backquotes.
+    // The valid names are enclosed in backticks, so take every second piece.
     Some((what, wrong, known.split('`').skip(1).step_by(2).collect()))
 }
 
@@ -79,7 +79,7 @@ fn unknown_in_words(what: &str, wrong: &str, known: &[&str]) -> String {
     }
 }
 
-/// A hint if the name is part of a longer one with dots and no quotes: `dead` in `[queues.orders.dead]`.
+/// A hint if the unknown key `wrong` comes from an unquoted name with dots, like `dead` in `[queues.orders.dead]`.
 fn unquoted(written: &str, wrong: &str) -> Option<String> {
     let (header, _) = written.trim().strip_prefix('[')?.split_once(']')?;
     let (group, name) = header.split_once('.')?;

@@ -1,4 +1,4 @@
-//! The changes that make a namespace match a declaration: listing them, and making all of them. The command line and the pages do both alike.
+//! Plans and applies the changes that make a namespace match a declared topology. Shared by the command line and the console.
 
 use ticketrail_client::proto::{ApplyTopologyRequest, TopologyChange};
 use ticketrail_client::{Client, Error};
@@ -16,10 +16,10 @@ pub async fn of(
     client.apply_topology(request).await
 }
 
-/// Makes all `left` changes of a plan. If a call times out, the next call makes the remaining changes.
+/// Applies a plan that has `left` changes. If a call times out, another call makes the remaining changes.
 ///
 /// # Errors
-/// The error that stopped it, and how many changes are left.
+/// The error that stopped the work, and how many changes are left.
 pub async fn carry_out(
     client: &Client,
     request: &ApplyTopologyRequest,
@@ -34,7 +34,7 @@ pub async fn carry_out(
         if let Ok(0) = planned {
             return Ok(());
         }
-        // The error that stopped the changes may also prevent a new plan.
+        // Planning again may have failed for the same reason. In that case, use the number of changes that the error reports as made.
         let made = error.metadata("made").and_then(|made| made.parse().ok());
         left = planned.unwrap_or(before.saturating_sub(made.unwrap_or(0)));
         let may_go_on = error.is_outcome_unknown() || error.is_retryable();

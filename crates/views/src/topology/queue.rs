@@ -21,11 +21,11 @@ use crate::text::units::parse_duration;
 const TARGET_MUST: &str = "this must be the name of a queue in quotes, or { exchange = \"NAME\", routing_key = \"KEY\" }, where the key may \
                            be left out";
 
-/// The table of a work queue or a stream.
+/// The TOML table of a work queue or a stream.
 #[derive(Debug, Default)]
 pub(super) struct RawQueue {
     options: QueueOptions,
-    /// Only a [`RawGroup`] has a start.
+    /// The start position in the stream; set only for a [`RawGroup`].
     from: Option<StreamPosition>,
     pub(super) groups: BTreeMap<String, Spanned<RawGroup>>,
     pub(super) labels: RawLabels,
@@ -76,7 +76,7 @@ fn keys(setting: &Setting) -> Vec<&'static str> {
     }
 }
 
-/// Reads a table that may have these keys. Keys and values are checked in seeds, so that the parser gives each mistake its own line.
+/// Deserializes a table with these allowed keys. Checks run inside `DeserializeSeed`s, so that each error gets its own line number.
 struct Keys(Vec<&'static str>);
 
 impl<'de> Visitor<'de> for Keys {
@@ -145,7 +145,7 @@ impl<'de> DeserializeSeed<'de> for Entry<'_> {
     }
 }
 
-/// Reads one of these words as its number.
+/// Deserializes one of the listed enum names to its protobuf number.
 struct Words(&'static [Word]);
 
 impl<'de> Visitor<'de> for Words {
@@ -165,7 +165,7 @@ impl<'de> Visitor<'de> for Words {
     }
 }
 
-/// A value as it is typed on the command line, where a number needs no quotes.
+/// Deserializes a TOML string or number by passing its text to `parse`, the parser of the corresponding command-line option.
 fn typed<'de, D: Deserializer<'de>, T>(
     from: D,
     parse: impl FnOnce(&str) -> Result<T, String>,
@@ -179,21 +179,21 @@ fn typed<'de, D: Deserializer<'de>, T>(
     parse(&text).map_err(Error::custom)
 }
 
-/// The name of a queue, or a table with an exchange and an optional key.
+/// Parses a dead-letter target: the name of a queue, or a table with an exchange and an optional routing key.
 fn target(value: Value) -> Option<DeadLetterTarget> {
     let Value::Table(mut table) = value else {
         return Some(Target::queue(value.as_str()?).into());
     };
     let exchange = table.remove("exchange")?;
     let mut target = Target::exchange(exchange.as_str().filter(|name| !name.is_empty())?);
-    // Bindings take both names, too.
+    // Accept both `routing_key` and `key`, as bindings do.
     if let Some(key) = table.remove("routing_key").or_else(|| table.remove("key")) {
         target = target.key(key.as_str()?);
     }
     table.is_empty().then(|| target.into())
 }
 
-/// Refuses relative and local times: a file means the same wherever and whenever it is applied.
+/// Parses a group's start position. Relative and local times are refused, so that a file means the same wherever and whenever it is applied.
 fn start(text: &str) -> Result<StreamPosition, String> {
     match parse_position(text) {
         Ok(Position::Earliest) => Ok(StreamPosition::Earliest),

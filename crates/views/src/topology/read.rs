@@ -1,4 +1,4 @@
-//! From the text of a file to what it declares.
+//! Parses the text of a topology file.
 
 use std::collections::BTreeMap;
 
@@ -15,14 +15,14 @@ use crate::settings::{ExchangeType, HeadersMatch, X_MATCH, written_name};
 
 const LABELS_MUST: &str = "labels must be texts in quotes, and so must keys with dots: { team = \"billing\", \"app.tier\" = \"1\" }";
 
-/// What a file declares, and where.
+/// A parsed topology file, with the line number of each declaration.
 #[derive(Debug, Default)]
 pub struct Declared {
     /// The queues, exchanges and bindings.
     pub topology: proto::Topology,
-    /// The lines of queues, exchanges and bindings, in their order.
+    /// The line numbers of the queues, the exchanges and the bindings, each list in the same order as in `topology`.
     lines: [Vec<usize>; 3],
-    /// The lines of the groups of each queue.
+    /// For each queue, the line numbers of its groups.
     group_lines: Vec<Vec<usize>>,
     /// The line of the namespace's own labels.
     labels_line: Option<usize>,
@@ -142,7 +142,7 @@ impl Declared {
 
     /// The mistakes for which the cluster refuses the whole file, with their lines.
     pub fn refused_for(&self, error: &Error) -> Option<String> {
-        // Once some changes are made, the user needs to know how many.
+        // If some changes were already made, return `None`: the user needs the original error, which says how many.
         let is_mistake = error.reason() == "INVALID_FIELD" && error.metadata("made").is_none();
         self.mistakes(error.violations()).filter(|_| is_mistake)
     }
@@ -173,7 +173,7 @@ impl Declared {
         }
     }
 
-    /// The line of what a refusal is about, by the field that it names: `topology.bindings[3].routing_key`, say.
+    /// The line number of the declaration that a field path in an error refers to, such as `topology.bindings[3].routing_key`.
     pub fn line(&self, field: &str) -> Option<usize> {
         if field == "topology.labels" {
             return self.labels_line;
@@ -191,7 +191,7 @@ impl Declared {
     }
 }
 
-/// A field such as `topology.bindings[3].routing_key`, as the file calls it; none where all of the binding is meant.
+/// Maps a field path such as `topology.bindings[3].routing_key` to its key in the file. `None` if the path names a whole declaration.
 fn setting(field: &str) -> Option<&str> {
     if field == "topology.labels" {
         return Some("labels");

@@ -1,4 +1,4 @@
-//! What is declared is what is exported, and mistakes are told with their line.
+//! Tests that topology files round-trip through export and parsing, and that mistakes are reported with their line numbers.
 
 use clap::{Args, Command};
 use ticketrail_client::proto::{
@@ -35,7 +35,7 @@ fn span(seconds: i64) -> Option<prost_types::Duration> {
     Some(prost_types::Duration { seconds, nanos: 0 })
 }
 
-/// A shop, in the order in which it is exported.
+/// The example topology of a shop, sorted as an export sorts it.
 fn shop() -> Topology {
     let errors = QueueSettings {
         lease_duration: span(60),
@@ -228,9 +228,9 @@ fn a_queue_has_the_settings_of_the_command_line() {
     let command = QueueOptions::augment_args(Command::new("create"));
     let options = command.get_arguments().filter(|arg| !arg.is_hide_set());
     let options = options.filter_map(|arg| match arg.get_long()? {
-        // A file has them below `dead_letter`.
+        // In a file, these two options are keys inside the `dead_letter` table.
         "dead-letter-exchange" | "dead-letter-key" => None,
-        // The limits of a stream have the names of the API.
+        // In a file, these two options use the API's names, `max_bytes` and `max_messages`.
         "keep-bytes" | "keep-messages" => None,
         _ => Some(written_name(arg.get_id().as_str()).to_owned()),
     });
@@ -341,7 +341,7 @@ on_reject = "park"
     let lines: Vec<&str> = lines.filter_map(|line| line.split(':').next()).collect();
     let expected = [4, 6, 12, 15, 18, 19, 22].map(|line| format!("line {line}"));
     assert_eq!(lines, expected, "{error}");
-    // What comes behind a table that does not end may be fine.
+    // After an unclosed table header, only that syntax error is reported, since the rest of the file may be fine.
     let error = Declared::read("[queues.a\nlease = 1\n[queues.b]\nleas = 1").unwrap_err();
     assert!(!error.contains('\n'), "{error}");
 }

@@ -17,7 +17,7 @@ use crate::text::units::show_duration;
 /// Names and values, in the order in which they are written.
 type Settings = Vec<(&'static str, Value)>;
 
-/// What a file holds: each part sorted.
+/// The contents of a topology file to export, with each section sorted.
 #[derive(Debug, Default)]
 pub struct Document {
     queues: BTreeMap<String, Settings>,
@@ -160,7 +160,7 @@ fn value(setting: &Setting, queue: &QueueSettings) -> Option<Value> {
     match setting.field {
         Field::Count(field) => {
             let count = (field.get)(queue)?;
-            // TOML has no larger numbers.
+            // TOML integers are limited to `i64`, so write a larger count as a string.
             Some(i64::try_from(count).map_or_else(|_| count.to_string().into(), Value::Integer))
         }
         Field::CountOrNever(field) if (field.get)(queue)? == 0 => Some("never".into()),

@@ -10,15 +10,15 @@ use crate::api::messages::exact::Exact;
 use crate::api::messages::header;
 use crate::http::answer::Refused;
 
-/// Which letters, as a page chooses them.
+/// A filter on dead letters, as the browser sends it.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct LetterFilter {
     ids: Vec<Exact>,
     offsets: Vec<Exact>,
-    /// Only letters given up before this cluster time. This excludes those that arrived after the page counted.
+    /// Selects only messages dead-lettered before this cluster time, to exclude any that arrived after the page showed its count.
     before: Option<String>,
-    /// Why the queue gave the letters up.
+    /// The reason for which the messages were dead-lettered.
     reason: Option<String>,
     source: Option<String>,
     source_group: Option<String>,

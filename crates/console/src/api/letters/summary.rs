@@ -1,4 +1,4 @@
-//! Why the dead letters of a queue failed: groups by the reasons of their consumers.
+//! Summarises a queue's dead letters, grouped by the failure reasons that consumers gave.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -19,7 +19,7 @@ const GROUPS_MAX: usize = 50;
 /// The maximum number of source queues that are listed.
 const SOURCES_MAX: usize = 100;
 
-/// The groups, and the sums over all of them.
+/// Returns the largest groups of dead letters, and the totals over all groups.
 pub(super) async fn whole(shared: UserState, Query(query): Query<LettersQuery>) -> Answer {
     let summary = summarize(&shared, &query).await?;
     let all = &summary.groups;
@@ -36,7 +36,7 @@ pub(super) async fn whole(shared: UserState, Query(query): Query<LettersQuery>) 
     })))
 }
 
-/// The number of letters and their largest group, for pages that ask again and again.
+/// Returns only the number of dead letters and their largest group. The answer is cached, for pages that poll.
 pub(super) async fn brief(shared: UserState, Query(query): Query<LettersQuery>) -> Answer {
     let asked = (&query.of, &query.which);
     let key = format!("letters/brief {asked:?}");
@@ -74,7 +74,7 @@ fn group_json(group: &DeadLetterGroup, all: &[DeadLetterGroup]) -> Value {
     })
 }
 
-/// The filter that selects exactly this group. It names failures only if needed: a cluster that is not upgraded refuses that.
+/// The filter that selects exactly `group`. Failure fields are added only if needed, because a cluster that is not upgraded rejects them.
 fn which_json(group: &DeadLetterGroup, all: &[DeadLetterGroup]) -> Value {
     let reason = message::reason(group.reason());
     let mut which = json!({ "source": group.source_queue, "reason": reason });

@@ -1,4 +1,4 @@
-//! What somebody changes in a message, whether it is a dead letter or not.
+//! An operator's edits to a message, which may or may not be a dead letter.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use super::{Body, find, header};
 use crate::http::answer::Refused;
 use crate::shared::QueueName;
 
-/// A message of a queue, and its changes.
+/// Identifies a message in a queue, and the edits to make to it.
 #[derive(Deserialize)]
 pub(in crate::api) struct Correction {
     #[serde(flatten)]
@@ -34,7 +34,7 @@ pub(in crate::api) struct Correction {
 }
 
 impl Correction {
-    /// The message as it lies in its queue, and the one to publish in its place.
+    /// Fetches the message, and returns (the original, the edited version to publish in its place).
     pub(in crate::api) async fn old_and_new(
         mut self,
         client: &Client,

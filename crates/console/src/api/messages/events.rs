@@ -17,7 +17,7 @@ use super::{COPIES_MAX, beginning, by_id};
 use crate::http::answer::Answer;
 use crate::shared::UserState;
 
-/// How long the queues of a namespace are looked through for an id.
+/// The time limit for searching a namespace's queues for a message id.
 const LOOK_MAX: Duration = Duration::from_secs(5);
 
 pub(super) fn routes() -> Router {
@@ -46,7 +46,7 @@ pub(in crate::api) fn event_json(event: &MessageEvent) -> Value {
     with_exact_ids(message::event_json(event))
 }
 
-/// The copies of the message in all queues. Events do not show them, since a publish leaves no event.
+/// Searches all queues for copies of the message. Its events cannot locate the copies, because a publish records no event.
 async fn places(shared: UserState, Query(one): Query<ById>) -> Answer {
     let (client, mut copies) = (shared.of(&one.namespace), Vec::new());
     let looked = timeout(LOOK_MAX, look_everywhere(&client, one.id.0, &mut copies)).await;
@@ -54,7 +54,7 @@ async fn places(shared: UserState, Query(one): Query<ById>) -> Answer {
     Ok(Json(json!({ "copies": copies, "is_all": is_all })))
 }
 
-/// Adds the copies as it finds them, in small queues first. Says whether it looked into all queues.
+/// Searches the queues for message `id`, smallest first, and appends each match to `copies`. Returns whether all queues were searched.
 async fn look_everywhere(client: &Client, id: u64, copies: &mut Vec<Value>) -> Result<bool, Error> {
     let mut is_all = true;
     for (_, queue) in queues_by_size(client).await? {
@@ -83,7 +83,7 @@ async fn look_everywhere(client: &Client, id: u64, copies: &mut Vec<Value>) -> R
     Ok(is_all)
 }
 
-/// The queues that contain messages, with their number.
+/// The non-empty queues as (message count, name), smallest first.
 async fn queues_by_size(client: &Client) -> Result<Vec<(u64, String)>, Error> {
     let (mut queues, mut page_token) = (Vec::new(), String::new());
     loop {

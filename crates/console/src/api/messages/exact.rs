@@ -1,4 +1,4 @@
-//! Ids and offsets between a page and its server. A browser rounds numbers beyond 2^53, so those travel as text.
+//! Passes ids and offsets between browser and console without loss. Browsers round numbers beyond 2^53, so those are sent as strings.
 
 use serde::Deserialize;
 use serde_json::Value;

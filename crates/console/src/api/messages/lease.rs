@@ -1,4 +1,4 @@
-//! Ending the lease of one message. The cluster ends leases by their holder, so a page must say beforehand how many end with it.
+//! Ends the lease of one message. The cluster can only end all of a holder's leases, so the page first shows how many are affected.
 
 use axum::http::StatusCode;
 use axum::routing::post;
@@ -28,7 +28,7 @@ pub(super) struct Holders {
 }
 
 impl Holders {
-    /// None if the message is not in flight.
+    /// Finds the possible holders of `message`. Returns `None` if the message is not in flight.
     pub(super) async fn of(
         client: &Client,
         of: &QueueName,
@@ -42,7 +42,7 @@ impl Holders {
             .lease_holders()
             .await?
             .holders;
-        // A node may have forgotten the delivery, or be too old to know events.
+        // Treat an error as no events. The delivery event is optional anyway: a node may have forgotten it, or its release may have no events.
         let past = client.message_events(message.message_id).await;
         let mut events = past.unwrap_or_default().events.into_iter();
         let delivery = events.rfind(|event| {
@@ -54,7 +54,7 @@ impl Holders {
         Ok(Some(Self::among(&all, &address)))
     }
 
-    /// The only holder, or those at the address that got the message, or else all.
+    /// Picks the candidates: the sole holder if there is just one, else the holders at the delivery's client `address`, else all holders.
     fn among(all: &[LeaseHolder], address: &str) -> Self {
         let address = match all {
             [only] => &only.client,
@@ -80,7 +80,7 @@ impl Holders {
     }
 }
 
-/// None for calls of Receive that the cluster has forgotten.
+/// The selector for this holder's leases. `None` if the holder is a `Receive` call whose attempt id the cluster has forgotten.
 fn leases_of(holder: &LeaseHolder) -> Option<LeasesOf> {
     let (session, attempt) = (&holder.session_id, &holder.receive_attempt_id);
     if !session.is_empty() {
@@ -93,7 +93,7 @@ fn leases_of(holder: &LeaseHolder) -> Option<LeasesOf> {
 struct End {
     #[serde(flatten)]
     message: MessageRef,
-    /// The address that the page named; absent if it named all holders. Nobody else loses a lease.
+    /// The client address that the page showed as the holder; absent if it showed all holders. The request fails if that has changed.
     client: Option<String>,
 }
 

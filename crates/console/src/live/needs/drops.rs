@@ -1,4 +1,4 @@
-//! Whether a queue drops a good part of its messages. Such a queue neither grows nor has dead letters.
+//! Detects a queue that drops a significant share of its messages. Other checks miss it: it neither grows nor has dead letters.
 
 use ticketrail_client::QueueStats;
 
@@ -21,7 +21,7 @@ pub(super) struct Drops {
 pub(super) struct Dropped {
     pub(super) since: u64,
     pub(super) expired: u64,
-    /// Rejected, or over the queue's limit.
+    /// The number of messages dropped because they were rejected or exceeded the queue's limit.
     pub(super) others: u64,
 }
 
@@ -46,7 +46,7 @@ impl Drops {
             let dropped = now.since(period).all();
             let many = DROPPED_MIN.max(now.done.saturating_sub(period.done) / DONE_PER_DROPPED_MAX);
             self.began = match self.began {
-                // Hysteresis: the trouble ends only far below the threshold at which it begins.
+                // Hysteresis: once raised, the alert clears only when the drops fall below a quarter of the threshold.
                 Some(began) => (dropped >= many / 4).then_some(began),
                 None => (dropped >= many).then_some(period),
             };

@@ -13,7 +13,7 @@ use crate::live::epoch_ms;
 
 /// An exchange that has lost nothing for this long has probably been fixed.
 const RECENT_MS: u64 = 300_000;
-/// Replaces `RECENT_MS` for an exchange with an alternate exchange. Exchanges are listed at least once a minute.
+/// Used instead of `RECENT_MS` for an exchange with an alternate. It just exceeds the longest pause between polls of the exchanges.
 const RECENT_WITH_ALTERNATE_MS: u64 = 65_000;
 
 /// Tracks the unroutable messages of exchanges, and when their counts last rose.
@@ -21,7 +21,7 @@ const RECENT_WITH_ALTERNATE_MS: u64 = 65_000;
 pub(in crate::live) struct Losses {
     /// When the exchanges were first listed.
     watched_since: Option<u64>,
-    /// By namespace and name.
+    /// The losses of each exchange, keyed by (namespace, exchange name).
     exchanges: BTreeMap<(String, String), Loss>,
 }
 
@@ -30,12 +30,12 @@ struct Loss {
     exchange: Exchange,
     /// How many messages the exchange had lost before the console watched it.
     earlier: u64,
-    /// When the count was last seen to rise.
+    /// When the exchange's count of unroutable messages was last seen to rise.
     last_at: Option<u64>,
 }
 
 impl Losses {
-    /// Takes the exchanges that have lost messages, as they are at `at`.
+    /// Updates the losses from a poll at time `at`. `exchanges` are the exchanges that have lost messages.
     pub(in crate::live) fn note(&mut self, exchanges: Vec<Exchange>, at: u64) {
         let is_first = self.watched_since.is_none();
         self.watched_since.get_or_insert(at);
@@ -101,7 +101,7 @@ impl Loss {
             Some(name) => sentence.says("; what no binding takes goes to ").name(name),
             None => sentence,
         };
-        // An alternate exchange is the cure, unless that loses messages, too.
+        // An alternate exchange usually fixes the problem, so downgrade the alert sooner, unless messages are still being lost.
         let recent_ms = alternate.map_or(RECENT_MS, |_| RECENT_WITH_ALTERNATE_MS);
         let weight = match self.last_at {
             Some(last) if at.saturating_sub(last) < recent_ms => Weight::Grave,

@@ -1,4 +1,4 @@
-//! The troubles of a consumer group: those of a work queue, and what retention takes from it.
+//! Alerts for a consumer group: the same as for a work queue, plus messages lost to the stream's retention.
 
 use ticketrail_views::overview::{GroupRow, QueueRow};
 use ticketrail_views::text::units::count_of;
@@ -9,7 +9,7 @@ use super::{Kind, Need, Snooze, Subject, Weight};
 
 /// A group is about to lose messages when its oldest one has used up this share of the stream's retention.
 const NEAR_CUT: f64 = 0.75;
-/// How long a group must stay near the cut to be reported. A replay from the start begins at the very edge, and soon leaves it.
+/// How long a group must stay near the retention limit to be reported. A replay from the start is briefly at the limit, which is normal.
 const NEAR_CUT_MS: u64 = 5_000;
 /// How long after its last loss a group still counts as losing messages.
 const LOSING_MS: u64 = 60_000;
@@ -18,14 +18,14 @@ const LOSING_MS: u64 = 60_000;
 #[derive(Debug, Default)]
 pub(in crate::live) struct GroupMemory {
     queue: QueueMemory,
-    /// The group's count of cut messages at the last poll, and when that count last rose.
+    /// How many messages the group had lost to retention or purges at the last poll, and when that count last rose.
     cut: Option<u64>,
     cut_at: Option<u64>,
     near_ms: Option<u64>,
 }
 
 impl GroupMemory {
-    /// The troubles of the group as it is at `at`, which is `passed_ms` after the previous poll. The worst is first.
+    /// Records a poll at time `at`, `passed_ms` after the previous one. Returns the group's alerts, the worst first.
     pub(in crate::live) fn note(
         &mut self,
         group: &GroupRow,
@@ -67,7 +67,7 @@ impl GroupMemory {
     }
 }
 
-/// The share of the stream's nearest limit that the group's oldest pending message has used up. At 1 it is cut.
+/// How close the group's oldest pending message is to the stream's nearest retention limit, as a fraction. At 1 the message is removed.
 fn retention_used(group: &GroupRow, stream: &QueueRow) -> f64 {
     let Some(kept) = stream.stream.filter(|_| group.lag > 0) else {
         return 0.0;
@@ -84,7 +84,7 @@ fn retention_used(group: &GroupRow, stream: &QueueRow) -> f64 {
     shares.into_iter().flatten().fold(0.0, f64::max)
 }
 
-/// A trouble under the name of the stream, as `QueueMemory` reports them. `name_the_group` adds the group.
+/// Builds an alert that names only the stream, like those from `QueueMemory`. `name_the_group` adds the group later.
 fn need(stream: &QueueRow, kind: Kind, weight: Weight, messages: u64, words: String) -> Need {
     let sentence = Sentence::about(&stream.name).says(words);
     Need {
@@ -115,7 +115,7 @@ mod tests {
 
     use super::*;
 
-    /// A stream with 100 messages of 10 bytes, and a group with a worker that is not done with the last 80, for 40 s.
+    /// A stream with 100 messages of 10 bytes, and a group with one worker that lags by 80 messages and 40 s.
     fn behind() -> (GroupRow, QueueRow) {
         let mut stream = QueueRow::default();
         (stream.name, stream.stats.kept) = ("events".to_owned(), 100);

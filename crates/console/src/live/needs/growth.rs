@@ -1,11 +1,11 @@
-//! Whether a queue grows, and how fast.
+//! Detects whether a queue is growing, and how fast.
 //!
-//! Rates cannot tell: after a burst, more has come than was done, and yet the queue shrinks. So time is cut into periods, and each has
-//! a *floor*: the fewest messages that waited in it. A queue grows while its floors rise.
+//! Comparing rates does not work: after a burst, the average inflow exceeds the outflow although the queue is shrinking. So time is
+//! divided into periods, each with a *floor*: its lowest number of waiting messages. A queue is growing while its floors rise.
 
 use std::collections::VecDeque;
 
-/// Short periods notice steady growth within a quarter of a minute. Long ones notice growth in bursts, or by a trickle.
+/// The lengths of the measuring periods. Short ones detect steady growth within 15 s; long ones detect bursty or very slow growth.
 const SHORT_MS: u64 = 3_000;
 const LONG_MS: u64 = 60_000;
 /// The number of periods that are kept. The speed is measured over them.
@@ -13,29 +13,29 @@ const PERIODS_MAX: usize = 10;
 /// A queue grows if its floor (the fewest waiting messages of a period) rises this often in a row, by `RISE_MIN` messages in all.
 const RISES_MIN: usize = 3;
 const RISE_MIN: u64 = 10;
-/// The floor must also rise by one message per this many finished messages.
+/// To count as growth, the backlog must also rise by at least one message per this many finished messages.
 const DONE_PER_RISE_MAX: u64 = 50;
-/// A reported speed is kept until it is off by this fraction, so that the sentence does not keep changing.
+/// The reported speed is updated only when it is off by more than this fraction, so that the alert's text stays stable.
 const TOLERANCE: f64 = 0.12;
 
 /// A queue at one poll.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Reading {
-    /// Milliseconds by a clock that never goes back.
+    /// The time of the poll, in milliseconds on a monotonic clock.
     pub(super) at: u64,
     pub(super) waiting: u64,
-    /// Acknowledged since the queue was created.
+    /// The number of messages acknowledged since the queue was created.
     pub(super) done: u64,
 }
 
-/// Messages a second.
+/// A queue's rates of growth and of finished messages, in messages per second.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Speed {
     pub(super) growth: f64,
     pub(super) done: f64,
 }
 
-/// Detects a queue's growth from the floors of short and long periods.
+/// Detects a queue's growth by comparing its lowest backlog in consecutive periods, both short and long.
 #[derive(Debug, Default)]
 pub(super) struct Growth {
     short: Floors,
@@ -44,7 +44,7 @@ pub(super) struct Growth {
 
 #[derive(Debug, Default)]
 struct Floors {
-    /// The lowest reading of each past period, since the floor last fell.
+    /// The reading with the lowest backlog from each completed period of the current upward trend.
     past: VecDeque<Reading>,
     /// When the present period began, and its lowest reading.
     present: Option<(u64, Reading)>,
@@ -57,7 +57,7 @@ impl Growth {
         let grew = self.short.speed.is_some();
         self.short.note(now, SHORT_MS);
         if grew && self.short.speed.is_none() {
-            // The long periods would keep reporting growth that has just ended.
+            // Growth has just ended. Reset the long periods too, or they would keep reporting it.
             self.long = Floors::default();
         }
         self.long.note(now, LONG_MS);
@@ -67,7 +67,7 @@ impl Growth {
 
 impl Floors {
     fn note(&mut self, now: Reading, period_ms: u64) {
-        // The floor before the last one, so that a small dip ends nothing.
+        // Compare with the minimum of the second-to-last period, so that a small dip does not reset the trend.
         let earlier = self.past.iter().rev().nth(1);
         if now.waiting == 0 || earlier.is_some_and(|earlier| now.waiting <= earlier.waiting) {
             *self = Self::default();
@@ -109,7 +109,7 @@ impl Floors {
 }
 
 impl Speed {
-    /// Both rates as whole numbers, per the shortest unit of time in which neither rounds to zero.
+    /// Returns (growth rate, finish rate, time unit) with whole numbers, using the shortest unit in which neither rate rounds to zero.
     pub(super) fn in_whole_numbers(self) -> (u64, u64, &'static str) {
         let is_whole = |rate: f64| rate == 0.0 || rate >= 0.9;
         let (seconds, unit) = [(1.0, "a second"), (60.0, "a minute")]
@@ -132,7 +132,7 @@ mod tests {
 
     type Told = Option<(u64, u64, &'static str)>;
 
-    /// Each change of the report, with its second. `each_second` returns how many messages arrive, and how many the workers can do.
+    /// Simulates a queue, and returns (second, reported speed) for each change. `each_second` gives (arrivals, the workers' capacity).
     fn told(seconds: u64, each_second: impl Fn(u64) -> (u64, u64)) -> Vec<(u64, Told)> {
         let mut growth = Growth::default();
         let (mut waiting, mut done) = (0, 0);

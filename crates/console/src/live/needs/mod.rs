@@ -1,7 +1,7 @@
-//! What needs somebody: the troubles of nodes, queues, groups and exchanges, each in one sentence, the worst first.
+//! The alerts of the "What needs you" list: problems of nodes, queues, groups and exchanges, each in one sentence, the worst first.
 //!
-//! `queue`, `stream`, `group`, `exchange`, `quota`, `nodes` and `tls` find the troubles. They are given the time and do no IO. `snooze` reads and
-//! writes the label by which somebody says that a trouble may wait.
+//! `queue`, `stream`, `group`, `exchange`, `quota`, `nodes` and `tls` detect the problems. They are given the time and do no IO.
+//! `snooze` reads and writes the label with which an operator snoozes an alert.
 
 mod drops;
 mod exchange;
@@ -33,20 +33,20 @@ pub(crate) use snooze::Snooze;
 pub(super) use stream::StreamMemory;
 pub(super) use tls::of_tls;
 
-/// The maximum number of open lines in a snapshot, and separately of snoozed ones. A queue's own row lists all its troubles.
+/// The maximum number of active alerts in a snapshot, and separately of snoozed ones. A queue's own row still lists all its alerts.
 const LINES_MAX: usize = 100;
 
-/// The lines of "What needs you".
+/// The alerts shown in the console's "What needs you" list.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Needs {
-    /// The worst first, also those that were put aside.
+    /// The alerts, including snoozed ones, the worst first.
     lines: Vec<Need>,
-    /// How many open lines, and how many snoozed ones, exceeded `LINES_MAX`.
+    /// How many active alerts (`more`) and snoozed alerts (`more_aside`) were omitted because of `LINES_MAX`.
     more: usize,
     more_aside: usize,
 }
 
-/// One trouble.
+/// An alert: one problem that needs an operator's attention.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(super) struct Need {
     kind: Kind,
@@ -54,26 +54,26 @@ pub(super) struct Need {
     #[serde(flatten)]
     subject: Subject,
     sentence: Sentence,
-    /// How many messages the trouble concerns.
+    /// The number of affected messages.
     messages: u64,
-    /// The message to look at.
+    /// The message that the operator should inspect, if there is one.
     message: Option<MessageAt>,
     aside: Option<Snooze>,
 }
 
-/// What is wrong. Of two troubles with one weight, the one that stands first here is worse.
+/// The kind of problem. Among alerts of equal `Weight`, an earlier variant ranks as worse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Kind {
-    /// A trouble of the cluster or one of its nodes.
+    /// A problem with the cluster or one of its nodes.
     Cluster,
     /// A namespace is at its quota, or near it.
     Quota,
     /// A queue refuses new messages.
     Full,
-    /// Retention has cut messages that a group was not done with.
+    /// Retention has removed messages that a group had not finished.
     Cut,
-    /// Retention will soon cut messages that a group is not done with.
+    /// Retention will soon remove messages that a group has not finished.
     NearCut,
     /// A stream will fill a disk.
     FillsDisk,
@@ -81,7 +81,7 @@ pub(crate) enum Kind {
     NoWorker,
     /// Messages wait, and the workers finish none.
     Stuck,
-    /// Keys wait for parked messages, until somebody acts.
+    /// Keys are blocked by parked messages until an operator acts.
     HeldKeys,
     /// More messages come than the workers finish.
     Grows,
@@ -91,17 +91,17 @@ pub(crate) enum Kind {
     Failing,
     /// A queue drops a good part of its messages.
     Drops,
-    /// A queue has messages that were given up.
+    /// A queue contains dead letters.
     DeadLetters,
     /// Somebody paused a queue.
     Paused,
 }
 
-/// How soon somebody should look.
+/// How urgent an alert is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 enum Weight {
-    /// The trouble gets worse until somebody acts.
+    /// The problem gets worse until somebody acts.
     Grave,
     /// The harm is already done, or may be intended.
     Notable,
@@ -109,7 +109,7 @@ enum Weight {
     Minor,
 }
 
-/// What a trouble concerns.
+/// The resource that an alert is about.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(untagged)]
 enum Subject {
@@ -148,7 +148,7 @@ impl Subject {
 }
 
 impl Needs {
-    /// Keeps the worst of the given troubles.
+    /// Sorts the alerts worst first, and keeps up to `LINES_MAX` active ones and as many snoozed ones.
     pub(super) fn of<'a>(all: impl IntoIterator<Item = &'a Need>) -> Self {
         let mut all: Vec<&Need> = all.into_iter().collect();
         all.sort_by(|one, other| one.rank().cmp(&other.rank()));
@@ -182,7 +182,7 @@ impl Need {
         }
     }
 
-    /// The sort key, worst first. Sizes count only by powers of two, so that two lines seldom change places.
+    /// The sort key, worst first. Message counts are bucketed by powers of two, so that alerts seldom swap places between polls.
     fn rank(&self) -> (Weight, Kind, Reverse<Option<u32>>, &Subject) {
         let size = Reverse(self.messages.checked_ilog2());
         (self.weight, self.kind, size, &self.subject)

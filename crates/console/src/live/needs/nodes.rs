@@ -1,4 +1,4 @@
-//! The troubles of the cluster and its nodes.
+//! Alerts for the cluster and its nodes.
 
 use ticketrail_client::proto::{Openness, Right};
 use ticketrail_views::overview::{NodeRow, NodeState, Overview};
@@ -6,7 +6,7 @@ use ticketrail_views::overview::{NodeRow, NodeState, Overview};
 use super::sentence::Sentence;
 use super::{Kind, Need, Subject, Weight};
 
-/// Returns the troubles of the whole cluster first, then those of nodes.
+/// Returns the cluster-wide alerts first, then the alerts for individual nodes.
 pub(in crate::live) fn of_nodes(seen: &Overview) -> Vec<Need> {
     let (up, all) = (seen.nodes_up(), seen.nodes.len());
     let no_leader = (all > 0 && seen.leader_node_id.is_none()).then(|| {

@@ -1,4 +1,4 @@
-//! The troubles of one queue, and what must be remembered between polls to find them.
+//! Alerts for one queue, and the state kept between polls to detect them.
 
 use ticketrail_client::OverflowPolicy;
 use ticketrail_client::proto::{FailingMessage, FailureKind};
@@ -11,30 +11,31 @@ use super::sentence::{Sentence, waits};
 use super::{Kind, MessageAt, Need, Snooze, Subject, Weight};
 use crate::live::workers::Worker;
 
-/// How long a worker may be away while messages wait: it may be restarting.
+/// How long a queue with waiting messages may have no worker before that is reported. This allows for a worker's restart.
 const AWAY_MS: u64 = 5_000;
-/// Replaces `AWAY_MS` if the cluster cannot list the callers of `Receive`, so that only deliveries reveal them.
+/// Used instead of `AWAY_MS` if the cluster cannot list the callers of `Receive`, whose presence must then be inferred from deliveries.
 const AWAY_UNTOLD_MS: u64 = 30_000;
-/// Workers that finish nothing for this long are stuck. Slow ones get a multiple of what their last message took, up to a limit.
+/// Workers count as stuck after finishing nothing for this long. Slow workers are allowed `STUCK_PACES` times as long as their
+/// last message took, up to `STUCK_MS_MAX`.
 const STUCK_MS: u64 = 20_000;
 const STUCK_PACES: u64 = 3;
 const STUCK_MS_MAX: u64 = 600_000;
 /// How long messages must keep failing before that is reported.
 const FAILING_MS: u64 = 5_000;
-/// How long a queue still counts as full, unless it has shrunk. With workers it is full at one poll and has room at the next.
+/// How long a queue still counts as full after it last was, unless it has shrunk. Otherwise the alert would flap while workers run.
 const FULL_MS: u64 = 10_000;
-/// Workers that do this share of a queue's delivery rate are held back by it. More workers would not help.
+/// Workers that reach this fraction of a queue's rate limit are considered throttled by the limit, so more workers would not help.
 const NEAR_LIMIT: f64 = 0.85;
 
 /// What is remembered of a queue between polls. Its durations count only the time in which the cluster answered.
 #[derive(Debug, Default)]
 pub(in crate::live) struct QueueMemory {
     watched_ms: u64,
-    /// The queue's counts at the last poll: granted and acknowledged.
+    /// The queue's totals at the last poll, as (delivered, acknowledged).
     counts: Option<(u64, u64)>,
     /// The value of `watched_ms` when the queue last had a worker.
     worked_ms: Option<u64>,
-    /// Since when its workers have had work and finished none, and for how long.
+    /// While the workers have work but finish none: (when the stall began, its observed duration in ms).
     stalled: Option<(u64, u64)>,
     /// How long the workers had finished nothing before the last acknowledgement.
     pace_ms: u64,
@@ -46,7 +47,7 @@ pub(in crate::live) struct QueueMemory {
 }
 
 impl QueueMemory {
-    /// The troubles of the queue as it is at `at`, which is `passed_ms` after the previous poll. The worst is first.
+    /// Records a poll at time `at`, `passed_ms` after the previous one. Returns the queue's alerts, the worst first.
     pub(in crate::live) fn note(&mut self, row: &QueueRow, at: u64, passed_ms: u64) -> Vec<Need> {
         let queue = QueueState::new(row);
         self.remember(&queue, at, passed_ms);
@@ -99,7 +100,7 @@ impl QueueMemory {
         };
     }
 
-    /// One cause at most: a queue that is paused also grows, and that is no news.
+    /// Returns only the main reason why messages are waiting. For example, a paused queue also grows, but that needs no second alert.
     fn why_messages_wait(&self, queue: &QueueState, speed: Option<Speed>) -> Option<Need> {
         if queue.row.paused {
             return Some(queue.paused());
@@ -132,10 +133,10 @@ impl QueueMemory {
     }
 }
 
-/// A queue at one poll, and the sentences about it.
+/// A queue's state at one poll, with the methods that build its alerts.
 struct QueueState<'a> {
     row: &'a QueueRow,
-    /// The counts of dead letters and of other ready messages. Both exclude the messages of held keys, which get their own line.
+    /// The counts of dead letters and of other ready messages. Both exclude the messages of blocked keys, which have their own alert.
     letters: u64,
     waiting: u64,
 }
@@ -143,12 +144,13 @@ struct QueueState<'a> {
 impl<'a> QueueState<'a> {
     fn new(row: &'a QueueRow) -> Self {
         let stats = &row.stats;
-        // To a queue that is worked on, the dead letters of other queues are work like any other.
+        // Count dead letters from other queues only if nobody consumes this queue. Otherwise they are ordinary work.
         let arrived = match row.consumers > 0 || (stats.published > 0 && stats.acknowledged > 0) {
             true => 0,
             false => (row.ready + row.in_flight + row.delayed).min(stats.dead_lettered_in),
         };
-        // No worker can take what waits behind a held key. The counts do not tell that from what waits behind other keys.
+        // Workers cannot take messages whose key is blocked by a parked message. The stats do not count those separately,
+        // so if any key is blocked, exclude all messages that wait for a key.
         let behind_keys = match stats.held_keys {
             0 => 0,
             _ => stats.waiting_for_key,
@@ -266,7 +268,7 @@ impl<'a> QueueState<'a> {
         self.need(Kind::DeadLetters, Weight::Notable, self.letters, sentence)
     }
 
-    /// The workers, with the form of a verb that fits their number.
+    /// Formats "its worker(s)" followed by a verb: `one` is the singular form, and `several` the plural.
     fn its_workers(&self, one: &str, several: &str) -> String {
         match self.row.consumers {
             0 => format!("its workers {several}"),

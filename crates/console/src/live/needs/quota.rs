@@ -1,4 +1,4 @@
-//! Namespaces at their quota. Their queues only look stuck: a worker that publishes waits, and finishes nothing.
+//! Alerts for namespaces at their quota. Their queues may merely look stuck, because a worker blocked on a publish finishes nothing.
 
 use std::collections::HashMap;
 

@@ -1,4 +1,4 @@
-//! A sentence in parts, because only a page knows its reader's time zone, and how to keep users' text apart from ours.
+//! An alert's text as typed parts, so that the browser can show times in the reader's time zone and style user-supplied text separately.
 
 use serde::Serialize;
 use ticketrail_views::text::units::count_of;
@@ -7,7 +7,7 @@ use ticketrail_views::text::units::count_of;
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub(super) struct Sentence(Vec<Part>);
 
-/// Times are milliseconds since 1970, by the cluster's clock.
+/// One part of a sentence. Times are milliseconds since 1970, by the cluster's clock.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(untagged)]
 enum Part {
@@ -19,7 +19,7 @@ enum Part {
 }
 
 impl Sentence {
-    /// Begins with the name of what it is about.
+    /// Starts a sentence with the name of its subject.
     pub(super) fn about(name: &str) -> Self {
         Self::default().name(name)
     }
@@ -28,27 +28,27 @@ impl Sentence {
         self.with(Part::Words(words.into()))
     }
 
-    /// A name that a user chose.
+    /// Appends a user-chosen name.
     pub(super) fn name(self, name: &str) -> Self {
         self.with(Part::Name { name: name.into() })
     }
 
-    /// A text that a user's program wrote.
+    /// Appends a quotation of text from a user's program.
     pub(super) fn quote(self, text: &str) -> Self {
         self.with(Part::Quote { quote: text.into() })
     }
 
-    /// A time of day.
+    /// Appends `at` as a time of day.
     pub(super) fn clock(self, at: u64) -> Self {
         self.with(Part::Clock { at })
     }
 
-    /// The time that has passed since then. The page counts it, so the sentence stays the same between polls.
+    /// Appends the time elapsed since `since`. The browser computes it, so the sentence does not change between polls.
     pub(super) fn age(self, since: u64) -> Self {
         self.with(Part::Age { since })
     }
 
-    /// Goes on with another sentence.
+    /// Appends the parts of `rest`.
     pub(super) fn then(mut self, rest: Self) -> Self {
         self.0.extend(rest.0);
         self
@@ -59,7 +59,7 @@ impl Sentence {
         self
     }
 
-    /// With times in whole seconds: `@7` is a time of day, and `7..` the time since then.
+    /// Renders the sentence as plain text, with times in whole seconds: `@7` is the time of day at second 7, and `7..` the time since then.
     #[cfg(test)]
     pub(super) fn text(&self) -> String {
         let parts = self.0.iter().map(|part| match part {
@@ -73,7 +73,7 @@ impl Sentence {
     }
 }
 
-/// `1 message waits`, `2,700 messages wait`.
+/// Formats a count of waiting messages: `1 message waits`, `2,700 messages wait`.
 pub(super) fn waits(messages: u64) -> String {
     let verb = if messages == 1 { "waits" } else { "wait" };
     format!("{} {verb}", count_of(messages, "message"))

@@ -1,8 +1,8 @@
-//! An operator's note that a trouble may wait.
+//! Snoozing: an operator's note that an alert can wait.
 //!
-//! It is the label `tr.aside.KIND` of the queue or exchange, with JSON as its text. So all consoles know it, it is deleted with its
-//! owner, and a topology file may declare it. A group has no labels: its stream has `tr.aside.KIND.GROUP`.
-//! A label that cannot be read puts nothing aside.
+//! A snooze is stored as JSON in the label `tr.aside.KIND` of the queue or exchange. So all consoles see it, it is deleted with its
+//! resource, and a topology file may declare it. A group has no labels, so its snooze is the label `tr.aside.KIND.GROUP` of its stream.
+//! A label that cannot be parsed is ignored.
 
 use prost_types::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -15,11 +15,11 @@ const KEY_PREFIX: &str = "tr.aside.";
 const NOTE_CHARS_MAX: usize = 200;
 const ZONE_BYTES_MAX: usize = 64;
 
-/// A note that puts a trouble aside. Without `until`, `daily` or `lost`, it lasts until somebody removes it.
+/// An operator's snooze of an alert. Without `until`, `daily` or `lost`, it lasts until somebody removes it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Snooze {
-    /// Why the trouble may wait.
+    /// The operator's reason for snoozing the alert.
     note: String,
     /// When the snooze ends, in RFC 3339 format.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -38,15 +38,15 @@ pub(crate) struct Snooze {
 struct Hours {
     from: String,
     until: String,
-    /// Such as `Europe/Zurich`.
+    /// The time zone, such as `Europe/Zurich`.
     zone: String,
 }
 
-/// A field that is wrong, and what it must be.
+/// A validation error, as (field name, description of what the field must be).
 pub(crate) type InvalidField = (&'static str, String);
 
 impl Snooze {
-    /// The key of the label. `None` for a kind of trouble that cannot be put aside.
+    /// The key of the label that stores the snooze. `None` if this kind of alert cannot be snoozed.
     pub(crate) fn key(kind: Kind, group: Option<&str>) -> Option<String> {
         let word = serde_json::to_value(kind).ok()?;
         match (kind, word.as_str()?, group) {
@@ -61,13 +61,13 @@ impl Snooze {
         key.starts_with(KEY_PREFIX)
     }
 
-    /// The text of the label, if the snooze is valid for this trouble at this time.
+    /// Validates the snooze for this kind of alert at time `at`, and serialises it as the label's value.
     pub(crate) fn text(&self, kind: Kind, at: u64) -> Result<String, InvalidField> {
         self.check(kind, at)?;
         Ok(serde_json::to_string(self).expect("texts and numbers are JSON"))
     }
 
-    /// Reads from the labels whether a trouble with this many messages is put aside; `None` if not, or no longer.
+    /// Reads an alert's snooze from `labels`. Returns `None` if there is none, or if it no longer applies at this time and message count.
     pub(super) fn of(
         labels: &Labels,
         group: Option<&str>,

@@ -11,17 +11,17 @@ use super::{Kind, Need, Snooze, Subject, Weight};
 /// How often a stream's size is sampled. An hour of samples is kept.
 const NOTE_EVERY_MS: u64 = 300_000;
 const NOTES_MAX: usize = 12;
-/// The stream must have grown throughout this many consecutive samples: one import is no trend.
+/// The stream must have grown over this many consecutive samples, so that a one-off import is not taken for a trend.
 const NOTES_MIN: usize = 3;
-/// A disk that will be full within this time needs attention now: a weekend may lie between.
+/// Alert if the disk will be full within this many seconds. Three days cover a weekend.
 const HORIZON_S: f64 = 3.0 * 86_400.0;
 
-/// What must be remembered of a stream between polls: times and bytes, since it last did not grow.
+/// Samples of a stream's size as (time in ms, bytes). They are cleared whenever the stream stops growing.
 #[derive(Debug, Default)]
 pub(in crate::live) struct StreamMemory(VecDeque<(u64, u64)>);
 
 impl StreamMemory {
-    /// The trouble of the stream as it is at `at`. `free_bytes` are those of the node that has the fewest.
+    /// Records a poll at time `at`, and returns an alert if the stream will fill a disk. `free_bytes` is the least free space of any node.
     pub(in crate::live) fn note(
         &mut self,
         row: &QueueRow,
@@ -82,7 +82,7 @@ mod tests {
 
     use super::*;
 
-    /// What is said after 20 minutes, with 36 MB free. In its first `minutes` it gets a message of 60 KB each minute.
+    /// The alert's text after 20 minutes with 36 MB free, if the stream gets a 60 KB message per minute for the first `minutes`.
     fn told(settings: QueueSettings, minutes: u64) -> Option<String> {
         let (mut memory, mut row) = (StreamMemory::default(), QueueRow::default());
         (row.name, row.settings) = ("events".to_owned(), settings);

@@ -1,4 +1,4 @@
-//! Stories of queues, exchanges and nodes, a look each second, with the sentences that pages get.
+//! Scenario tests for queues, exchanges and nodes. They simulate one poll per second, and check the texts of the alerts.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -37,7 +37,7 @@ impl Story {
         }
     }
 
-    /// Lets `seconds` pass; in each, `came` messages arrive and `done` are finished. Returns the sentences of the last look.
+    /// Simulates `seconds` seconds. In each, `came` messages arrive and `done` are finished. Returns the alert texts of the last poll.
     fn after(&mut self, seconds: u64, came: u64, done: u64) -> Vec<String> {
         for _ in 0..seconds {
             let row = &mut self.row;

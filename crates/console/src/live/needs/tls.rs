@@ -1,4 +1,4 @@
-//! The troubles of certificates, and of TLS between nodes.
+//! Alerts for certificates, and for TLS between nodes.
 
 use ticketrail_client::proto::NodeTls;
 use ticketrail_tls::NODE_GRACE;
@@ -8,7 +8,7 @@ use super::sentence::Sentence;
 use super::{Kind, Need, Subject, Weight};
 use crate::live::tls::{Certificate, DAY_MS, End, Tls};
 
-/// A node has at most one line for the ends of its certificates, one for its files, and one for its plain peers.
+/// Returns the TLS alerts. Each node has at most one for certificate expiry, one for a failed reload, and one for unencrypted peers.
 pub(in crate::live) fn of_tls(seen: &Overview, at: u64) -> Vec<Need> {
     let mut needs = Vec::new();
     for node in &seen.nodes {

@@ -16,7 +16,7 @@ use crate::show;
 
 pub(crate) use settings::Change;
 
-/// A text names this many groups, those that lose most first. JSON has all.
+/// The maximum number of groups named in text output, largest loss first. JSON output lists all groups.
 const GROUPS_NAMED_MAX: usize = 20;
 
 /// A work queue, a stream or a group at one moment.
@@ -34,11 +34,11 @@ pub(crate) struct Contents {
 pub(crate) struct Loss {
     source: Source,
     messages: Count,
-    /// How many of these each group has not finished.
+    /// For each group, its name and how many of the deleted messages it has not finished.
     groups: Vec<(String, Count)>,
-    /// The groups that the user may not watch.
+    /// The number of groups that the user has no right to watch.
     hidden_groups: usize,
-    /// The loss comes only when the source has been unused for this long.
+    /// If set, the messages are deleted only after `source` has been unused for this long.
     idle_expiry: Option<std::time::Duration>,
 }
 
@@ -62,7 +62,7 @@ pub(crate) fn dry_run(context: &Context, losses: &[Loss]) -> Result {
     context.done(&format!("{text}\nnothing was changed"), &object)
 }
 
-/// Whether anybody sees the losses before the command is carried out.
+/// Whether the losses must be computed in advance, for a dry run or a confirmation prompt.
 pub(crate) fn needs_forecast(consent: Consent) -> bool {
     consent.dry_run || (!consent.yes && consent::is_typed())
 }
@@ -80,7 +80,7 @@ pub(crate) fn tell(context: &Context, losses: &[Loss]) {
     }
 }
 
-/// Names the groups, after a sentence that has the number of messages.
+/// Prints only the losses per group, for callers that have already printed the total number of messages.
 pub(crate) fn tell_groups(context: &Context, losses: &[Loss]) {
     for loss in not_empty(losses).filter(|_| !context.show.is_json()) {
         for line in loss.group_lines(true) {
@@ -145,7 +145,7 @@ impl Contents {
         self.with_all_kept(self.stats.kept + self.stats.ready + delayed)
     }
 
-    /// The loss of some delayed messages, which no group has got yet. `unchecked` more may be among them.
+    /// The loss if `found` delayed messages are cancelled, plus up to `unchecked` more. No group has received them yet.
     pub(crate) fn cancelled(&self, found: u64, unchecked: u64) -> Loss {
         let count = match unchecked.min(self.stats.delayed.saturating_sub(found)) {
             0 => Count::exact(found),
@@ -277,7 +277,7 @@ fn shown(Count(count, precision): Count) -> String {
     format!("{prefix}{}", show_count(count))
 }
 
-/// Explains the count `cut`, where it is not 0.
+/// Prints how many messages the groups missed because of retention or a purge (their `cut` count), if any.
 pub(crate) fn tell_cut(groups: &[Group]) {
     let cut = |group: &Group| group.stats.map_or(0, |stats| stats.cut);
     let losing: Vec<&Group> = groups.iter().filter(|group| cut(group) > 0).collect();

@@ -31,7 +31,7 @@ enum Lowered {
 }
 
 impl Change {
-    /// Compares new settings with the present ones. A setting that is absent deletes nothing, whether it is kept or removed.
+    /// Finds the sources whose limits `wanted` lowers. An absent setting deletes no messages, whether its old value is kept or removed.
     pub(crate) async fn to(
         context: &Context,
         wanted: &[(Source, &QueueSettings)],
@@ -41,7 +41,7 @@ impl Change {
         for (source, new) in wanted {
             let may_delete = new.max_age.or(new.idle_expiry).is_some()
                 || new.max_bytes.or(new.max_messages).is_some();
-            // A dry run of any change fails if the queue is missing.
+            // A dry run always looks the queue up, so that it fails if the queue is missing.
             if (may_delete || consent.dry_run)
                 && let Some(contents) = Contents::before(context, source, consent).await?
                 && let Some(what) = Lowered::of(&contents, new)
@@ -132,7 +132,7 @@ fn cut_between(before: &Contents, after: &Contents) -> Loss {
         .map_or(0, |stream| stream.first_offset);
     let groups = after.groups.iter().map(|group| {
         let counted = cut(group).saturating_sub(*earlier.get(&group.incarnation).unwrap_or(&0));
-        // A group counts a leased message only when its delivery fails, and clears many retries in steps.
+        // The `cut` counter may lag: it counts a leased message only once its delivery fails, and many retries only in several steps.
         match first
             .saturating_sub(group.oldest_pending_offset)
             .min(group.lag)

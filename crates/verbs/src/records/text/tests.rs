@@ -1,4 +1,4 @@
-//! Messages of a text are the same however an editor saved it, and however slowly it comes.
+//! Tests that a text splits into the same messages whatever its encoding and line endings, and however slowly it arrives.
 
 use std::collections::VecDeque;
 use std::io::{self, BufRead, Read};
@@ -53,7 +53,7 @@ fn cut(input: Slow, split: Split) -> (Vec<Vec<u8>>, Option<String>) {
     (bodies, wrong)
 }
 
-/// How editors and systems save text: a name, the mark, and how a character is written.
+/// A text encoding, as (name, byte order mark, function that encodes one character).
 type Saved = (&'static str, &'static [u8], fn(char) -> Vec<u8>);
 
 const SAVED: [Saved; 6] = [
@@ -86,7 +86,7 @@ fn save(text: &str, mark: &[u8], write: fn(char) -> Vec<u8>) -> Vec<u8> {
     mark.iter().copied().chain(characters).collect()
 }
 
-/// How many bytes are there at a time.
+/// The chunk sizes, in bytes, in which the test input is delivered.
 static PACES: [usize; 5] = [1, 2, 3, 7, usize::MAX];
 
 #[test]
@@ -109,7 +109,7 @@ fn marks_encodings_and_line_ends_change_no_message() {
             let (bodies, wrong) = cut(Slow::new(text.as_bytes(), usize::MAX), split.clone());
             assert_eq!(wrong, None);
             for (name, mark, write) in SAVED {
-                // Without a byte order mark, the encoding is detected from the available part of the first message.
+                // Skip the small chunk sizes for UTF-16 without a byte order mark: it is detected only from the bytes that have arrived so far.
                 let paces = match name {
                     "UTF-16 LE" | "UTF-16 BE" if split == separator("; ") => &PACES[4..],
                     "UTF-16 LE" | "UTF-16 BE" => &PACES[1..],
@@ -175,11 +175,11 @@ fn bytes_that_are_no_text_of_these_kinds_pass() {
     let cases: [(&[u8], &[&[u8]]); 7] = [
         // Latin-1.
         (b"caf\xE9\nna\xEFve\n", &[b"caf\xE9", b"na\xEFve"]),
-        // A carriage return that ends no line where line feeds do.
+        // A lone carriage return does not end a line if the text also has line feeds.
         (b"10%\r20%\rdone\nnext\n", &[b"10%\r20%\rdone", b"next"]),
         // Two kinds of line end.
         (b"a\nb\r\nc\n", &[b"a", b"b", b"c"]),
-        // Zeros in single bytes.
+        // Zero bytes in single-byte text, which must not be mistaken for UTF-16.
         (b"ab\0\n", &[b"ab\0"]),
         (b"hello\0\nyou\0\n", &[b"hello\0", b"you\0"]),
         (b"a\0b\0\n", &[b"a\0b\0"]),

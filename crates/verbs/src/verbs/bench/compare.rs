@@ -21,7 +21,7 @@ enum Better {
     Lower,
 }
 
-/// What is compared: a name for people, where it is in the file, and which way is better.
+/// Calls `add` for each compared figure, with its display name, its JSON pointer, and whether higher or lower is better.
 fn each_figure(mut add: impl FnMut(&str, &str, Better)) {
     add("messages/s", "/measured/messages_per_second", Higher);
     add("MB/s", "/measured/megabytes_per_second", Higher);
@@ -65,7 +65,7 @@ fn each_figure(mut add: impl FnMut(&str, &str, Better)) {
     add("redelivered", "/totals/redelivered", Lower);
 }
 
-/// One figure of both results.
+/// One metric, with its values in the two benchmark results.
 #[derive(Debug, Clone, PartialEq)]
 struct Compared {
     figure: String,
@@ -74,7 +74,7 @@ struct Compared {
     b: f64,
     /// b / a; none where a is 0.
     ratio: Option<f64>,
-    /// `a`, `b` or `same`.
+    /// Which result is better: `a`, `b` or `same`.
     better: &'static str,
 }
 
@@ -155,7 +155,7 @@ fn judge(a: f64, b: f64, better: Better) -> &'static str {
     }
 }
 
-/// The settings, and what the cluster was, where they differ.
+/// The settings and cluster properties in which two results differ, as (name, value in `a`, value in `b`).
 fn differences(a: &Value, b: &Value) -> Vec<(String, Value, Value)> {
     let mut all = Vec::new();
     for part in ["settings", "cluster"] {

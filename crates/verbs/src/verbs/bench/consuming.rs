@@ -52,7 +52,7 @@ impl Consuming {
             let Some(at) = self.stamps.at(delivery.body()) else {
                 let id = delivery.message_id();
                 delivery.release();
-                // The requested settlements are done, and the reason for stopping is already known.
+                // Closing completes the pending settlements. Its error is ignored in favour of the failure below.
                 let _ = consumer.close().await;
                 return Err(Failure::Refused(format!(
                     "message {id} of queue `{queue}` is not of this run: somebody else publishes to it"

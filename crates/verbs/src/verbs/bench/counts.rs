@@ -1,4 +1,4 @@
-//! What is counted while the load runs: by many tasks, read by one.
+//! The benchmark's counters and latency histograms, updated by many tasks and read by one.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError};
@@ -107,7 +107,7 @@ impl Counts {
     }
 }
 
-/// Latencies in microseconds: a bounded histogram in a few parts.
+/// A bounded histogram of latencies in microseconds, split into shards with a lock each.
 #[derive(Debug)]
 pub(super) struct Latencies([Mutex<Histogram<u64>>; SHARDS]);
 
@@ -122,7 +122,7 @@ impl Latencies {
         histogram.saturating_record(us);
     }
 
-    /// In milliseconds; null where nothing was recorded.
+    /// The latency statistics as JSON, in milliseconds; null if nothing was recorded.
     pub(super) fn json(&self) -> Value {
         let mut all = histogram();
         for part in &self.0 {

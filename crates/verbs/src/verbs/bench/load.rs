@@ -24,7 +24,7 @@ use crate::invocation::Context;
 const LOOK_EVERY: Duration = Duration::from_millis(5);
 /// A run without progress for this long is aborted. It is longer than a lease, after which a lost message is redelivered.
 const STALLED_AFTER: Duration = Duration::from_secs(60);
-/// How long tasks may take to end when nothing is waited for any more.
+/// How long the producer and consumer tasks may take to stop at the end of a run.
 const END_WITHIN: Duration = Duration::from_secs(12);
 /// How many producers or consumers are opened at a time.
 const OPEN_AT_ONCE: usize = 16;
@@ -47,7 +47,7 @@ pub(super) struct Measured {
     pub(super) seconds: f64,
     pub(super) messages: u64,
     pub(super) usage: Value,
-    /// Messages and seconds of the filling, before a drain.
+    /// For a drain run, the size and duration of the initial fill, as (messages, seconds).
     pub(super) filled: Option<(u64, f64)>,
 }
 
@@ -159,7 +159,7 @@ impl<'a> LoadRun<'a> {
         cut
     }
 
-    /// The number of messages that went all the way, which is what the figures count.
+    /// The number of messages that completed the last step of this benchmark mode. The reported figures are based on it.
     fn done(&self) -> u64 {
         done(self.plan.mode, &self.counts)
     }
@@ -278,7 +278,7 @@ impl<'a> LoadRun<'a> {
 
     async fn start_producers(&mut self) -> Result<(), Interruption> {
         let count = self.plan.producers;
-        // Producers are opened on separate connections, so that the publishing connections take the nodes in turn.
+        // Open the producers with the main client, so that these calls do not disturb the publishing clients' round-robin over the nodes.
         let opening = stream::iter(0..count)
             .map(|_| self.context.client.open_producer(""))
             .buffered(OPEN_AT_ONCE)

@@ -1,4 +1,4 @@
-//! What a run shall do: the command line, checked and with its gaps filled.
+//! The plan of a benchmark run: the validated command-line options, with defaults filled in.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -9,7 +9,7 @@ use ticketrail_views::text::units::{show_bytes, show_count};
 use crate::args::{Bench, Load};
 use crate::failure::{Failure, Result};
 
-/// Bytes of bodies that producers, or consumers, may hold together.
+/// The maximum body bytes in flight across all producers. The same limit applies across all consumers.
 const HELD_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 /// The bytes that producers, or consumers, hold together if --window or --prefetch is not given.
 const HELD_BYTES: u64 = 256 * 1024 * 1024;
@@ -58,11 +58,11 @@ pub(super) struct Plan {
     /// 0 if nothing is consumed.
     pub(super) consumers: usize,
     pub(super) queues: Vec<String>,
-    /// Unconfirmed messages of one producer.
+    /// The maximum number of unconfirmed messages per producer.
     pub(super) window: u32,
     /// Messages that a producer sends in one go.
     pub(super) batch: u32,
-    /// Unsettled messages of one consumer.
+    /// The maximum number of unsettled messages per consumer.
     pub(super) prefetch: u32,
     /// Messages per second of all producers.
     pub(super) rate: Option<u32>,
@@ -152,7 +152,7 @@ impl Plan {
         })
     }
 
-    /// What two runs must have in common to be compared.
+    /// The run's settings as JSON. Two runs are comparable only if these are equal.
     pub(super) fn json(&self) -> Value {
         let (duration, warmup, messages) = match self.extent {
             Extent::For { warmup, duration } => (
@@ -210,7 +210,7 @@ fn extent(args: &crate::args::Timed) -> Extent {
     }
 }
 
-/// How many messages each of the `holders` may hold.
+/// The window or prefetch for each of `holders` producers or consumers: `wanted`, or else at most `otherwise`, within the byte limits.
 fn held(name: &str, wanted: Option<u32>, otherwise: u32, holders: u64, size: u64) -> Result<u32> {
     let each = holders * size;
     match wanted {

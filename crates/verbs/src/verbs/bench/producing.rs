@@ -114,7 +114,7 @@ impl Producing {
         })
     }
 
-    /// Looks at the confirms in their order, until the first refusal, which ends the run.
+    /// Awaits and counts the publish confirmations in order. The first error ends the run.
     async fn count(&self, window: &Semaphore, mut confirms: mpsc::Receiver<Sent>) -> Result {
         while let Some(Sent { at, confirm }) = confirms.recv().await {
             if let Err(error) = confirm.await {

@@ -35,7 +35,7 @@ impl Progress {
         }
     }
 
-    /// Another part of the run begins.
+    /// Starts a new phase of the progress bar. `count` is the message count at its start.
     pub(super) fn phase(&mut self, name: &'static str, count: u64) {
         if let Some(bar) = &self.bar {
             bar.set_prefix(name);

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use super::plan::Plan;
 use crate::failure::{Failure, Result};
 
-/// How many queues are made, or asked, at a time.
+/// How many queues are created or queried concurrently.
 const AT_ONCE: usize = 16;
 /// How long one queue may take to be deleted: it may hold many messages.
 const DELETE_WITHIN: Duration = Duration::from_secs(120);
@@ -36,7 +36,7 @@ pub(super) struct Counted {
     pub(super) published: u64,
     pub(super) acknowledged: u64,
     pub(super) granted: u64,
-    /// Still in the queues, in whatever state.
+    /// The number of messages still in the queues, in any state.
     pub(super) held: u64,
 }
 
@@ -51,7 +51,7 @@ impl Queues {
         };
         queues.look(plan.reuse).await?;
         if let Err(failure) = queues.make(plan.reuse).await {
-            // The first failure is the one to report.
+            // Ignore a cleanup error, so that the original failure is reported.
             let _ = queues.remove(false).await;
             return Err(failure);
         }
@@ -175,7 +175,7 @@ async fn delete(client: &Client, name: &str, incarnation: u64) -> Result<(), Err
             Ok(()) => return Ok(()),
             Err(error) if error.reason() == "QUEUE_NOT_FOUND" => return Ok(()),
             Err(error) if begun.elapsed() >= patience(&error) => return Err(error),
-            // A deletion of many messages that was cut off goes on where it was.
+            // Retry: an interrupted deletion of a large queue resumes where it stopped.
             Err(error) if error.is_retryable() || error.is_outcome_unknown() => {
                 tokio::time::sleep(error.retry_after().unwrap_or(DELETE_PAUSE)).await;
             }

@@ -56,7 +56,7 @@ impl Report<'_> {
             "megabytes_per_second": rate(bytes, *seconds).map(|rate| (rate / 1e4).round() / 1e2),
             "confirm_ms": self.counts.confirm.json(),
             "deliver_ms": match self.plan.mode {
-                // How long a message lay in a backlog says nothing of the broker.
+                // A drain run reports no delivery latency, which would only measure how long messages sat in the backlog.
                 Mode::Drain => Value::Null,
                 _ => self.counts.deliver.json(),
             },
@@ -82,7 +82,7 @@ impl Report<'_> {
     }
 }
 
-/// Refuses a run whose consumers lost leases: its figures are not what they seem.
+/// Fails if any consumer lost a lease, because the run's figures would then be misleading.
 pub(super) fn lost(counts: &Counts) -> Result {
     match counts.lost.load(Relaxed) {
         0 => Ok(()),

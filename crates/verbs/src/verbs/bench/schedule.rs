@@ -29,14 +29,14 @@ impl Schedule {
     }
 }
 
-/// Opens the turns of one producer as they become due; its thread ends when this is dropped.
+/// Paces one producer: a thread adds a permit each time a batch should be sent. The thread ends when this is dropped.
 pub(super) struct Turns {
     open: Arc<Semaphore>,
     _until_dropped: Sender<()>,
 }
 
 impl Turns {
-    /// Begins now.
+    /// Starts the pacing thread, with the schedule counted from now.
     pub(super) fn start(pace: Schedule) -> Result<Self> {
         let open = Arc::new(Semaphore::new(0));
         let (until_dropped, dropped) = channel();
@@ -60,7 +60,7 @@ impl Turns {
         })
     }
 
-    /// Resolves when the next turn is due, at once where that is past. Cancel safe.
+    /// Waits for the scheduled time of the next batch; returns at once if that has passed. Cancel safe.
     pub(super) async fn next(&self) {
         if let Ok(turn) = self.open.acquire().await {
             turn.forget();

@@ -23,7 +23,7 @@ impl Stamps {
         }
     }
 
-    /// A body, published at this time.
+    /// Builds a message body stamped with the run's id and the publish time `at`.
     pub(super) fn body(&self, at: u64) -> Bytes {
         let mut body = Vec::with_capacity(STAMP_BYTES + self.rest.len());
         body.extend_from_slice(&self.run);

@@ -1,4 +1,4 @@
-//! What processes of this machine use, from /proc.
+//! Reads the CPU, memory and disk usage of local processes from `/proc`.
 
 use std::fs;
 
@@ -10,10 +10,10 @@ use crate::failure::{Failure, Result};
 /// Bytes of a sector in /proc/diskstats, whatever the disk.
 const SECTOR_BYTES: u64 = 512;
 
-/// What was used up to a moment.
+/// A snapshot of the resource usage counters.
 #[derive(Debug, Clone)]
 pub(super) struct Usage {
-    /// None where no process was named, or one of them is gone.
+    /// The CPU time of the server processes; `None` if no pid was given, or one of the processes has exited.
     server_cpu_us: Option<f64>,
     own_cpu_us: Option<f64>,
     /// The resident memory of each process that still exists.
@@ -34,7 +34,7 @@ impl Usage {
         }
     }
 
-    /// Refuses what cannot be measured, before anything is done.
+    /// Checks before the run that the given processes and disk device can be measured.
     pub(super) fn check(pids: &[u32], device: Option<&str>) -> Result {
         for pid in pids {
             if cpu_us(&pid.to_string()).is_none() {
@@ -84,7 +84,7 @@ fn cpu_us(process: &str) -> Option<f64> {
     Some(ticks(&stat)? as f64 * 1e6 / clock_ticks_per_second() as f64)
 }
 
-/// The 14th and 15th field together; the second is a name that may contain anything.
+/// Sums user and system time, fields 14 and 15 of `/proc/PID/stat`. Field 2, the process name, may contain spaces and parentheses.
 fn ticks(stat: &str) -> Option<u64> {
     let (_, after_name) = stat.rsplit_once(')')?;
     let mut fields = after_name.split_whitespace().skip(11);
@@ -104,7 +104,7 @@ fn written_bytes(device: &str) -> Option<u64> {
     sectors_written(&disks, device).map(|sectors| sectors * SECTOR_BYTES)
 }
 
-/// The 10th field of the line whose third is the name.
+/// Reads the sectors written (field 10) from the line of `/proc/diskstats` whose name (field 3) is `device`.
 fn sectors_written(disks: &str, device: &str) -> Option<u64> {
     disks.lines().find_map(|line| {
         let mut fields = line.split_whitespace();
@@ -137,7 +137,7 @@ mod tests {
         );
         let before = Usage::now(&[own], None);
         let begun = std::time::Instant::now();
-        // The kernel counts in ticks of 10 ms.
+        // Spin until the CPU time advances; the kernel counts it in ticks of 10 ms.
         while cpu_us("self") <= before.own_cpu_us {
             assert!(begun.elapsed().as_secs() < 60, "no CPU time passes");
             std::hint::spin_loop();

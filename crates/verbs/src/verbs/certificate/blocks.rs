@@ -1,7 +1,7 @@
-//! The blocks of a PEM text, changed where they stand.
+//! Edits the blocks of a PEM text in place.
 //!
-//! The text is that of a file, or a string of TOML as it is written, with its quotes and escapes. A new block gets the line ends and
-//! the indentation of the block beside it.
+//! The text is either a whole file, or the source of a TOML string, including its quotes and escapes. A new block copies the line endings
+//! and the indentation of the neighbouring block.
 
 use std::ops::Range;
 
@@ -15,7 +15,7 @@ pub(super) enum Kind {
     Key,
 }
 
-/// Where the blocks of a kind are, from the first dash to the last.
+/// The byte ranges of all PEM blocks of `kind` in `text`, each from its first dash to its last.
 pub(super) fn find(text: &str, kind: Kind) -> Vec<Range<usize>> {
     let after = |from: usize, mark: &str| Some(from + text[from..].find(mark)? + mark.len());
     let block = |(begin, _): (usize, &str)| {
@@ -30,7 +30,7 @@ pub(super) fn find(text: &str, kind: Kind) -> Vec<Range<usize>> {
     text.match_indices(BEGIN).filter_map(block).collect()
 }
 
-/// The text with `new` in place of a block. `place` counts the blocks of this kind.
+/// Returns `text` with one block replaced by `new`. `place` is the block's index among those of `kind`.
 pub(super) fn replaced(text: &str, kind: Kind, place: usize, new: &str) -> Option<String> {
     let old = find(text, kind).into_iter().nth(place)?;
     let new = with_line_end(new, line_end(&text[old.clone()]));
@@ -55,7 +55,7 @@ pub(super) fn without_certificate(text: &str, place: usize) -> Option<String> {
     Some([&text[..old.start], rest].concat())
 }
 
-/// What stands between the first two lines of a block.
+/// The line separator that a PEM block uses: the whitespace or TOML escapes between its first two lines.
 fn line_end(block: &str) -> &str {
     let after_label = block[BEGIN.len()..].split_once(DASHES);
     let after_label = after_label.map_or("", |(_, rest)| rest);

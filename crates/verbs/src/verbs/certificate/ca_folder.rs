@@ -20,17 +20,17 @@ const NEXT_KEY: &str = "ticketrail-ca.next.key";
 /// The operator's CA folder: the trusted CAs, and the keys that it holds.
 pub(in crate::verbs) struct CaFolder {
     folder: PathBuf,
-    /// The text of `trusted`, and nothing else of its file.
+    /// The certificates in `trusted` as PEM text, without anything else that their file contains.
     bundle: String,
     trusted: Vec<Certificate>,
-    /// `None` if its key is not in the folder.
+    /// The CA that issues certificates; `None` if its key is not in the folder.
     current: Option<Ca>,
     next: Option<Ca>,
     is_new: bool,
 }
 
 impl CaFolder {
-    /// A file of a CA that is in this folder.
+    /// The path of the first CA file (bundle or key) found in `folder`, if any.
     pub(in crate::verbs) fn file_in(folder: &Path) -> Option<PathBuf> {
         let files = [BUNDLE, KEY, NEXT_KEY].map(|name| in_folder(folder, name));
         files.into_iter().find(|file| is_there(file))
@@ -96,7 +96,7 @@ impl CaFolder {
         })
     }
 
-    /// Makes the CA that replaces this one, unless there is one.
+    /// Creates the successor of the current CA, unless a successor exists already.
     pub(super) fn add_next(&mut self, files: &mut FileSet) -> Result {
         if self.next.is_some() {
             return Ok(());
@@ -105,13 +105,13 @@ impl CaFolder {
         self.bundle.push_str(&pem.certificate);
         self.trusted.push(ca.certificate().clone());
         self.next = Some(ca);
-        // The certificate first: a key without it would make the folder unreadable.
+        // Write the certificate first: a folder with a key but no matching certificate fails to load.
         files.replace(&self.bundle_file(), self.bundle.clone())?;
         files.create(&self.next_key_file(), pem.key, Readers::Owner);
         Ok(())
     }
 
-    /// Makes the new CA the only one. Its key's old file is to be removed once the files are written.
+    /// Makes `next` the only CA. The caller must remove `ticketrail-ca.next.key` after `files` is written.
     pub(super) fn keep_only(&self, next: &Ca, files: &mut FileSet) -> Result {
         let key = files.read(&self.next_key_file())?;
         // Replace the key first: the old key without its certificate would make the folder unreadable.
@@ -151,7 +151,7 @@ impl CaFolder {
         self.next.as_ref()
     }
 
-    /// The CAs whose keys are here.
+    /// The CAs whose private keys are in this folder.
     pub(in crate::verbs) fn with_keys(&self) -> impl Iterator<Item = &Ca> {
         self.current.iter().chain(&self.next)
     }
@@ -163,14 +163,14 @@ impl CaFolder {
         found.ok_or_else(|| self.lacks_key())
     }
 
-    /// The end of a sentence that has named another CA.
+    /// A clause that names this folder's CAs ("but FILE has ..."), to end an error message about a different CA.
     pub(super) fn instead(&self) -> String {
         let names = self.trusted.iter().map(|ca| format!("`{}`", ca.subject));
         let names = names.collect::<Vec<_>>().join(" and ");
         format!("but `{}` has {names}", self.bundle_file().display())
     }
 
-    /// The end of a sentence that has named a CA, for a folder that has none.
+    /// A clause that says that `folder` has no CA bundle ("there is no FILE"), to end an error message.
     pub(super) fn absent(folder: &Path) -> String {
         format!("there is no `{}`", in_folder(folder, BUNDLE).display())
     }

@@ -73,7 +73,7 @@ pub(super) async fn run(
         object["ca_file"] = json!(folder.bundle_file().display().to_string());
         object["next"] = json!(next);
         object["settings"] = json!(settings.join("\n"));
-        // The lines for other machines are all alike, and are told once.
+        // Print the settings here only for a local node. They are the same for all remote nodes, and are printed once at the end.
         let lines = if is_here(&node.host) { settings } else { next };
         show.done(&with_commands(file, &what, &lines), &object)?;
     }
@@ -135,7 +135,7 @@ fn named(all: &[String]) -> Result<Vec<Node>> {
     Ok(nodes)
 }
 
-/// The commands that bring a node its files, and the lines that its settings need then.
+/// Returns (shell commands that install a node's certificate files, lines to add to its settings).
 fn to_install(node: &Node, file: &Path, bundle: &Path) -> (Vec<String>, Vec<String>) {
     if is_here(&node.host) {
         let whole = |path: &Path| std::path::absolute(path).unwrap_or_else(|_| path.to_owned());

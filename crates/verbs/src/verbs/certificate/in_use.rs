@@ -43,7 +43,7 @@ impl InUse {
         !self.is_empty() && self.0.iter().all(|(_, tls)| !tls.between_nodes)
     }
 
-    /// The CA of a folder from which the members accept a new node. `otherwise` says what to do if a company's CA is in use.
+    /// Picks the CA in `folder` that the members accept for a new node. `otherwise` is the error's advice if they use an external CA.
     pub(in crate::verbs) fn ca<'a>(&self, folder: &'a CaFolder, otherwise: &str) -> Result<&'a Ca> {
         if let Some((id, foreign)) = self.shown().find(|(_, one)| !folder.trusts(&one.issuer)) {
             return Err(of_another_ca(id, foreign, &folder.instead(), otherwise));
@@ -57,7 +57,7 @@ impl InUse {
                 "the certificate of node {id} lacks the name `{NODE_NAME}`, so this cluster has another `tls.node_name`: {otherwise}"
             )));
         }
-        // A node gets a certificate of the new CA only when all trust that CA.
+        // Use the new CA only if it has already issued a member's certificate, which implies that all members trust it.
         let has_issued = |ca: &&Ca| {
             let mut shown = self.shown();
             shown.any(|(_, one)| one.issuer == ca.certificate().subject)
@@ -69,14 +69,14 @@ impl InUse {
         }
     }
 
-    /// Why no CA is made in a folder that has none: the members use one already.
+    /// The error for a `folder` without a CA when the members already use one, so that creating a new CA would be wrong.
     pub(in crate::verbs) fn without_ca(&self, folder: &Path, otherwise: &str) -> Option<Failure> {
         let (id, first) = self.shown().next()?;
         let instead = format!("and {}", CaFolder::absent(folder));
         Some(of_another_ca(id, first, &instead, otherwise))
     }
 
-    /// What each member shows to other nodes, or else to clients.
+    /// Each member's id, with the certificate that it presents to other nodes, or else the one for clients.
     fn shown(&self) -> impl Iterator<Item = (u64, &CertificateInUse)> {
         self.0.iter().filter_map(|(id, tls)| {
             let of = |used_for| {

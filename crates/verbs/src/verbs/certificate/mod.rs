@@ -41,7 +41,7 @@ const DAYS_BETWEEN_NODES: u32 = 7;
 const INSTALLED_NODE: &str = "node.pem";
 const INSTALLED_CA: &str = "ca.pem";
 
-/// `context` is called only where the cluster is asked.
+/// Runs a `certificate` subcommand. `context` is called only if the cluster has to be contacted.
 pub(super) async fn run(
     show: Show,
     context: impl FnOnce() -> Result<Context>,
@@ -98,7 +98,7 @@ impl NodeCertificate {
     }
 }
 
-/// Warns if a CA ends before one of these certificates that it has issued. Clients in Python and Go then refuse the nodes.
+/// Warns if `ca` expires before a certificate in `issued` that it signed. Python and Go clients reject the nodes once the CA expires.
 pub(super) fn warn_of_end<'a>(ca: &Ca, issued: impl IntoIterator<Item = &'a Certificate>) {
     let ca = ca.certificate();
     let own = issued.into_iter().filter(|one| one.issuer == ca.subject);
@@ -114,7 +114,7 @@ pub(super) fn warn_of_end<'a>(ca: &Ca, issued: impl IntoIterator<Item = &'a Cert
     }
 }
 
-/// The cluster that a context is advised for.
+/// The cluster for which a `ticketrail context add` command is suggested.
 #[derive(Clone, Copy)]
 pub(super) enum Advised<'a> {
     /// A new cluster, with the file of its first token.
@@ -123,7 +123,7 @@ pub(super) enum Advised<'a> {
     Running(Option<&'a str>),
 }
 
-/// The lines after which `ticketrail` reaches these nodes with TLS.
+/// Instructions for adding a context through which `ticketrail` connects to `addresses` with TLS.
 pub(super) fn to_use_context(
     addresses: &[String],
     folder: &CaFolder,
@@ -154,7 +154,7 @@ pub(super) fn to_use_context(
     }
 }
 
-/// The context in use, or else the first node's host: with a number, if another cluster's context has that name.
+/// The name for a suggested context: the one in use, or else the first node's host, numbered if another cluster has that name.
 fn context_name(file: &ContextsFile, addresses: &[String], advised: Advised<'_>) -> String {
     if let Advised::Running(Some(used)) = advised {
         return used.to_owned();

@@ -1,4 +1,4 @@
-//! A file with the certificate of a node: its settings, or PEM. Its certificates and keys are changed where they stand.
+//! A settings file or PEM file that holds a node's certificate. Its certificates and keys are edited in place.
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -111,7 +111,7 @@ impl Pair {
     /// The node's certificate, and its place among those of its chain.
     pub(super) fn leaf(&self, files: &FileSet) -> Result<(usize, Certificate)> {
         let mut chain = self.certificate.certificates(files)?;
-        // A lone certificate from `openssl req -x509` is marked as a CA.
+        // Fall back to the first certificate: a lone one from `openssl req -x509` is marked as a CA.
         let place = chain.iter().position(|one| !one.is_ca).unwrap_or(0);
         Ok((place, chain.swap_remove(place)))
     }
@@ -154,12 +154,12 @@ impl PemLocation {
         }
     }
 
-    /// Its certificates; at least one.
+    /// Reads the certificates at this location. The result is never empty.
     pub(super) fn certificates(&self, files: &FileSet) -> Result<Vec<Certificate>> {
         self.pem(files)?.certificates().map_err(refused)
     }
 
-    /// Changes the text as it is written in the file. `change` returns `None` if it does not find its block.
+    /// Applies `change` to the raw PEM text in the file, escapes included. `change` returns `None` if it cannot find the block to edit.
     pub(super) fn change(
         &self,
         files: &mut FileSet,
@@ -201,13 +201,13 @@ impl PemLocation {
     }
 }
 
-/// Where a setting of `[tls]` stands in the text of a file, with its quotes; and its value.
+/// Finds the setting `name` of `[tls]` in `text`. Returns (its value's byte range including quotes, its value).
 fn setting(path: &Path, text: &str, name: &str) -> Result<Option<(Range<usize>, String)>> {
     let wrong = |at: usize, what: &str| {
         let line = 1 + text.bytes().take(at).filter(|byte| *byte == b'\n').count();
         Failure::Refused(format!("`{}`, line {line}: {what}", path.display()))
     };
-    // The error's own text quotes the line, which may be one of a key.
+    // Use only `message()`: the full error quotes the offending line, which may be part of a private key.
     let root = DeTable::parse(text).map_err(|error| {
         let what = format!("this is not TOML ({})", error.message());
         wrong(error.span().map_or(0, |span| span.start), &what)

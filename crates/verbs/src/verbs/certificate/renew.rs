@@ -20,13 +20,13 @@ use crate::show::{self, Show};
 /// The file of a node whose certificate the operator's CA has issued.
 pub(super) struct Node {
     pub(super) file: NodeFile,
-    /// The certificate that it presents to peers; after a renewal, the new one.
+    /// The certificate that the node presents to peers; after a renewal, the new one.
     pub(super) certificate: Certificate,
-    /// The files that its settings name and that are changed.
+    /// The files referenced by the node's settings that this command has changed.
     changed: Vec<String>,
 }
 
-/// Which files of a node with a PEM file are to be installed. Settings have both.
+/// Which files to install on a node that uses separate PEM files. A settings file contains both the certificate and the CA.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Install {
     Certificate,
@@ -86,7 +86,7 @@ pub(super) fn read(args: &NodeFiles, files: &FileSet) -> Result<(CaFolder, Vec<N
     Ok((folder, nodes))
 }
 
-/// Writes the files, and notes for each node which of those that its settings name were among them.
+/// Writes `files`, and records for each node which of the files referenced by its settings were changed.
 pub(super) fn write(files: FileSet, nodes: &mut [Node]) -> Result {
     for node in nodes {
         for place in node.file.places() {
@@ -148,7 +148,7 @@ pub(super) fn tell(
     Ok(())
 }
 
-/// The other files `ticketrail-N` beside the first node's that have a certificate of these CAs. A pattern finds only one kind.
+/// Finds unlisted `ticketrail-N` files of these CAs next to the first node's file: a glob may have matched only `.toml` or `.pem`.
 fn left_out(nodes: &[Node], folder: &CaFolder) -> Vec<PathBuf> {
     let Some(beside) = nodes.first().map(|node| folder_of(&node.file.path)) else {
         return Vec::new();
@@ -190,7 +190,7 @@ impl Node {
         if let Some(pair) = &self.file.for_clients {
             let is_own =
                 |issuer: &str| issuer == self.certificate.issuer || folder.named(issuer).is_ok();
-            // A certificate from certbot may exist only on the node's machine.
+            // An unreadable certificate is not an error: one from certbot may exist only on the node's machine.
             match pair.leaf(files) {
                 Ok((_, old)) if is_own(&old.issuer) => drop(renew(pair, &old, files)?),
                 _ => show::remark(&format!(
@@ -218,7 +218,7 @@ impl Node {
             _ if self.file.is_settings => vec![command(path, SETTINGS)],
             Install::Certificate => vec![command(path, INSTALLED_NODE)],
             Install::Ca => vec![ca],
-            // The CA first: a node that shows the new certificate then has it, too.
+            // Install the CA first, so that the node already has it when it presents the new certificate.
             Install::Both => vec![ca, command(path, INSTALLED_NODE)],
         }
     }

@@ -26,7 +26,7 @@ use crate::show::{self, Show};
 
 const OFFLINE: &str = "if you have checked each node yourself, add --offline";
 
-/// Without `context` the cluster is not asked.
+/// Runs one step of replacing the CA. If `context` is `None`, the running cluster is not checked.
 pub(super) async fn run(
     show: Show,
     context: Option<impl FnOnce() -> Result<Context>>,
@@ -94,7 +94,7 @@ pub(super) async fn run(
     Ok(())
 }
 
-/// Whether a file has been through the step before.
+/// Fails unless the node's file has been through the step that precedes `step`.
 fn check_file(step: CaStep, node: &Node, next: &Ca, files: &FileSet) -> Result {
     let next = next.certificate();
     let (what, first) = match (step, &node.file.ca) {
@@ -112,7 +112,7 @@ fn check_file(step: CaStep, node: &Node, next: &Ca, files: &FileSet) -> Result {
     )))
 }
 
-/// Whether each member trusts the new CA, and uses one of the files as it is now. This also finds a file that was not named.
+/// Checks that each member trusts the new CA and uses the current version of a file in `nodes`. This also catches omitted files.
 async fn check_members(context: &Context, nodes: &[Node], next: &Ca) -> Result {
     let answers = ask_members(context).await;
     if answers.newest().is_none() {
@@ -171,7 +171,7 @@ fn what_lacks(tls: &NodeTls, of_files: &[&Certificate], new_ca: &str) -> Option<
     }
 }
 
-/// Adds the new CA to those of a node's settings, or takes the old ones away. CAs that the folder does not know stay.
+/// Adds the new CA to a node's trusted CAs, or removes the old ones, depending on `step`. CAs that are not from the folder are kept.
 fn change_trust(
     step: CaStep,
     node: &Node,

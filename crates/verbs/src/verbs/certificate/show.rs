@@ -19,7 +19,7 @@ const TITLES: [&str; 7] = [
 pub(super) fn run(show: Show, paths: &[PathBuf]) -> Result {
     let files = FileSet::default();
     let mut found: Vec<(PathBuf, Certificate)> = Vec::new();
-    // `ticketrail-*` finds the CA's key, too.
+    // Skip the CA's key file among several paths, since the shell pattern `ticketrail-*` matches it, too.
     let is_wanted = |path: &&PathBuf| paths.len() == 1 || !CaFolder::is_key(path);
     for path in paths.iter().filter(is_wanted) {
         let file = NodeFile::read(path, &files)?;

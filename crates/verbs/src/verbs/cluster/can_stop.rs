@@ -14,11 +14,11 @@ use crate::invocation::Context;
 use crate::show;
 
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// How long a node may take to read its files again. After that its last check counts.
+/// How long to wait for a node to recheck its settings and certificates. After that, its previous result is used.
 const CHECK_WAIT_MAX: Duration = Duration::from_secs(10);
 /// A node that has not contacted the leader for this long counts as down.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
-/// A node that lags by more entries would not help at once.
+/// A node that lags by more log entries than this does not count towards the remaining majority.
 const LAG_MAX: u64 = 1_000;
 /// The maximum number of unapplied entries with which a node can serve clients.
 const BEHIND_MAX: u64 = 10_000;
@@ -134,7 +134,7 @@ fn verdict(answers: &Answers, node: u64) -> Verdict {
     })
 }
 
-/// Why a voter would not help now.
+/// Why `member` cannot be counted towards a majority right now; `None` if it can.
 fn why_missing(member: &Node, answers: &Answers) -> Option<String> {
     let id = member.node_id;
     let own = answers.seen().find(|seen| seen.answering_node_id == id);
@@ -153,13 +153,13 @@ fn why_missing(member: &Node, answers: &Answers) -> Option<String> {
         return Some(format!("node {id} is {} entries behind", show_count(lag)));
     }
     let Some(own) = own else {
-        // Only the node knows whether it reaches its leader.
+        // Do not count a node that cannot be queried: only the node itself knows whether it can reach the leader.
         let address = &member.client_address;
         return Some(format!(
             "node {id} cannot be asked at `{address}` whether it is well; if it is reached elsewhere, name that in --endpoints"
         ));
     };
-    // Releases up to 0.2.0 do not report that they are unhealthy.
+    // Check the apply lag here, because nodes up to release 0.2.0 do not report that they are unhealthy.
     let behind = own.commit_index.saturating_sub(own.applied_index);
     (behind > BEHIND_MAX).then(|| {
         format!(

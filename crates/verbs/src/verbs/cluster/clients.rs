@@ -13,7 +13,7 @@ use crate::invocation::Context;
 use crate::show::user::ANONYMOUS;
 use crate::show::{self, about, duration, hex, name, only_if, or_dash};
 
-/// How long one node may take.
+/// The timeout for querying one node.
 const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 
 const TITLES: [&str; 9] = [
@@ -96,8 +96,8 @@ pub(super) async fn list(context: &Context, endpoint: &str) -> Result<ListClient
     context.client_of(endpoint, NODE_TIMEOUT)?.clients().await
 }
 
-/// `namespace`: that of this command, which need not be named. `has_tls`: some node has a certificate. `has_users`: some
-/// client has logged in.
+/// Builds a client's table row. `namespace` is this command's namespace, which the row leaves out. `has_tls` says whether any node has
+/// a certificate, and `has_users` whether any client has logged in.
 fn cells(
     node: u64,
     client: &Client,
@@ -123,7 +123,7 @@ fn cells(
         or_dash(name(&client.program)),
         show_count(client.calls),
         match client.publishes && publishes.is_empty() {
-            // It has sent no message yet, or its node is of an older release.
+            // The client's publish targets are unknown: it has sent no message yet, or its node runs an older release.
             true => "yes".to_owned(),
             false => or_dash(publishes.join(", ")),
         },

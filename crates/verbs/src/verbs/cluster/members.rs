@@ -1,4 +1,4 @@
-//! Changes of the members: what was done, in a sentence or an object, and what to know of it.
+//! Commands that change the cluster's membership, with their output and advice.
 
 use std::time::{Duration, Instant};
 
@@ -14,7 +14,7 @@ use crate::show;
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// A learner has caught up if it lags by at most this many entries. The servers allow a larger lag.
 const LAG_NONE: u64 = 1_000;
-/// How often a node is asked to lead while others win the elections.
+/// The maximum number of attempts at a leadership transfer, if other nodes keep winning the election.
 const TRANSFERS_MAX: u32 = 3;
 
 pub(super) async fn add(
@@ -87,7 +87,7 @@ pub(super) async fn transfer(context: &Context, node: Option<u64>) -> Result {
     let mut tries = 1;
     let transferred = loop {
         match context.client.transfer_leadership(node.unwrap_or(0)).await {
-            // In the election another node was quicker than the one that is wanted.
+            // Retry: another node won the election instead of the requested one.
             Err(error)
                 if error.is(Reason::TransferFailed) && node.is_some() && tries < TRANSFERS_MAX =>
             {

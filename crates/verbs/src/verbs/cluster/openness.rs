@@ -3,7 +3,7 @@
 use ticketrail_client::proto::{GetClusterResponse, Openness};
 use ticketrail_views::overview::Answers;
 
-/// The rights as the best informed node knows them; others reach the cluster if they reach any node. `None` from releases without users.
+/// The anonymous rights according to `newest`, and whether any node is reachable from other hosts. `None` for releases without users.
 pub(super) fn of(newest: &GetClusterResponse, answers: &Answers) -> Option<Openness> {
     let mut all = answers.seen().filter_map(|seen| seen.openness.as_ref());
     Some(Openness {

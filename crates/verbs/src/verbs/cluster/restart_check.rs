@@ -9,7 +9,7 @@ use crate::show;
 /// The maximum number of CAs that a node reports.
 const CAS_TOLD_MAX: usize = 16;
 
-/// Whether the node has read its files within this time, or does not check them.
+/// Whether the node that sent `own` rechecked its settings and certificates within `time`, or does no such checks.
 pub(super) fn is_checked_within(own: &GetClusterResponse, time: Duration) -> bool {
     let age = own
         .restart_check
@@ -25,7 +25,7 @@ pub(super) fn why_not<'a>(
 ) -> Option<String> {
     let (failure, next) = match (&own.restart_check, &own.tls) {
         (Some(check), _) => (&check.failure, check.tls.as_ref()),
-        // Release 0.3.0 says only why it does not use its files.
+        // Release 0.3.0 has no restart check, so fall back to the error of its last certificate reload.
         (None, Some(tls)) => (&tls.reload_failure, Some(tls)),
         (None, None) => return None,
     };
@@ -52,7 +52,7 @@ pub(super) fn why_not<'a>(
     })
 }
 
-/// The CA of one node, if another trusts nothing of its chain.
+/// The name of the CA of node `shown`, if node `trusting` trusts no certificate in that node's chain.
 fn missing_ca<'a>(trusting: &NodeTls, shown: &'a NodeTls) -> Option<&'a str> {
     let trusted = &trusting.trusted_cas;
     let mut chain = shown

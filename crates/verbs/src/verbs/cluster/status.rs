@@ -32,7 +32,7 @@ pub(super) async fn watch(context: &Context) -> Result {
     }
 }
 
-/// What each endpoint says.
+/// Queries every endpoint for its view of the cluster.
 pub(super) async fn ask_all(context: &Context) -> Answers {
     let timeout = context.global.timeout.min(NODE_TIMEOUT);
     overview::ask_all(&context.client, timeout).await
@@ -44,7 +44,7 @@ pub(in crate::verbs) async fn ask_members(context: &Context) -> Answers {
     overview::ask_members(&context.client, timeout).await
 }
 
-/// The endpoints that answer: followers first, the one that has applied the most before the others.
+/// The endpoints that answer, sorted with followers first, and then by most entries applied.
 pub async fn by_role(context: &Context) -> Result<Vec<String>> {
     let answers = ask_all(context).await;
     let mut there = Vec::new();
@@ -67,10 +67,10 @@ pub async fn by_role(context: &Context) -> Result<Vec<String>> {
     }
 }
 
-/// What the best informed node says, or why none answers.
+/// The response of the most up-to-date node, or an error that explains why no node answered.
 pub(super) fn newest(answers: &Answers) -> Result<&GetClusterResponse> {
     answers.newest().ok_or_else(|| {
-        // A node that refuses this client says more than one that is away.
+        // Prefer a TLS or login error, which is more informative than an unreachable node.
         let mut errors = answers.iter().filter_map(|one| one.answer.as_ref().err());
         let refusal =
             errors.find(|error| tls_advice(error).is_some() || error.is(Reason::NotLoggedIn));
@@ -297,7 +297,7 @@ fn remarks(newest: &GetClusterResponse, answers: &Answers) -> Vec<String> {
     remarks
 }
 
-/// The table has only the reason of a failed handshake, and nothing of certificates.
+/// TLS details that the status table omits: full handshake errors, certificate warnings, and the number of plain connections.
 fn tls_remarks(newest: &GetClusterResponse, rows: &[KnownNode<'_>]) -> Vec<String> {
     let errors = rows.iter().filter_map(|row| row.error);
     let errors = errors.filter(|error| tls_advice(error).is_some());
@@ -319,8 +319,8 @@ fn tls_remarks(newest: &GetClusterResponse, rows: &[KnownNode<'_>]) -> Vec<Strin
     remarks
 }
 
-/// An endpoint that does not answer cannot say which node it is, and may have another name than the node's own. As many of these as there
-/// are nodes without an endpoint are those nodes.
+/// Whether every node was presumably queried. A failed endpoint that matches no node may be a node under another name, so this is true
+/// if there are at least as many such endpoints as nodes without an endpoint.
 fn were_all_asked(answers: &Answers, rows: &[KnownNode<'_>]) -> bool {
     let is_known = |endpoint: &str| rows.iter().any(|row| row.endpoint == Some(endpoint));
     let failed = answers.iter().filter(|one| one.answer.is_err());

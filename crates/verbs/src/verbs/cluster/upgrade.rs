@@ -3,16 +3,16 @@
 use ticketrail_client::proto::{GetClusterResponse, Node};
 use ticketrail_views::overview::{Answers, KnownNode};
 
-/// A version of the state machine that some nodes know and that is not in force.
+/// A pending upgrade: a state machine version that some nodes support, but that is not active yet.
 pub(super) struct Upgrade {
     in_force: u32,
     pub(super) to: u32,
-    /// For each node that it waits for, what to do there.
+    /// The nodes that hold up the upgrade, as (node id, what the operator should do).
     pub(super) waits_for: Vec<(u64, String)>,
 }
 
 impl Upgrade {
-    /// None where every node that answers knows no newer version than the one in force.
+    /// The pending upgrade; `None` if no responding node supports a version newer than the active one.
     pub(super) fn of(newest: &GetClusterResponse, answers: &Answers) -> Option<Self> {
         let nodes = answers.nodes();
         let known: Vec<(&KnownNode, Option<u32>)> = nodes
@@ -21,7 +21,7 @@ impl Upgrade {
             .collect();
         let in_force = newest.state_machine_version;
         let to = known.iter().filter_map(|(_, version)| *version).max()?;
-        // Before the first entry of a cluster there is nothing to raise.
+        // Version 0 means that the cluster has applied no entry yet, so there is nothing to upgrade.
         if in_force == 0 || to <= in_force {
             return None;
         }
@@ -61,7 +61,7 @@ impl std::fmt::Display for Upgrade {
     }
 }
 
-/// The newest version that a node's program knows: as it says itself, else as the leader heard.
+/// The newest state machine version that a node supports, as reported by the node itself, or else by the leader.
 fn known(node: &KnownNode<'_>, answers: &Answers) -> Option<u32> {
     let entry = |seen: &GetClusterResponse| -> Option<u32> {
         let mut members = seen.nodes.iter();

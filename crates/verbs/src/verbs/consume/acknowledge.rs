@@ -75,13 +75,13 @@ struct Messages<'a> {
     /// The maximum number of messages held at a time, and the limit last set on the consumer.
     prefetch: u32,
     asked_for: u32,
-    /// How many were taken to be printed.
+    /// The number of messages accepted for printing.
     seen: u64,
     /// The messages that have not reached the reader yet.
     held: VecDeque<Leased>,
     /// How long a lease lasts.
     lease: Duration,
-    /// When the last message reached the reader, or one was received while none was held.
+    /// The time of the last progress: a message reached the reader, or a message was received while none was held.
     moved: Instant,
     /// Whether the reader has stalled, so that only the message being printed is held.
     is_stuck: bool,
@@ -114,7 +114,7 @@ impl Messages<'_> {
             tokio::select! {
                 delivery = consumer.next(), if can_print || !takes => match delivery {
                     Some(delivery) if takes => self.print(delivery?, printer),
-                    // This delivery was already on its way.
+                    // No more messages are wanted, but this delivery was already in flight: release it.
                     Some(delivery) => drop(delivery?.release()),
                     None => return Ok(()),
                 },
@@ -123,7 +123,7 @@ impl Messages<'_> {
                         let arrived = *printer.arrived.borrow();
                         self.acknowledge(arrived);
                     }
-                    // The printer has stopped; ending it returns the reason.
+                    // The printer thread has stopped; `Printer::end` will return its error.
                     Err(_) => return Ok(()),
                 },
                 Some(answer) = self.answers.next(), if !self.answers.is_empty() => {
@@ -172,7 +172,7 @@ impl Messages<'_> {
         self.lease = self.lease.max(delivery.lease_remaining());
         let text = printed(self.context, self.args, &delivery);
         self.held.push_back(delivery);
-        // The channel is not full, as nobody else sends. If the printer has ended, this is given back with the others.
+        // The channel has room, as this is its only sender. If the printer has stopped, the message is released later with the rest of `held`.
         let _ = printer.texts.try_send(text);
     }
 
@@ -211,7 +211,7 @@ struct Printer {
     waiting: Arc<Mutex<mpsc::Receiver<Vec<u8>>>>,
     /// How many texts have reached the reader.
     arrived: watch::Receiver<u64>,
-    /// Nothing more is to be printed.
+    /// Cancelled to make the thread stop printing.
     ended: CancellationToken,
     thread: JoinHandle<io::Result<()>>,
 }
@@ -245,13 +245,13 @@ impl Printer {
         std::iter::from_fn(|| waiting.try_recv().ok()).count()
     }
 
-    /// Stops printing. Returns how many texts reached the reader, and the error of the next one.
+    /// Stops printing. Returns how many texts reached the reader, and the write error, if there was one.
     async fn end(self) -> (u64, io::Result<()>) {
         self.ended.cancel();
         drop(self.texts);
         let result = match timeout(LAST_MAX, self.thread).await {
             Ok(ended) => ended.unwrap_or_else(|error| Err(io::Error::other(error))),
-            // The reader may still read this message, and it is also redelivered.
+            // Timed out: the message being printed will be redelivered, although the reader may still read it.
             Err(_) => Ok(()),
         };
         let arrived = *self.arrived.borrow();

@@ -1,4 +1,4 @@
-//! Commands in sessions of their own, which have a time limit.
+//! Runs each command in its own Unix session, with a time limit.
 //!
 //! Ctrl-C goes to the terminal's foreground processes. A command is not among them, so one that has started can finish. Its
 //! session also lets us stop everything that it started.
@@ -22,13 +22,13 @@ use tokio::time::{sleep, timeout};
 use super::relay::Relay;
 use crate::process::child::{pid, stop_with_parent};
 
-/// How long a command may take to end by itself when its time is over.
+/// The grace period between SIGTERM and SIGKILL for a command that has exceeded its time limit.
 const END_MAX: Duration = Duration::from_secs(5);
-/// How often to check meanwhile whether it has exited.
+/// How often to check, after SIGTERM, whether a command's processes have exited.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
-/// The open files of this process for one command: its three streams, both ends of them while it starts, and the process itself.
+/// File descriptors needed per command: its three standard streams (both pipe ends while it starts), and the process handle.
 const FILES_PER_COMMAND: u64 = 8;
-/// The open files for everything else.
+/// File descriptors reserved for everything other than the running commands.
 const FILES_BESIDES: u64 = 64;
 
 /// How a command ended.
@@ -36,9 +36,9 @@ const FILES_BESIDES: u64 = 64;
 pub(super) enum Ended {
     Code(i32),
     BySignal,
-    /// It exceeded this time limit, and was stopped.
+    /// The command exceeded this time limit, and was stopped.
     After(Duration),
-    /// It ended with 0, but its standard output could not be passed on.
+    /// The command exited with code 0, but its standard output could not be forwarded.
     OutputLost,
 }
 
@@ -49,7 +49,7 @@ pub(super) struct Ran {
     last_line: Option<String>,
 }
 
-/// Why the command failed: its last line of output, unless this process knows better.
+/// Shows why the command failed: its last line of output, or how it ended if it timed out, lost output or printed nothing.
 impl fmt::Display for Ran {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.ended, &self.last_line) {
@@ -84,7 +84,7 @@ impl Commands {
             let _at_the_end = has_ended.clone().drop_guard();
             self.wait_for(child, input, limit).await
         };
-        // A reader that blocks the output holds the message no longer than a command that hangs.
+        // Forwarding has a time limit, too, so that a blocked reader cannot keep the message leased for longer than a hung command could.
         let passing = relay.pass_on_until(has_ended.cancelled());
         let passing = timeout(limit.saturating_add(2 * END_MAX), passing);
         let (ended, passed) = tokio::join!(ending, passing);
@@ -135,7 +135,7 @@ pub(super) fn allow_files_for(commands: u16) {
     let mut limit = getrlimit(Resource::Nofile);
     if limit.current.is_some_and(|current| current < wanted) {
         limit.current = Some(wanted.min(limit.maximum.unwrap_or(wanted)));
-        // After a failure the limit is as it was.
+        // Ignore errors: the old limit then stays in effect.
         let _ = setrlimit(Resource::Nofile, limit);
     }
 }
@@ -179,7 +179,7 @@ impl Group<'_> {
         signal(self.id, Signal::TERM);
         let all_ended = async {
             child.wait().await?;
-            // What the shell started may take longer than the shell.
+            // Wait for the whole process group, since the shell's children may outlive it.
             while test_kill_process_group(self.id).is_ok() {
                 sleep(LOOK_EVERY).await;
             }
@@ -201,7 +201,7 @@ impl Drop for Group<'_> {
 
 /// Sends a signal to a process group. No other process gets the number of a group while any process is left in it.
 fn signal(group: Pid, signal: Signal) {
-    // An error means that all of them have exited.
+    // An error means that all processes of the group have already exited.
     let _ = kill_process_group(group, signal);
 }
 
@@ -244,7 +244,7 @@ mod tests {
         assert_eq!(run("grep -q x", b"x", limit).await, Ended::Code(0));
         assert_eq!(run("grep -q x", b"y", limit).await, Ended::Code(1));
         assert_eq!(run("kill -KILL $$", b"", limit).await, Ended::BySignal);
-        // More than a pipe holds, and nobody reads it.
+        // The input is larger than a pipe's buffer, and the command never reads it.
         let input = vec![b'x'; 1 << 20];
         assert_eq!(run("exit 3", &input, limit).await, Ended::Code(3));
     }

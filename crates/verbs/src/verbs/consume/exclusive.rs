@@ -6,8 +6,8 @@ use crate::failure::Failure;
 use crate::invocation::Context;
 use crate::show::{self, name, quoted};
 
-/// Says that the queue is there. The token is cancelled when it is lost, and `stop` with it: the library would go on with a new queue,
-/// to which no binding leads.
+/// Announces the exclusive queue, and returns a token that is cancelled if the queue is lost. `stop` is cancelled then, too: otherwise
+/// the client library would continue with a new queue that has no bindings.
 pub(super) fn watch(
     context: &Context,
     mut queue: ConsumedQueue,
@@ -40,7 +40,7 @@ pub(super) fn lost(queue: &str) -> Failure {
     ))
 }
 
-/// Why a consumer could not start. In other brokers "exclusive" may mean the only consumer of a queue that stays.
+/// Converts a consumer's start error, with a hint for users of brokers where "exclusive" means the sole consumer of an existing queue.
 pub(super) fn refused(queue: &str, error: Error) -> Failure {
     match error.is(Reason::AlreadyExists) {
         true => Failure::from(error)

@@ -31,14 +31,14 @@ const EXIT_NOT_NOW: i32 = 75;
 const EXIT_NO_COMMAND: RangeInclusive<i32> = 126..=127;
 /// The number of messages that must fail in a row before further commands wait.
 const BACKOFF_AFTER: u32 = 3;
-/// The first and the longest of those waits.
+/// The initial and the maximum pause before the next command, after `BACKOFF_AFTER` failures in a row.
 const BACKOFF_WAITS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(60);
 
 /// The settings and state shared by all messages.
 pub(super) struct Exec {
     command: String,
     global: Global,
-    /// Commands get the token or the password itself.
+    /// Whether the token or password itself is passed to commands in their environment (`--exec-login`).
     with_secret: bool,
     /// How long the command may take.
     limit: Duration,
@@ -107,7 +107,7 @@ impl Exec {
             .max_jobs(args.count.unwrap_or(u64::MAX))
             .idle_timeout(args.idle.unwrap_or(Duration::MAX))
             .failure_backoff(BACKOFF_AFTER, BACKOFF_WAITS)
-            // A dropped handler would leave the command's children running, so only `Commands` ends a command.
+            // Disable the worker's timeouts: they drop the handler, which would leave child processes running. `Commands` enforces the limit.
             .job_timeout(Duration::MAX)
             .drain_timeout(Duration::MAX)
             .revoked_timeout(Duration::MAX)
@@ -255,7 +255,7 @@ impl Exec {
         EXIT_NO_COMMAND.contains(&code) && !self.progress().has_worked
     }
 
-    /// A mistyped command is no fault of the message: it would use up the deliveries of the whole queue.
+    /// Stops the worker and releases the message. Failing it instead would let a mistyped command use up every message's delivery attempts.
     fn cannot_run(&self, job: &Job, why: &str) -> JobFailure {
         let (command, id) = (&self.command, job.message_id());
         self.end_with(Failure::Local(format!(

@@ -31,7 +31,7 @@ fn plain(line: &str) -> String {
     let mut characters = line.chars().peekable();
     while let Some(character) = characters.next() {
         if character == ESCAPE && characters.next_if_eq(&'[').is_some() {
-            // ECMA-48: a control sequence ends with one of these.
+            // In ECMA-48, a control sequence ends with a character from `@` to `~`.
             characters.find(|end| ('@'..='~').contains(end));
         } else if character.is_control() {
             text.push(' ');

@@ -26,17 +26,17 @@ use crate::show::{message, remark};
 use command::Commands;
 use exec::Exec;
 
-/// The largest prefetch that is chosen here.
+/// The upper bound of the default prefetch. An explicit `--prefetch` may exceed it.
 const PREFETCH_MAX: u32 = 10_000;
 
-/// What takes the messages.
+/// The running consumer, which either prints messages or executes a command for each.
 enum Started {
     Printing(Consumer),
     Executing(Worker, Arc<Exec>),
 }
 
 pub(super) async fn run(context: &Context, mut args: Consume) -> Result {
-    // Viewing would keep the messages for other consumers, and an exclusive queue has none.
+    // `--exclusive` implies `--ack` when printing: an exclusive queue has no other consumers to leave the messages for.
     args.ack |= args.exclusive && args.exec.is_none();
     let commands = Commands::default();
     let running = commands.clone();
@@ -109,7 +109,7 @@ async fn consume(
 ) -> Result<u64> {
     // If the lookup fails, nothing is said about the queue.
     let source = source(args);
-    // A user who may publish may have an exclusive queue, without a permission on its name.
+    // Check the `watch` right first: a user who may publish can own an exclusive queue without any permission on its name.
     let queue =
         match !args.exclusive || may_here(&context.client, Right::Watch, &args.queue, "").await {
             true => source.get(&context.client).await.unwrap_or_default(),

@@ -1,4 +1,4 @@
-//! A look at a queue: messages are shown, a screenful at a terminal, held for a while, and given back.
+//! Previews a queue: prints messages (one screenful at a terminal), holds their leases for a while, and releases them.
 
 use std::io::{self, IsTerminal};
 use std::time::Duration;
@@ -16,13 +16,13 @@ use crate::show::remark;
 
 /// How many messages are shown at a terminal that does not say how many fit.
 const SCREENFUL: u32 = 20;
-/// Lines of a terminal that are left for what is said below the messages.
+/// Terminal rows reserved for the remarks printed below the messages.
 const ROWS_SAID: u16 = 2;
 /// The default maximum of messages held.
 const HELD_MAX: u32 = 10_000;
 /// After this long without a message, all available messages count as shown.
 const PAUSE: Duration = Duration::from_millis(500);
-/// How long it may take to find out how many more are ready.
+/// The timeout for looking up how many more messages are ready in the queue.
 const ASK_MAX: Duration = Duration::from_secs(1);
 
 /// How many messages are shown and held.

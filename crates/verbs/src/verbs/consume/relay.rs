@@ -15,7 +15,7 @@ use super::last_line::LastLine;
 
 /// The usual capacity of a pipe. One read empties the pipe, so a line that was written at once is not split.
 const CHUNK_BYTES: usize = 64 * 1024;
-/// The largest pipe holds this many chunks. Whatever follows them was written after the command had ended.
+/// The most chunks to read after a command exits. No pipe holds more, so any further data was written after the exit.
 const CHUNKS_LEFT_MAX: usize = 16;
 
 /// The standard output and the standard error of one command.
@@ -68,7 +68,7 @@ impl Relay {
         self.errors.finish().await;
     }
 
-    /// Some of the standard output has reached nobody, so the command must not count as done. Lost remarks do not matter.
+    /// Whether some standard output could not be forwarded, so that the command must not count as done. Standard error does not matter.
     pub(super) fn is_output_lost(&self) -> bool {
         self.output.is_lost
     }
@@ -127,7 +127,7 @@ impl Stream {
         if !matches!(written, Ok(Ok(()))) {
             self.is_lost = true;
             if target == Target::Output {
-                // The command's next write fails, as it would without this relay.
+                // Close the pipe, so that the command's next write fails as it would without this relay.
                 self.pipe = None;
             }
         }
@@ -139,7 +139,7 @@ impl Stream {
         let Some(pipe) = self.pipe.take() else {
             return;
         };
-        // The runtime may not have noticed yet that there is something to read, so the pipe is read without it.
+        // Read the pipe directly, since Tokio may not have noticed yet that it is readable.
         let Ok(mut pipe) = pipe.into_nonblocking_fd().map(File::from) else {
             self.is_lost = true;
             return;
@@ -170,8 +170,8 @@ impl Target {
         }
     }
 
-    /// Lets `cat` pass on what background processes write from now on. They may outlive this process, and would die of a pipe that
-    /// nobody reads.
+    /// Spawns `cat` to forward any later output of the command's background processes. They may outlive this process, and would get SIGPIPE
+    /// if nobody read the pipe.
     fn hand_over(self, pipe: File) -> io::Result<()> {
         let pipe = pipe::Receiver::from_file(pipe)?.into_blocking_fd()?;
         let mut cat = Command::new("cat");

@@ -13,7 +13,7 @@ use crate::show::message::header_text;
 
 const PASSWORD_FILE: &str = "TICKETRAIL_PASSWORD_FILE";
 
-/// Gives a command its variables. `with_secret`: it may have a token or a password itself.
+/// Sets the environment variables of `command`. They may include the token or password itself only if `with_secret` is set.
 pub(super) fn set(
     command: &mut Command,
     global: &Global,
@@ -67,11 +67,11 @@ pub(super) fn set(
     let own = OF_A_MESSAGE.map(str::to_owned).into_iter().zip(values);
     let headers = message.headers();
     let headers = headers.map(|(key, value)| (header_name(key), header_text(&value)));
-    // The environment cannot hold a zero byte; it stays in the message.
+    // Skip values with a zero byte, which an environment variable cannot hold. The message itself is unchanged.
     command.envs(own.chain(headers).filter(|(_, text)| !text.contains('\0')));
 }
 
-/// What a command gets of its parent's login. Commands log their environment, and so do the programs that they start.
+/// How a command inherits this process's login. Secrets are withheld by default, since commands and their children may log their variables.
 struct InheritedLogin {
     /// Whether the command inherits the login variables of this process.
     keeps_variables: bool,
@@ -85,13 +85,13 @@ impl InheritedLogin {
         let mut handed = Self {
             keeps_variables: false,
             variable: None,
-            // Apart from the login, the other variables say all that the context said, also to programs that know no contexts.
+            // Omitting the context loses only its login: the other variables carry the rest, even to programs that know no contexts.
             names_context: follows_context(global),
         };
         match (&chosen.login, chosen.origin) {
             (None, _) => {}
             (Some(Login::TokenFile(path)), _) => {
-                // The command may change its folder.
+                // Make the path absolute, since the command may change its working directory.
                 let path = std::path::absolute(path).unwrap_or_else(|_| path.clone());
                 handed.variable = Some(("TICKETRAIL_TOKEN_FILE", path.into()));
             }
@@ -103,15 +103,15 @@ impl InheritedLogin {
             (Some(Login::Password { .. }), _) if with_secret || has_password_file => {
                 handed.keeps_variables = true;
             }
-            // With the context, the command would act as another user than its parent.
+            // Do not pass the context on: with its login, the command would act as a different user than this process.
             (Some(_), _) => handed.names_context = false,
         }
         handed
     }
 }
 
-/// Whether a command is to read the context again, whose CA may be replaced meanwhile. A named context wins over the variables, so
-/// it is handed on only if no option has changed what it says.
+/// Whether to pass the context's name to a command, so that it picks up a replaced CA. A named context overrides the other variables,
+/// so the name is passed only if no option has overridden the context's settings.
 fn follows_context(global: &Global) -> bool {
     let given = global.given;
     let options = [

@@ -21,7 +21,7 @@ const OFFERED_MAX: u32 = 50;
 /// The maximum number of dead letters that are looked up by id.
 const NAMED_MAX: u32 = 10_000;
 
-/// The one letter that the command is for. Where several fit, the refusal has the whole command for each.
+/// Finds the single dead letter that the command refers to. If several match, the error lists a complete command for each.
 pub(super) async fn one(
     context: &Context,
     source: &Source,
@@ -60,8 +60,8 @@ pub(super) async fn one(
     })
 }
 
-/// Looks at the letters that a filter names by ids or offsets, and lists those that share an id. The filter gets the ids of the letters at its
-/// offsets, so that it fits no others in a queue that is created again. False where it names none.
+/// Looks up the dead letters that `filter` names by id or offset; returns false if none of them exists. Warns about shared ids.
+/// For offsets, adds the ids found to `filter`, so that it cannot match other messages if the queue is recreated.
 pub(super) async fn named(
     context: &Context,
     source: &Source,

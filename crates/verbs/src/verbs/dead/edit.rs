@@ -1,4 +1,4 @@
-//! `ticketrail dead edit`: a changed message is sent in the place of a dead letter.
+//! `ticketrail dead edit`: replaces a dead letter with an edited copy, and sends that.
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
@@ -27,7 +27,7 @@ pub(super) async fn run(context: &Context, args: &Edit) -> Result {
         Some(death) if source.group.is_empty() => Source::new(&death.queue, &death.group),
         _ => source.clone(),
     };
-    // A group's letter is corrected for that group alone.
+    // Without `--to`, the correction of a consumer group's dead letter goes only to that group.
     let in_place = args.to.is_none() && !origin.group.is_empty();
     let old = letter.message.clone().unwrap_or_default();
     let mut draft = None;
@@ -105,7 +105,7 @@ fn corrected(old: proto::Message, body: Option<Bytes>, args: &Edit) -> Result<pr
     message.map_err(|missing| Failure::Refused(format!("it has no header `{missing}`")))
 }
 
-/// Names the headers whose new value does not fit their type.
+/// Warns about each header whose new value does not parse as its old type, and so is sent as text.
 fn tell_new_types(context: &Context, old: &Message, args: &Edit) {
     for (key, value) in old.headers() {
         let new = args.headers.iter().rfind(|(changed, _)| changed == key);
@@ -161,7 +161,7 @@ async fn edited(body: &[u8]) -> Result<(Draft, Option<Bytes>)> {
     Ok((file, left))
 }
 
-/// The body without what editors do unasked: many end a text with a line end whether it had one or not, and some rewrite all line ends.
+/// Undoes an editor's automatic changes to `left`: an added final newline, or rewritten line endings. `None` if it then equals `before`.
 fn as_left(before: &str, left: Vec<u8>) -> Option<Bytes> {
     let mut left = match String::from_utf8(left) {
         Ok(left) => left,
@@ -204,7 +204,7 @@ impl Draft {
 
 impl Drop for Draft {
     fn drop(&mut self) {
-        // An error means that the draft is kept, or that a cleaner of temporary files was faster.
+        // Ignore errors: either `kept` has emptied the path, or a cleaner of temporary files has already removed the file.
         let _ = fs::remove_file(&self.0);
     }
 }

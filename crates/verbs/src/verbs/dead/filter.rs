@@ -93,7 +93,7 @@ fn kind(by: FailedBy) -> FailureKind {
     }
 }
 
-/// The options, as the end of a command line.
+/// Formats `filter` as options to append to a command line.
 pub(super) fn typed(filter: &LetterFilter) -> String {
     let ids = filter.ids.iter().map(|id| format!("--id {id}"));
     let offsets = filter.offsets.iter().map(|at| format!("--offset {at}"));

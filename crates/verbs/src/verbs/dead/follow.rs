@@ -87,8 +87,8 @@ async fn tell_undone(context: &Context, ended: &Job) -> Result {
     tell(context, ended, &done, left)
 }
 
-/// How many letters were there to be taken back: those that the other job sent, without what was undone before. What went through an
-/// exchange may be in several queues, and nobody has counted that.
+/// How many messages `undo` could have taken back: those that its redrive sent, minus those of earlier undos. `None` for a redrive
+/// to an exchange, which may have copied each message to an unknown number of queues.
 fn sent(jobs: &[Job], undo: &Job) -> Option<u64> {
     let redrive = jobs.iter().find(|job| job.id == undo.undone_job_id)?;
     let is_exact = redrive.to.as_ref().is_none_or(|to| to.exchange.is_empty());
@@ -97,7 +97,7 @@ fn sent(jobs: &[Job], undo: &Job) -> Option<u64> {
     is_exact.then(|| redrive.moved.saturating_sub(earlier.sum()))
 }
 
-/// What came of a job that has ended: what it did, and how many letters it left.
+/// Reports a finished job. `done` describes what it did; `count` is the number of dead letters that it skipped.
 fn tell(context: &Context, ended: &Job, done: &str, count: u64) -> Result {
     let id = ended.id;
     let sentence = format!("job {id}: {done}");
@@ -205,7 +205,7 @@ impl Wait {
     }
 }
 
-/// What keeps a job from going on.
+/// Describes what blocks the job, if anything.
 fn waits(job: &Job) -> Option<String> {
     match job.state() {
         JobState::Paused => Some(format!(
@@ -246,7 +246,7 @@ mod tests {
     fn a_job_that_moves_something_is_not_stuck() {
         let text = || "waits until `jobs` is no longer full".to_owned();
         let mut first = Wait::new(text(), 7, None);
-        // A start time that no other poll can have.
+        // Move the start time into the future, so that it cannot be confused with that of a new `Wait`.
         first.since += Duration::from_secs(60);
         let since = first.since;
         let still = Wait::new(text(), 7, Some(first));

@@ -1,4 +1,4 @@
-//! `ticketrail dead jobs`, and what is done with one of them.
+//! `ticketrail dead jobs`, and the commands that control a single job.
 
 use super::Context;
 use crate::failure::Result;

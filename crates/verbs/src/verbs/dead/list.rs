@@ -53,7 +53,7 @@ pub(super) async fn list(
     tell_more(context, &summary, count);
     tell(context, source, &summary);
     let failures = dead_letter::by_failure(&summary);
-    // The table says the same of a single letter.
+    // Skip the failure summary for a single dead letter: the table already shows its failure.
     if summary.count() > 1 && !failures.is_empty() {
         show::remark(&format!(
             "their last failures:\n  {}",
@@ -124,11 +124,11 @@ async fn counting(
     if let Some(bar) = bar {
         bar.finish_and_clear();
     }
-    // Counting comes before any change to the dead letters.
+    // Report a failure as an incomplete read: no dead letter has been changed at this point.
     summary.map_err(|error| Failure::from(error).with_effect(Effect::Incomplete))
 }
 
-/// Says that there are more than were shown, if so.
+/// Prints a remark if there are more dead letters than the `shown` ones.
 fn tell_more(context: &Context, summary: &DeadLetterSummary, shown: u32) {
     let all = summary.count();
     if all > u64::from(shown) {

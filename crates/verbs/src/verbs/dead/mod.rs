@@ -1,4 +1,4 @@
-//! `ticketrail dead ...`: what queues gave up on, and what becomes of it.
+//! `ticketrail dead ...`: commands that inspect, redrive, edit and delete dead letters.
 
 mod choice;
 mod edit;

@@ -1,4 +1,4 @@
-//! `ticketrail dead redrive`, `dead delete` and `dead undo`: each shows what it is about, asks where that matters, and begins a job.
+//! `ticketrail dead redrive`, `dead delete` and `dead undo`: each shows what it affects, asks for confirmation if needed, and starts a job.
 
 use serde_json::json;
 use ticketrail_client::proto::{Job, JobKind, RedriveDeadLettersRequest, Right};
@@ -29,7 +29,7 @@ pub(super) async fn redrive(context: &Context, args: &Redrive) -> Result {
     if let Some(summary) = summary.as_ref().filter(|_| !context.show.is_json()) {
         tell(context, &source, summary);
     }
-    // A script is not asked: what is sent can be taken back.
+    // Scripts need no confirmation, because a redrive can be undone.
     if !args.yes && consent::can_ask() {
         if !consent::ask(context, question(args)).await? {
             return Err(Failure::Refused("nothing was sent".to_owned()));
@@ -50,7 +50,7 @@ pub(super) async fn redrive(context: &Context, args: &Redrive) -> Result {
     wait_for(context, &job, args.detach).await
 }
 
-/// The filter for a job, and the letters that fit it now. A user who may not peek cannot count them, and does without.
+/// Returns the job's filter, and a summary of the dead letters that match now. The summary is `None` if the user lacks the `peek` right.
 async fn chosen(
     context: &Context,
     source: &Source,
@@ -141,7 +141,7 @@ pub(super) async fn delete(
     if dry_run {
         let summary = match summary {
             Some(summary) => summary,
-            // The refusal names the right that counting needs.
+            // The user may not count the dead letters. Try anyway, so that the cluster's error names the missing right.
             None => counted(context, source, wanted).await?,
         };
         if summary.count() > 0 && !context.show.is_json() {

@@ -56,7 +56,7 @@ pub(super) fn text(
         endpoints.as_deref(),
     ));
     for (name, file) in exports {
-        // The other terminal may be in another folder.
+        // Print an absolute path: the user pastes this line into another terminal, which may be in another folder.
         let file = std::path::absolute(&file).unwrap_or(file);
         lines.push(format!("  export {name}={}", quoted_path(&file)));
     }
@@ -72,7 +72,7 @@ pub(super) fn text(
     lines.join("\n")
 }
 
-/// What to type first, so that commands reach this cluster and no other. `context` is current and leads elsewhere.
+/// Shell lines that point later commands at this cluster. `context` is the current context's name, if it points to another cluster.
 fn way_here(context: Option<&str>, variables: &[&str], endpoints: Option<&str>) -> Vec<String> {
     let mut lines = Vec::from_iter(context.map(|name| {
         format!("Warning: commands go to the current context `{name}`, not here, unless you set the variable below.")

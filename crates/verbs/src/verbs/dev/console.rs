@@ -27,7 +27,7 @@ pub(super) async fn start(plan: &Plan, orders: mpsc::Sender<NodeOrder>) -> Strin
             let address = console.address();
             tokio::spawn(async move {
                 if let Err(error) = console.serve(std::future::pending()).await {
-                    // The terminal may be gone; the nodes go on.
+                    // Ignore a failed write: the nodes keep running even if the terminal is gone.
                     let _ = say(&format!("the console ended: {error}"));
                 }
             });

@@ -18,7 +18,7 @@ const DEAD: &str = "demo.orders.dead";
 const LABEL: (&str, &str) = ("tr.demo", "yes");
 /// The interval between orders; every second order comes with a task.
 const ORDER_EVERY: Duration = Duration::from_millis(350);
-/// The demo outlives any outage that its user makes.
+/// How long the demo keeps retrying: long enough to outlast any outage that the user causes.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(3_600);
 /// The pause between attempts to set everything up.
 const TRY_AGAIN: Duration = Duration::from_secs(1);
@@ -30,7 +30,7 @@ const REJECT_ONE_IN: u32 = 60;
 pub(super) fn start(options: ClientOptions, endpoints: Vec<String>) -> JoinHandle<()> {
     tokio::spawn(async move {
         loop {
-            // The terminal may be gone; the traffic goes on.
+            // Failed writes below are ignored: the demo keeps running even if the terminal is gone.
             match traffic(options.clone(), &endpoints).await {
                 Ok(Ended::ForNow) => {}
                 Ok(Ended::NotItsQueue(name)) => {
@@ -55,7 +55,7 @@ pub(super) fn start(options: ClientOptions, endpoints: Vec<String>) -> JoinHandl
 /// Why the traffic ended without an error.
 enum Ended {
     ForNow,
-    /// Somebody else has a queue of this name.
+    /// A queue of this name exists, but was not created by the demo.
     NotItsQueue(&'static str),
 }
 
@@ -66,9 +66,9 @@ async fn traffic(options: ClientOptions, endpoints: &[String]) -> Result<Ended> 
     let mut missing = Vec::new();
     for (name, settings) in queues() {
         match client.get_queue(name).await {
-            // The user may have changed the queue, which is fine.
+            // Reuse a queue that has the demo's label, even if the user has changed its settings.
             Ok(there) if there.labels.contains_key(LABEL.0) => {}
-            // The demo consumes nothing from this queue.
+            // An existing dead-letter queue is safe to share, since the demo consumes nothing from it.
             Ok(_) if name == DEAD => {}
             Ok(_) => return Ok(Ended::NotItsQueue(name)),
             Err(error) if error.reason() == "QUEUE_NOT_FOUND" => missing.push((name, settings)),

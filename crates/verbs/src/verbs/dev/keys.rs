@@ -1,4 +1,4 @@
-//! What is typed while the cluster runs.
+//! Keyboard commands for a running `ticketrail dev` cluster.
 
 use std::io::BufRead;
 
@@ -14,8 +14,8 @@ pub(super) enum Key {
     Unknown(String),
 }
 
-/// Reads standard input on a thread of its own. The end of the input ends nothing: the channel just falls
-/// silent.
+/// Reads keyboard commands from standard input on a separate thread. End of input does not stop the cluster: the channel just yields
+/// no more commands.
 pub(super) fn read() -> mpsc::Receiver<Key> {
     let (sender, receiver) = mpsc::channel(4);
     std::thread::spawn(move || {

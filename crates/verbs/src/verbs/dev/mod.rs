@@ -66,7 +66,7 @@ struct Cluster {
     /// Requests from the console to kill or start nodes.
     orders: (mpsc::Sender<NodeOrder>, mpsc::Receiver<NodeOrder>),
     failed_at_start: u64,
-    /// The leader that was last reported, and its term; 0 if it is down.
+    /// The id of the leader that was last reported, or 0 if that node is down. `term` is its term.
     leader: u64,
     term: u64,
 }
@@ -119,7 +119,7 @@ impl Cluster {
         Ok(pid)
     }
 
-    /// A node failed at the first start. The others go on as long as they are a majority.
+    /// Handles a node's failure during the initial start. Startup continues as long as the remaining nodes are a majority.
     fn go_on_without(&mut self, id: u64, why: String) -> Result {
         self.running.remove(&id);
         self.failed_at_start += 1;
@@ -129,7 +129,7 @@ impl Cluster {
         Ok(say(&format!("{why}\nthe others go on; {}", again(id)))?)
     }
 
-    /// Starts a node again, and says how that went. No failure of it ends the others.
+    /// Restarts a node and prints the result. A failed start is returned as the inner error, and does not stop the other nodes.
     fn restart(&mut self, id: u64) -> Result<Result<(), String>> {
         let started = self.start(id);
         say(&match &started {
@@ -236,7 +236,7 @@ impl Cluster {
             (false, true) => self.restart(id)?,
             (true, false) => self.press(Key::Kill(id)).await.map(Ok)?,
         };
-        // The page may be closed by now.
+        // Ignore a failed send: the console page that made the request may have been closed.
         let _ = order.done.send(done);
         Ok(())
     }
@@ -293,7 +293,7 @@ fn again(id: u64) -> String {
     format!("start it again: r {id} and Enter")
 }
 
-/// Whether the newest version of the state that a node knows is in force.
+/// Whether the active state machine version is the newest that any node supports.
 fn has_newest_version(seen: &GetClusterResponse) -> bool {
     let known = seen.nodes.iter().map(|node| node.state_machine_version_max);
     known.max() <= Some(seen.state_machine_version)

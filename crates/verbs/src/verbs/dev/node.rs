@@ -13,7 +13,7 @@ use super::plan::Plan;
 use crate::failure::{Failure, Result};
 use crate::process::child::{pid, stop_with_parent};
 
-/// On Linux the file that a process was started from, whatever has become of its name.
+/// On Linux, a link to this process's executable that works even after the file is replaced or deleted.
 const RUNNING_PROGRAM: &str = "/proc/self/exe";
 
 #[derive(Debug)]
@@ -22,26 +22,26 @@ pub(super) struct Process {
     orders: mpsc::Sender<Order>,
 }
 
-/// What the owner of the process is asked to do.
+/// A request to the task that owns a node's process.
 #[derive(Debug)]
 enum Order {
     Terminate,
     Kill,
 }
 
-/// A node is gone.
+/// A notification that a node's process has exited.
 #[derive(Debug)]
 pub(super) struct Exit {
     pub(super) id: u64,
-    /// `was killed by signal 9`.
+    /// How the process ended, as in `was killed by signal 9`.
     pub(super) how: String,
-    /// It ended with an error of its own, which its log has.
+    /// Whether the node exited with an error of its own; the details are in its log.
     pub(super) failed: bool,
 }
 
 impl Process {
     pub(super) async fn terminate(&self) {
-        // If the owner is gone, so is the process.
+        // A send error means that the owning task has ended, so the process has already exited.
         let _ = self.orders.send(Order::Terminate).await;
     }
 
@@ -78,7 +78,7 @@ pub(super) fn start(plan: &Plan, id: u64, exits: mpsc::Sender<Exit>) -> Result<P
         .stdin(Stdio::null())
         .stdout(log.try_clone().map_err(local)?)
         .stderr(log)
-        // Ctrl-C at the terminal is for us; we stop the nodes in our own time.
+        // A separate process group keeps Ctrl-C from reaching the node; `dev` handles it and stops the nodes itself.
         .process_group(0)
         .kill_on_drop(true);
     if let Some(files) = plan.secure() {
@@ -94,7 +94,7 @@ pub(super) fn start(plan: &Plan, id: u64, exits: mpsc::Sender<Exit>) -> Result<P
     Ok(Process { pid, orders })
 }
 
-/// The program that runs here, also when an installation has replaced or removed its file since.
+/// A `Command` that runs the current executable, even if an installation has since replaced or removed its file.
 fn this_program() -> Result<Command> {
     let path = std::env::current_exe().map_err(|error| Failure::local("this program", error))?;
     let file = |path: &Path| path.metadata().ok().map(|file| (file.dev(), file.ino()));

@@ -29,7 +29,7 @@ pub(super) struct Plan {
     base_port: u16,
     data_dir: PathBuf,
     cluster_id: String,
-    /// Only with --secure.
+    /// The certificate and token files; set only with `--secure`.
     secure: Option<SecureFiles>,
 }
 
@@ -49,7 +49,7 @@ impl Plan {
             plan.check_port(plan.client_port(id) + PEER_PORTS)?;
             plan.check_port(plan.client_port(id) + METRICS_PORTS)?;
         }
-        // Done only after the checks, so that the same folder can be retried with other ports.
+        // Write a new identity only after the port checks, so that the same folder can be retried with other ports.
         plan.cluster_id = match remembered {
             Some(id) => id,
             None => plan.new_id(args.secure)?,
@@ -171,7 +171,7 @@ impl Plan {
     }
 
     fn client_port(&self, id: u64) -> u16 {
-        // At most nine nodes: see the arguments.
+        // The conversion cannot fail: the argument parser allows at most nine nodes.
         self.base_port + u16::try_from(id - 1).unwrap_or(0)
     }
 
@@ -289,7 +289,7 @@ mod tests {
         let failure = make(&args(folder.path(), 1, port)).unwrap_err();
         assert!(failure.lines()[0].contains(&format!("port {port} is taken")));
         drop(listener);
-        // The folder is free for another choice of ports.
+        // After the failed attempt, the same folder can still be used with other ports.
         make(&args(folder.path(), 2, port)).unwrap();
     }
 

@@ -1,6 +1,6 @@
-//! How `dev` asks its nodes who leads: as a client, and by their admin sockets once it is not let in.
+//! Polls the nodes of `dev` for their leader: as an ordinary client, or through their admin sockets once its login is refused.
 //!
-//! Users who experiment may close the cluster or revoke `admin`'s token. That must not blind `dev`, nor flood the list of refusals.
+//! Users who experiment may disable anonymous access or revoke `admin`'s token. `dev` must still work then, without flooding the refusal list.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -55,7 +55,7 @@ impl StatusProbe {
         self.of_node(plan, running).await
     }
 
-    /// `None` if the login is refused.
+    /// Requests the cluster's status. Returns `None` if the login is refused.
     async fn ask(&self, client: &Client) -> Option<Result<GetClusterResponse, Error>> {
         match client.cluster().await {
             Err(error) if error.is(Reason::NotLoggedIn) => {

@@ -86,7 +86,7 @@ async fn create(
     Ok(())
 }
 
-/// Refuses retention options on a group. The cluster would, too, but under other names.
+/// Refuses retention options on a group. The cluster would refuse them, too, but its error would use other names for them.
 fn refuse_retention(source: &Source, options: &QueueOptions) -> Result {
     match options.retention_flag {
         Some(option) => Err(Failure::Usage(format!(
@@ -97,7 +97,7 @@ fn refuse_retention(source: &Source, options: &QueueOptions) -> Result {
     }
 }
 
-/// Says so if the dead letters of a group cannot go where they should.
+/// Warns if the group's dead-letter target does not accept messages.
 async fn look_at_target(context: &Context, group: &GroupInfo) {
     if let Some(until) = parked::until(context, &show::group::as_queue(group)).await {
         let source = Source::from(group);

@@ -1,4 +1,4 @@
-//! `ticketrail group seek`: says what comes again and what is skipped, before and afterwards.
+//! `ticketrail group seek`: moves a group's position, and reports, before and after, what is redelivered and what is skipped.
 
 use ticketrail_client::Reason;
 use ticketrail_client::proto::{Group, SeekGroupResponse};
@@ -17,12 +17,12 @@ pub(super) async fn run(context: &Context, args: &Seek) -> Result {
     let source = Source::from(&args.group);
     let calls = source.calls(&context.client);
     let to = position::meant(context, &source.queue, args.to).await?;
-    // A time that was typed may have no zone or no day.
+    // Show how the time was interpreted, since the user may have omitted the time zone or the date.
     if let (Position::Time(_), Some(time)) = (args.to, position::time_shown(to)) {
         context.advise(&format!("--to means {time}"));
     }
     let before = match calls.get().await {
-        // The seek is refused, too, and names the right that it needs.
+        // Continue: the seek will be refused, too, and its error names the right that the user needs.
         Err(error) if error.is(Reason::NotAllowed) => Group::default(),
         found => found.map_err(Failure::before_change)?,
     };
@@ -56,7 +56,7 @@ pub(super) async fn run(context: &Context, args: &Seek) -> Result {
         warn(&before, &moved);
     }
     if moved.previous_offset != moved.offset {
-        // The group has forgotten what it had finished and which keys waited, so a seek back is no undo.
+        // Seeking back does not undo a seek: the group has forgotten which messages it had finished and which keys were waiting.
         let (seek, before) = (source.command("seek"), moved.previous_offset);
         context.advise(&format!(
                 "a seek cannot be undone; see what going back would repeat and skip: {seek} --to {before} --dry-run"
@@ -66,7 +66,7 @@ pub(super) async fn run(context: &Context, args: &Seek) -> Result {
     Ok(())
 }
 
-/// Names the effects that one does not expect of a move from the group's position.
+/// Warns about a seek's surprising side effects: skipped unfinished messages, gaps in a key's order, and freed held keys.
 fn warn(group: &Group, seek: &SeekGroupResponse) {
     if seek.skipped > 0 && seek.previous_offset < group.next_offset {
         let oldest = seek.previous_offset;
@@ -90,7 +90,7 @@ fn warn(group: &Group, seek: &SeekGroupResponse) {
     }
 }
 
-/// The time of the message at which the group goes on; none at the end of the stream.
+/// The time of the message at the group's new position; `None` at the end of the stream.
 fn time(seek: &SeekGroupResponse) -> Option<String> {
     times::show_with_zone(seek.time.as_ref()?)
 }

@@ -11,13 +11,13 @@ use crate::file_set::quoted_path;
 use crate::invocation::Context;
 use crate::show;
 
-/// The maximum number of members to join through. One that is up is enough.
+/// The maximum number of members listed in a new node's `join` setting. Only one of them has to be up.
 const THROUGH_MAX: usize = 5;
 
 /// What is known about the running cluster that new nodes join.
 pub(super) struct Cluster {
     pub(super) members: Vec<Member>,
-    /// The lowest number that no node ever had there.
+    /// The lowest node id that the cluster has never used.
     pub(super) next_id: u64,
     pub(super) tls: InUse,
     /// The cluster's id, if adding a node needs a login.
@@ -27,9 +27,9 @@ pub(super) struct Cluster {
 /// A member of the cluster, whether it is up or not.
 pub(super) struct Member {
     pub(super) id: u64,
-    /// Where clients reach it, `host:port`.
+    /// The member's advertised client address, as `host:port`.
     pub(super) address: String,
-    /// Where this program reaches it, `host:port`.
+    /// The address at which this program reaches the member, as `host:port`.
     pub(super) endpoint: String,
     pub(super) is_up: bool,
 }
@@ -56,7 +56,7 @@ impl Cluster {
                 id: known.node_id,
                 address: address.to_owned(),
                 endpoint: asked.map_or(address, |(_, asked)| asked).to_owned(),
-                // A node with an empty disk that waits for its id answers, too.
+                // An answer alone is not enough: a node with an empty disk that is waiting for its id answers, too.
                 is_up: known.own.is_some_and(|own| own.commit_index > 0),
             })
         });
@@ -70,7 +70,7 @@ impl Cluster {
         })
     }
 
-    /// A node has no login but its certificate, so one without cannot add itself to a closed cluster.
+    /// Fails if joining needs a login. A node's only login is its certificate, so nodes without one could not add themselves.
     pub(super) fn check_open(&self, nodes: &[Node]) -> Result {
         let Some(cluster_id) = &self.closed_id else {
             return Ok(());

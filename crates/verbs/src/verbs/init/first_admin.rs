@@ -1,4 +1,4 @@
-//! The first user of a new cluster. Its founder creates it together with the cluster, which so is never open.
+//! The first user of a new cluster. The founding node creates the user along with the cluster, so the cluster is never open to everyone.
 
 use std::path::{Path, PathBuf};
 
@@ -16,7 +16,7 @@ pub(super) struct FirstAdmin {
 }
 
 impl FirstAdmin {
-    /// Makes its token, and adds that to the files that are written.
+    /// Generates the administrator's token, and adds the token file to `files`.
     pub(super) fn create(folder: &Path, new_token: NewToken, files: &mut FileSet) -> Self {
         let (token, setting) = new_token();
         let token_file = in_folder(folder, TOKEN_FILE);
@@ -27,7 +27,7 @@ impl FirstAdmin {
         }
     }
 
-    /// Its section of a node's settings.
+    /// The section of a node's settings that declares the first administrator.
     pub(super) fn text(&self) -> String {
         format!(
             "

@@ -1,4 +1,4 @@
-//! `ticketrail init`: a file of settings for each of some new nodes.
+//! `ticketrail init`: writes a settings file for each new node.
 
 mod cluster;
 mod first_admin;
@@ -27,7 +27,7 @@ use crate::show;
 const PEERS_ABOVE: u16 = 100;
 const METRICS_ABOVE: u16 = 200;
 const PORT_MAX: u16 = u16::MAX - METRICS_ABOVE;
-/// More voters make each confirm slower; whoever wants more adds them by `--join`.
+/// The maximum number of nodes per `init`, since each voter slows down confirmations. More can be added with `--join`.
 const NODES_MAX: usize = 9;
 
 struct Node {
@@ -36,7 +36,7 @@ struct Node {
     port: u16,
     /// The node that was at this address before.
     replaces: Option<u64>,
-    /// Another node is on its machine already.
+    /// Whether another node already uses the same machine.
     shares_machine: bool,
     data_dir: PathBuf,
     file: PathBuf,
@@ -183,7 +183,7 @@ fn first_members(nodes: &[Node]) -> String {
         format!("{}={peer}@{client}", node.id)
     });
     let members = members.collect::<Vec<_>>().join(",");
-    // Random: these machines may have served another cluster before.
+    // Use a random cluster id, since the same machines may have served another cluster before.
     let cluster_id = format!("{:032x}", rand::random::<u128>().max(1));
     format!(
         "\
@@ -200,7 +200,7 @@ fn quoted_in_toml(text: &str) -> String {
     toml::Value::String(text.to_owned()).to_string()
 }
 
-/// What to do with a file. The commands are those of the package; without it, one starts the node.
+/// The commands that start a node with the settings `file`: `ticketrail serve` if it is local, else those for the packaged service.
 fn next(node: &Node, file: &str, has_key: bool) -> Vec<String> {
     let start = match node.is_here() {
         true => vec![format!("ticketrail serve --config {file}")],

@@ -40,7 +40,7 @@ impl Secure {
     }
 
     fn of_new_cluster(args: &Init, nodes: &[Node], files: &mut FileSet) -> Result<Self> {
-        // With a shared CA, a node of one cluster would be accepted by the other.
+        // Do not reuse an existing CA implicitly: two clusters that share a CA would accept each other's nodes.
         if let (None, Some(there)) = (&args.ca_dir, CaFolder::file_in(&args.to)) {
             return Err(Failure::Refused(format!(
                 "`{}` is there already, and each cluster should have a CA of its own: name another folder with --to. To use this CA \
@@ -81,7 +81,7 @@ impl Secure {
         })
     }
 
-    /// Connects as a new node will. So far only the names of the CAs were compared, which prove nothing.
+    /// Tries a TLS handshake with the cluster, as a new node will. The earlier checks compared only CA names, which proves nothing.
     async fn shake_hands(&self, cluster: &Cluster) -> Result {
         let Some(first) = self.issued.first() else {
             return Ok(());
@@ -111,7 +111,7 @@ impl Secure {
         Ok(())
     }
 
-    /// The end of the settings of the node at this place.
+    /// The `[tls]` section that ends the settings of `node`. `place` is its index among the new nodes.
     pub(super) fn text(&self, place: usize, node: &Node) -> String {
         let mut text = "\n[tls]\n".to_owned();
         if self.requires {
@@ -168,7 +168,7 @@ pub(super) fn check_plain_join(cluster: &Cluster) -> Result {
     }
 }
 
-/// What to say of nodes without certificates.
+/// The warning to print when the new nodes get no certificates.
 pub(super) fn plain_warning(in_use: Option<&InUse>) -> &'static str {
     match in_use.is_some_and(|in_use| !in_use.is_empty()) {
         true => {
@@ -189,7 +189,7 @@ fn issue(ca: &Ca, nodes: &[Node]) -> Result<Vec<NodeCertificate>> {
     nodes.iter().enumerate().map(issue).collect()
 }
 
-/// How a node joins whose certificate this program cannot issue.
+/// Instructions for joining a node by hand, when this program cannot issue its certificate.
 fn by_hand(cluster: &Cluster) -> String {
     format!(
         "get a certificate from that CA, for the node's host and for the members' `tls.node_name` (by default `{NODE_NAME}`). Copy a \
@@ -246,7 +246,7 @@ mod tests {
         }
     }
 
-    /// The `[tls]` of a node that joins, or why there is none.
+    /// The `[tls]` section generated for a node that joins `cluster`, or the error message.
     fn joining(folder: &Path, cluster: &Cluster) -> Result<toml::Table, String> {
         let args = Init {
             nodes: vec!["b".to_owned()],

@@ -1,6 +1,6 @@
-//! The commands that bring a node's settings to its machine, and start the package's service there.
+//! The commands that copy a node's settings to its machine, and start the packaged service there.
 //!
-//! All lines may be pasted at once: an ssh without -n would take the later ones as its input.
+//! The commands use `ssh -n` so that they can be pasted all at once: otherwise `ssh` would read the later lines as its input.
 
 use std::path::{Path, PathBuf};
 
@@ -16,14 +16,14 @@ const HOMES: [&str; 3] = ["/home", "/root", "/run/user"];
 /// What `PrivateTmp` hides from the service.
 const TEMPORARY: [&str; 2] = ["/tmp", "/var/tmp"];
 
-/// `file`: the node's settings, quoted for a shell. `has_key`: only the service may read them.
+/// The commands that install `file`, the node's shell-quoted settings path. With `has_key`, only the service may read the copy.
 pub(super) fn commands(node: &Node, file: &str, has_key: bool) -> Vec<String> {
     let login = login(&node.host);
     let mut commands = vec![match has_key {
         true => install(file, &node.host, SETTINGS),
         false => format!("scp {file} {}", beside_settings(&node.host, SETTINGS)),
     }];
-    // A service begins in the root folder.
+    // Resolve a relative path against `/`, the working directory of a systemd service.
     let folder: PathBuf = Path::new("/").join(&node.data_dir).components().collect();
     if !folder.starts_with(STATE_DIRECTORY) {
         let name = quoted(&folder.display().to_string());
@@ -39,7 +39,7 @@ pub(super) fn commands(node: &Node, file: &str, has_key: bool) -> Vec<String> {
     }
     commands.push(match node.replaces {
         None => format!("ssh -n {login} systemctl enable --now ticketrail"),
-        // There the service may still be trying with the old settings.
+        // Restart: on a replaced node's machine, the service may still be running with the old settings.
         Some(_) => {
             format!("ssh -n {login} 'systemctl enable ticketrail; systemctl restart ticketrail'")
         }

@@ -25,11 +25,11 @@ const MESSAGES_MAX: u32 = 1_000;
 /// This many messages are shown before the question.
 const SHOWN_MAX: usize = 20;
 
-/// The messages that were named.
+/// The result of looking up the messages that the user selected.
 #[derive(Debug, Default)]
 struct Selection {
     found: Vec<MessageReference>,
-    /// The first of them, as `queue peek` shows them.
+    /// Table rows for the first few messages found, as `queue peek` shows them.
     rows: Vec<[String; 7]>,
     /// The ids that no message of the queue has.
     missing: Vec<u64>,
@@ -37,7 +37,7 @@ struct Selection {
     removable: u64,
 }
 
-/// Moves the messages to the queue `to`, or deletes them if there is none.
+/// Moves the messages to the queue `to`, or deletes them if `to` is `None`.
 pub(super) async fn run(
     context: &Context,
     which: &WhichMessages,
@@ -114,7 +114,7 @@ async fn choose(
             let text = "--to names the queue that contains the messages: name another one";
             return Err(Failure::Usage(text.to_owned()));
         }
-        // Nobody is asked about a move that cannot be made.
+        // Check that the target queue exists before asking the user to confirm the move.
         context.client.get_queue(to).await?;
     }
     let mut missing: BTreeSet<u64> = ids.iter().copied().collect();
@@ -156,7 +156,7 @@ async fn choose(
     Ok(chosen)
 }
 
-/// Shows the messages and asks. A script must give --yes to delete. It is not asked about a move, which loses nothing.
+/// Shows the messages and asks for confirmation. A script needs `--yes` to delete, but not to move, which loses nothing.
 async fn ask(context: &Context, chosen: &Selection, source: &Source, to: Option<&str>) -> Result {
     if to.is_some() && !consent::can_ask() {
         return Ok(());

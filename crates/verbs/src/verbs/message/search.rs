@@ -1,4 +1,4 @@
-//! `ticketrail message search`: asks the cluster part by part, until enough is found or all is searched.
+//! `ticketrail message search`: searches page by page, until enough matches are found or all messages are searched.
 
 use indicatif::ProgressBar;
 use ticketrail_client::proto::{MessageMatch, SearchMessagesRequest};

@@ -1,4 +1,4 @@
-//! Many messages over one stream, in their order. The first one that is refused ends it.
+//! Publishes many messages in order over one gRPC stream, and stops at the first that is refused.
 
 use std::pin::pin;
 use std::time::{Duration, Instant};
@@ -20,7 +20,7 @@ use crate::process::signals;
 use crate::records::Records;
 use crate::show;
 
-/// How many confirms wait to be looked at: more than can be unconfirmed.
+/// The capacity of the channel of pending confirms. It exceeds the number of messages that can be unconfirmed at once.
 const CONFIRMS_AHEAD: usize = 4_096;
 /// How long to wait after a signal for outstanding confirms.
 const CONFIRMED_WITHIN: Duration = Duration::from_secs(2);
@@ -96,7 +96,7 @@ async fn send(
     confirms: mpsc::Sender<(InputPosition, Confirm)>,
 ) -> Result {
     while let Some((place, body)) = input.next().await? {
-        // Reserve first, so that no message is sent uncounted, wherever this future is dropped.
+        // Reserve the confirm's slot before sending, so that every sent message is counted even if this future is cancelled.
         let Ok(permit) = confirms.reserve().await else {
             break;
         };
@@ -122,7 +122,7 @@ pub(super) struct Tally {
     /// The last stored message.
     pub(super) last: Option<InputPosition>,
     failed: Option<(InputPosition, Error)>,
-    /// The signal after which the confirms did not come in time, and how many did not.
+    /// The stop signal, if waiting for confirms timed out after it. `unconfirmed` counts the confirms that were still missing.
     given_up: Option<SignalKind>,
     pub(super) unconfirmed: u64,
     /// Earlier messages that had changed, and were published again.
@@ -131,7 +131,7 @@ pub(super) struct Tally {
     unfinished: Option<InputPosition>,
 }
 
-/// Looks at the confirms in their order, until the first refusal.
+/// Awaits and counts the confirms in order, until the first error.
 async fn count(
     mut waiting: mpsc::Receiver<(InputPosition, Confirm)>,
     are_delayed: bool,
@@ -156,7 +156,7 @@ async fn count(
                     tally.stored += 1;
                     tally.dropped += u64::from(published.queues == 0 && !published.duplicate);
                     tally.duplicates += u64::from(published.duplicate);
-                    // With concurrent publishers few ids are consecutive, so each takes memory.
+                    // Keep ids only for delayed messages: with concurrent publishers few ids merge into ranges, so each takes memory.
                     if are_delayed && !super::is_deduplicated(has_ids, &published) {
                         tally.ids.add(&published);
                     }
@@ -170,7 +170,7 @@ async fn count(
             },
             by = &mut too_late => {
                 tally.given_up = Some(by);
-                // The confirm that was awaited, and those after it.
+                // Count the confirm that was being awaited, plus those still queued.
                 tally.unconfirmed = 1 + waiting.len() as u64;
                 break;
             }
@@ -194,7 +194,7 @@ fn report(
 ) -> Result {
     let rate = tally.stored as f64 / elapsed.as_secs_f64().max(0.001);
     let dropped = if args.optional { tally.dropped } else { 0 };
-    // Without ids, a duplicate was stored by an earlier attempt of this command.
+    // Without deduplication ids, a duplicate can only come from this command's own retry, so it counts as stored.
     let has_ids = keys::has_ids(&args.keys);
     let duplicates = if has_ids { tally.duplicates } else { 0 };
     let stored = tally.stored - dropped - duplicates;
@@ -263,7 +263,7 @@ struct Seen {
 }
 
 impl Seen {
-    /// Shows beside a stalled count that the queue is full.
+    /// Adds a note to the progress bar if publishing has stalled because the queue is full.
     fn look(&mut self, producer: &Producer, bar: Option<&ProgressBar>) {
         let Some(bar) = bar else { return };
         let (stored, full) = (bar.position(), producer.setbacks().queue_full);

@@ -1,4 +1,4 @@
-//! Errors for an input that differs from what its --idempotent name stored: what differs, and the commands to continue.
+//! Errors for an input that differs from what was published under the same `--idempotent` name: what differs, and how to continue.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -14,7 +14,8 @@ use crate::failure::Failure;
 use crate::invocation::command_line::again;
 use crate::records::Split;
 
-/// The longest prefix of a line that is tried, 8 MiB in all. The cluster keeps only a digest of a message, so every prefix is tried.
+/// The longest prefix that is tried when checking whether a line was stored truncated. The cluster keeps only a digest, so every prefix
+/// has to be sent: 8 MiB in total.
 const PART_BYTES_MAX: usize = 4_096;
 /// How many prefixes are tried at a time.
 const AT_A_TIME: usize = 64;
@@ -40,7 +41,7 @@ impl ProducerState<'_> {
                 ))
                 .hint(self.under_another_name(changed));
         };
-        // A file that has grown from the middle of a line may now end in the middle of another.
+        // Suggest `--whole-lines`: the file was once read with a half-written last line, and may end in one again.
         if !self.args.whole_lines && split(self.args) != Split::Whole {
             correct.push("--whole-lines");
         }
@@ -59,7 +60,7 @@ impl ProducerState<'_> {
                 "publish it whole, and continue after it",
                 again(&[], &correct),
             ));
-        // A lone message may begin as another one does by chance.
+        // With only one message stored, the matching prefix may be a coincidence, so also suggest using another producer name.
         match self.producer.last_sequence() {
             1 => refusal.hint(self.under_another_name(changed)),
             _ => refusal,
@@ -70,7 +71,7 @@ impl ProducerState<'_> {
     pub(super) fn another_input(&self, first: &Changed) -> Failure {
         let refusal = self.differs(first).hint(BELONGS);
         let refusal = refusal.hint(self.under_another_name(first));
-        // An input that differs from its first message on is hardly an edited one, and skipping would lose its beginning.
+        // If even the first message differs, this is probably a different input. Do not suggest `--skip`, which would lose its beginning.
         if self.sequence(first.place) == 1 {
             return refusal;
         }
@@ -106,7 +107,7 @@ impl ProducerState<'_> {
         ))
     }
 
-    /// The beginning of the last message that was stored in its place, if one was; with its id, or 0.
+    /// If the last stored message is a prefix of `changed`, returns that prefix and its message id (0 if unknown).
     async fn stored_part(&self, changed: &Changed) -> Option<(Bytes, u64)> {
         if changed.place.number != self.last() {
             return None;

@@ -1,7 +1,7 @@
 //! `--correct N`: a message that has changed since it was stored is published once more.
 //!
-//! The place of the old message is taken for good, so the new one has a producer name of its own. That stores it once, and tells later
-//! runs that the difference is settled.
+//! The old message's sequence number cannot be reused, so the correction is published under its own producer name. That name ensures that
+//! it is stored only once, and lets later runs see that the message has been corrected.
 
 use ticketrail_client::{ProducerExpectation, Reason};
 
@@ -14,7 +14,7 @@ use crate::show;
 const NAME_BYTES_MAX: usize = 200;
 
 impl ProducerState<'_> {
-    /// Whether this message is the last correction that was published for its place.
+    /// Whether `changed` equals the latest correction that was published for its position in the input.
     pub(super) async fn is_corrected(&self, changed: &Changed) -> Result<bool> {
         let (client, name) = (&self.context.client, self.name_of_correction(changed));
         let opened = client.open_producer_expecting(&name, ProducerExpectation::Known);
@@ -59,7 +59,7 @@ impl ProducerState<'_> {
         Ok(all.len() as u64)
     }
 
-    /// The name includes part of the producer's id, so a name that is deleted and reused has no corrections.
+    /// The producer name for a correction. It includes part of the producer's id, so a deleted and reused name inherits no corrections.
     fn name_of_correction(&self, changed: &Changed) -> String {
         let id = show::hex(self.producer.id());
         format!(

@@ -110,7 +110,7 @@ mod tests {
         for id in [2, 3, 4, 0, 7, 9, 10] {
             add(id, 1);
         }
-        // No queue took it.
+        // Message 11 reached no queue, so it is left out.
         add(11, 0);
         assert_eq!(ids.in_words(), "2-4 7 9-10");
         assert_eq!(ids.json(), serde_json::json!(["2-4", "7", "9-10"]));

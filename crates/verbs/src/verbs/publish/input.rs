@@ -1,4 +1,4 @@
-//! The messages of an input, and where each stands in it.
+//! Reads the messages of an input, each with its position in it.
 
 use std::io;
 
@@ -65,7 +65,7 @@ impl<'a> Input<'a> {
         self.taken
     }
 
-    /// The message at its end that was left out, since it is still being written.
+    /// The position of the input's last message, if it was left out because it is still being written.
     pub(super) fn unfinished(&self) -> Option<InputPosition> {
         self.unfinished
     }

@@ -10,7 +10,7 @@ pub(super) fn has_ids(options: &MessageKeys) -> bool {
     options.deduplication_id.is_some() || options.deduplication_id_field.is_some()
 }
 
-/// Says in words what a body lacks.
+/// Checks that `body` has the JSON fields for the key and the deduplication id. The error says what is missing.
 pub(super) fn check(options: &MessageKeys, body: &[u8]) -> Result<(), String> {
     for name in [&options.group_key_field, &options.deduplication_id_field] {
         name.as_ref().map(|name| field(body, name)).transpose()?;
@@ -18,7 +18,7 @@ pub(super) fn check(options: &MessageKeys, body: &[u8]) -> Result<(), String> {
     Ok(())
 }
 
-/// Gives a message its key and its id. Its body has passed [`check`].
+/// Sets a message's group key and deduplication id. Its body must have passed [`check`].
 pub(super) fn add(options: &MessageKeys, mut message: Message) -> Message {
     let body = message.body().clone();
     let value = |given: &Option<String>, name: &Option<String>| {
@@ -41,7 +41,7 @@ fn field(body: &[u8], name: &str) -> Result<String, String> {
     };
     match value {
         Some(Value::String(text)) if !text.is_empty() => Ok(text.clone()),
-        // Other numbers are rounded when they are read, so two of them could become one.
+        // Accept only integers: floats are rounded when parsed, so two different values could become the same key or id.
         Some(Value::Number(number)) if !number.is_f64() => Ok(number.to_string()),
         Some(_) => Err(format!("has neither text nor a whole number in `{name}`")),
         None => Err(format!("has no field `{name}`")),

@@ -25,7 +25,7 @@ use crate::process::signals;
 use crate::records::{Records, Split};
 use crate::show::{self, quoted};
 
-/// Advice for the next run: a name that is given only now does not cover what was sent without it.
+/// Advises using `--idempotent` from the start next time. Adding it only to a retry would not deduplicate what was already sent.
 const SAFE_WITH_NAME: &str =
     "with --idempotent NAME from the beginning it would be safe to run the same command again";
 
@@ -56,7 +56,7 @@ pub(super) async fn run(context: &Context, args: Publish) -> Result {
     bulk::publish(context, &args, Records::new(input, split)).await
 }
 
-/// The BODY, or all of the input.
+/// The body of a single message: the `BODY` argument, or else the entire input.
 fn whole(args: &Publish) -> Result<Bytes> {
     if let Some(body) = args.body.as_ref().filter(|body| *body != "-") {
         return Ok(Bytes::copy_from_slice(body.as_bytes()));
@@ -123,7 +123,7 @@ async fn publish_one(context: &Context, args: &Publish, body: Bytes) -> Result {
     Ok(())
 }
 
-/// Whether the answer is about an earlier message with the same deduplication id. Other duplicates were stored by an attempt of this command.
+/// Whether `published` refers to an earlier message with the same deduplication id. Any other duplicate comes from this command's retry.
 fn is_deduplicated(has_ids: bool, published: &Published) -> bool {
     has_ids && published.duplicate && published.queues == 0
 }
@@ -162,7 +162,7 @@ fn stored(args: &Publish, published: &Published) -> String {
     }
 }
 
-/// Where the messages go, for programs.
+/// The destination of the messages, for JSON output.
 fn destination_json(args: &Publish) -> Value {
     match &args.exchange {
         None => json!({ "queue": args.key }),
@@ -170,7 +170,7 @@ fn destination_json(args: &Publish) -> Value {
     }
 }
 
-/// Why a message was refused; where an exchange has no queue for it, with the command that says why.
+/// Converts a publish error. If an exchange could not route the message, adds a command that explains why.
 fn explained(args: &Publish, error: Error) -> Failure {
     let is_unroutable = error.is(Reason::Unroutable);
     let failure = Failure::from(error);

@@ -19,9 +19,9 @@ pub(super) fn refused(args: &Publish, place: InputPosition, error: Error) -> Fai
     let is_fenced = error.is(Reason::ProducerFenced);
     let is_deleted = error.is(Reason::UnknownProducer);
     let is_unknown = error.is_outcome_unknown();
-    // A field that the cluster does not support until it is upgraded is only temporarily invalid.
+    // `NotYet` does not mean that the message is wrong: the cluster will accept the field after its upgrade.
     let is_wrong = error.field().is_some() && !error.is(Reason::NotYet);
-    // An option applies to every message.
+    // If the bad field came from an option, it affects every message, so do not advise correcting this one.
     let is_option = error.field().and_then(option).is_some();
     let failure = explained(args, error);
     let failure = match split(args) {
@@ -71,7 +71,7 @@ pub(super) fn unreadable(args: &Publish, read: u64, error: &io::Error) -> Failur
     Failure::Local(lines.join("\n  "))
 }
 
-/// A message lacks the field that has its key or its id.
+/// The error for a message whose body lacks the JSON field for its key or its deduplication id.
 pub(super) fn lacks_field(args: &Publish, place: InputPosition, lack: &str) -> Failure {
     let mut lines = vec![format!("{} {lack}", place.in_words(args))];
     match &args.idempotent {

@@ -1,4 +1,4 @@
-//! What an --idempotent name stored before, compared with the beginning of the input: one name is for one input.
+//! Checks that the input begins with the messages already stored under its `--idempotent` name. Each name belongs to one input.
 
 use bytes::Bytes;
 use futures::StreamExt;
@@ -14,7 +14,7 @@ use crate::failure::{Failure, Result};
 
 /// How many of a producer's first messages the cluster recognises for ever.
 const FIRST_KNOWN: u64 = 4;
-/// The maximum number of its last messages that the cluster recognises; a few of them for ever.
+/// At most this many of a producer's latest messages are recognised by the cluster. Only a few of them are remembered for ever.
 const LAST_KNOWN_MAX: u64 = 1_024;
 /// How many messages are compared at a time.
 const AT_A_TIME: usize = 16;
@@ -48,17 +48,17 @@ pub(super) struct ProducerState<'a> {
     pub(super) producer: &'a OpenedProducer,
 }
 
-/// A message of the input that is not the one that was stored in its place.
+/// An input message that differs from the one stored earlier under the same sequence number.
 pub(super) struct Changed {
     pub(super) place: InputPosition,
     pub(super) body: Bytes,
 }
 
 impl ProducerState<'_> {
-    /// Reads as many messages as were stored before, and resends those that the cluster may recognise: it reports which differ, and
-    /// stores none of them. Then publishes those that --correct names, and returns their number.
+    /// Compares the start of the input with what was stored before, by resending the messages that the cluster may recognise. The cluster
+    /// reports which differ, and stores none. Then publishes the messages that `--correct` names, and returns their number.
     ///
-    /// No later message is sent until all of this is answered, since the cluster would store it.
+    /// No new message is sent until the comparison is complete, since the cluster would store it.
     pub(super) async fn compare(&self, input: &mut Input<'_>) -> Result<u64> {
         let args = self.args;
         let is_stored = |number: &u64| *number > args.skip && *number <= self.last();
@@ -72,9 +72,9 @@ impl ProducerState<'_> {
         let (named, others): (Vec<_>, Vec<_>) = changed
             .into_iter()
             .partition(|one| args.correct.contains(&one.place.number));
-        // A run without --whole-lines stored a part of the last one, and that is not whole yet.
+        // Count an unfinished last message, too: an earlier run without `--whole-lines` may have stored part of it.
         let found = input.taken() + u64::from(input.unfinished().is_some());
-        // A copy that is not complete yet may end in the middle of a message.
+        // An incomplete copy of the input may end mid-message. Report that as a short input, not as a changed message.
         let is_cut_off = |one: &Changed| {
             found < self.last() && one.place.number == found && self.sequence(one.place) > 1
         };
@@ -100,7 +100,7 @@ impl ProducerState<'_> {
         self.args.skip.saturating_add(self.producer.last_sequence())
     }
 
-    /// The sequence of a message under the name.
+    /// The producer sequence number of the input message at `place`.
     pub(super) fn sequence(&self, place: InputPosition) -> u64 {
         place.number - self.args.skip
     }
@@ -135,7 +135,7 @@ impl ProducerState<'_> {
         self.sequence(place) <= FIRST_KNOWN || self.last() - place.number < LAST_KNOWN_MAX
     }
 
-    /// Returns the message if the cluster has a different one in its place, and this one is not its correction.
+    /// Returns the message if it matches neither what the cluster stored under its sequence number nor a published correction.
     async fn check(&self, place: InputPosition, body: Bytes) -> Result<Option<Changed>> {
         let forms = undecoded(&body, place.number == 1);
         for form in std::iter::once(body.clone()).chain(forms) {
@@ -179,8 +179,8 @@ impl ProducerState<'_> {
     }
 }
 
-/// The same text as release 0.1.0 stored it, which decoded nothing: with the line ends of Windows, and in the first message with the
-/// mark of its file.
+/// The forms in which release 0.1.0, which decoded nothing, may have stored `body`: with Windows line endings and, for the first
+/// message, with a byte order mark.
 fn undecoded(body: &[u8], is_first: bool) -> Vec<Bytes> {
     let mut lines = Vec::with_capacity(body.len() + 1);
     for byte in body {
@@ -189,7 +189,7 @@ fn undecoded(body: &[u8], is_first: bool) -> Vec<Bytes> {
         }
         lines.push(*byte);
     }
-    // Only the last message of a file may lack a line end.
+    // Try the form with a trailing `\r` first, since only a file's last message can lack a line ending.
     let ended = [&lines[..], b"\r"].concat();
     let mut forms = vec![ended, lines, body.to_vec()];
     if is_first {

@@ -77,7 +77,7 @@ async fn look_at_exchange(context: &Context, queue: &str, exchange: &str) {
     context.remark(&text);
 }
 
-/// Looks at the targets of all queues that a file declares, whether they are there yet or not.
+/// Checks the dead-letter targets of all queues that a topology file declares, whether those queues exist yet or not.
 pub(in crate::verbs) async fn look_at_declared(context: &Context, topology: &Topology) {
     let queues = &topology.queues;
     for (queue, exchange) in exchange_targets(topology).into_iter().take(TOLD_MAX) {
@@ -104,7 +104,7 @@ pub(in crate::verbs) async fn look_at_declared(context: &Context, topology: &Top
     }
 }
 
-/// Queues that send their dead letters back to themselves, or to none of these names; with their targets.
+/// (queue, target) pairs for the queues whose dead-letter target is the queue itself, or a queue that is not in `names`.
 fn odd_targets<'a>(queues: &'a [DeclaredQueue], names: &BTreeSet<&str>) -> Vec<(&'a str, &'a str)> {
     let targets = queues.iter().filter_map(|queue| match target(queue)? {
         Target::Queue(target) => Some((queue.name.as_str(), target)),
@@ -114,7 +114,7 @@ fn odd_targets<'a>(queues: &'a [DeclaredQueue], names: &BTreeSet<&str>) -> Vec<(
     odd.collect()
 }
 
-/// The first queues that send their dead letters to exchanges which are not declared, one for each of these.
+/// One (queue, exchange) pair for each dead-letter exchange that `topology` does not declare, with the first queue that uses it.
 fn exchange_targets(topology: &Topology) -> Vec<(&str, &str)> {
     let declared = topology.exchanges.iter();
     let mut known: BTreeSet<&str> = declared.map(|exchange| exchange.name.as_str()).collect();

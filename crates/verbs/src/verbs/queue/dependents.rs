@@ -15,7 +15,7 @@ const PAGES_MAX: usize = 4;
 /// The maximum number of names in a remark.
 const NAMED_MAX: usize = 3;
 
-/// The exchanges bound to a queue, or the first of them. Call this before the deletion, which removes the bindings.
+/// The exchanges bound to a queue, from the first page of bindings only. Call this before the deletion, which removes the bindings.
 pub(super) async fn exchanges_to(context: &Context, queue: &str) -> BTreeSet<String> {
     let filter = BindingFilter::Queue(queue.to_owned());
     let page = context.client.list_bindings_page(Some(filter), "").await;
@@ -65,7 +65,7 @@ async fn senders(context: &Context, target: &str) -> Vec<String> {
     senders
 }
 
-/// Remarks about those of these exchanges that are the alternate of another, and have no binding left.
+/// Warnings for each exchange in `these` that is another exchange's alternate and has no bindings left.
 fn empty_alternates(all: &[Exchange], these: &BTreeSet<String>) -> Vec<String> {
     let empty = all.iter().filter(|exchange| exchange.bindings == 0);
     let empty = empty.filter(|exchange| these.contains(&exchange.name));

@@ -1,6 +1,6 @@
-//! What a stream will take of each node's disk and memory.
+//! Estimates how much disk space and memory a stream will use on each node.
 //!
-//! A new stream has no traffic of its own yet. The busiest queue of its namespace stands in for it.
+//! A new stream has no traffic yet, so the estimate uses the traffic of the busiest queue in its namespace.
 
 use std::time::{Duration, Instant};
 
@@ -16,13 +16,13 @@ use crate::show;
 const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// Compaction lets disk use grow to twice the live bytes plus this slack.
 const DISK_SLACK_BYTES: u64 = 1 << 30;
-/// What the log takes for a message that was published by itself, beside its bytes.
+/// The log's overhead, in bytes, for a message that was not published in a batch.
 const DISK_BYTES_PER_MESSAGE: u64 = 100;
 /// The memory of a kept message that was published by itself. Batches take less: see `docs/figures.md`.
 const MEMORY_BYTES_PER_MESSAGE: u64 = 24;
-/// The size of a message where no queue holds one to measure.
+/// The message size to assume if no queue holds a message to measure.
 const USUAL_MESSAGE_BYTES: u64 = 1 << 10;
-/// The rate of the example where there is no traffic.
+/// The message rate to assume if the namespace has no traffic.
 const EXAMPLE_PER_SECOND: f64 = 100.0;
 /// A lower rate counts as no traffic.
 const PER_SECOND_MIN: f64 = 0.1;
@@ -33,7 +33,7 @@ const AVERAGE_OF_MIN: Duration = Duration::from_secs(60 * 60);
 /// How long a node may take to report its disk usage.
 const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The messages that come to a queue.
+/// The measured incoming traffic of a queue.
 #[derive(Debug)]
 struct Traffic {
     queue: String,
@@ -41,7 +41,7 @@ struct Traffic {
     message_bytes: u64,
 }
 
-/// Says what a stream with these settings takes, and warns if a disk is too small. `held_bytes` of it are on the disks already.
+/// Prints the stream's estimated resource use, and warns if a disk is too small. `held_bytes` is what the stream already has on disk.
 pub(super) async fn tell(context: &Context, settings: &QueueSettings, held_bytes: u64) {
     let (traffic, room) = tokio::join!(busiest(context), least_room(context));
     if !context.show.is_json() {
@@ -66,7 +66,7 @@ pub(super) async fn tell(context: &Context, settings: &QueueSettings, held_bytes
     }
 }
 
-/// What a week of this traffic is, and how much of it a stream with these settings keeps.
+/// Describes one week's volume of `traffic`, and how much of it a stream with these settings would keep.
 fn week(settings: &QueueSettings, traffic: Option<&Traffic>) -> String {
     let (what, per_second, size) = match traffic {
         Some(traffic) => (
@@ -127,13 +127,13 @@ fn first_limit(
     let given = limits
         .into_iter()
         .filter_map(|(option, kept)| Some((option, kept?)));
-    // The newest message stays, however large it is.
+    // At least 1: retention always keeps the newest message, however large it is.
     given
         .map(|(option, kept)| (option, kept.max(1)))
         .min_by_key(|(_, kept)| *kept)
 }
 
-/// The most that the stream will keep, as far as that can be told. Without any limit, it is that of a week.
+/// Estimates the most bytes that the stream will keep. Without a retention limit, assumes one week of traffic.
 fn kept_bytes(settings: &QueueSettings, traffic: Option<&Traffic>) -> Option<u64> {
     settings.max_bytes.or_else(|| {
         let traffic = traffic?;
@@ -221,7 +221,7 @@ fn arrived(queue: &Queue) -> u64 {
     queue.stats.map_or(0, |stats| stats.published)
 }
 
-/// The node that can take the fewest further bytes before publishes are refused, and that number.
+/// The node with the least disk space left before publishes are refused, as (node id, bytes left).
 async fn least_room(context: &Context) -> Option<(u64, u64)> {
     let answers = ask_members(&context.client, NODE_TIMEOUT).await;
     let rooms = answers.seen().filter_map(|seen| {

@@ -72,7 +72,7 @@ fn ways_on(source: &Source, held: &WaitingKey) -> String {
     lines.join("\n")
 }
 
-/// Says what `hold` does to the other settings, where the options have set it or one of them.
+/// Explains how the key failure policy `hold` interacts with other settings, if `options` set the policy or one of those settings.
 pub(in crate::verbs) fn explain_hold(
     context: &Context,
     options: &QueueOptions,

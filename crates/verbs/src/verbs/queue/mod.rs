@@ -32,7 +32,7 @@ pub(super) use peek::each_message;
 pub(super) use single_active::tell_blocked;
 pub(super) use workers::Workers;
 
-/// How many queues are asked for their counts at a time, where the list has none.
+/// The number of concurrent stats requests, used if the queue list comes without stats.
 const STATS_AT_ONCE: usize = 16;
 
 pub(super) async fn run(context: &Context, verb: Queue) -> Result {
@@ -145,7 +145,7 @@ pub(super) async fn counted(context: &Context) -> Result<Vec<(QueueInfo, QueueSt
             }
             match context.client.queue_stats(&queue.name).await {
                 Ok(stats) => Ok(Some((queue, stats))),
-                // Deleted since it was listed.
+                // The queue was deleted after it was listed.
                 Err(error) if error.reason() == "QUEUE_NOT_FOUND" => Ok(None),
                 Err(error) => Err(error),
             }
@@ -215,7 +215,7 @@ fn object(queue: &QueueInfo, stats: &QueueStats, workers: &Workers) -> Value {
     object
 }
 
-/// What the options change in a queue or a group, as it is now.
+/// Builds the update that the options ask for, based on the current settings of the queue or group.
 pub(super) async fn planned_update(
     context: &Context,
     source: &Source,
@@ -240,9 +240,9 @@ pub(super) async fn planned_update(
     Ok(update)
 }
 
-/// Why an update was refused, with what helps.
+/// Converts the error of a refused update, adding a hint if one applies.
 pub(super) fn not_updated(error: Error) -> Failure {
-    // The new backoff may exceed the unchanged maximum.
+    // Add a hint for the case that a new initial backoff exceeds the existing maximum, which the user did not change.
     let field = error.field().unwrap_or_default();
     match field.ends_with("retry_backoff.max") {
         true => Failure::from(error).hint("the longest wait cannot be shorter than the first: set --retry-backoff and --retry-backoff-max together"),
@@ -293,7 +293,7 @@ async fn delete(context: &Context, name: String, force: bool, consent: Consent) 
     let contents = Contents::before(context, &name.as_str().into(), consent).await?;
     let parked = contents.as_ref().map_or(0, |before| before.stats.parked);
     let planned = contents.as_ref().map(Contents::deleted);
-    // Without --force the cluster refuses to delete any message.
+    // No confirmation is needed without `--force`, since the cluster then refuses to delete a queue that has messages.
     if (force || consent.dry_run) && !loss::confirm(context, consent, planned.as_slice()).await? {
         if !force && loss::forecast(planned.as_slice()).is_some() {
             show::remark("a queue that has messages is deleted only with --force");

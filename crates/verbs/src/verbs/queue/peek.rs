@@ -1,4 +1,4 @@
-//! `ticketrail queue peek`: messages are looked at, not taken.
+//! `ticketrail queue peek`: shows messages without leasing or removing them.
 
 use ticketrail_client::MessageState;
 use ticketrail_client::proto::{PeekRequest, PeekedMessage};

@@ -14,7 +14,7 @@ use crate::show::{self, quoted};
 /// `queue show` lists at most this many groups.
 const GROUPS_SHOWN_MAX: usize = 20;
 
-/// Refuses the limits of the other kind. The API has one name for both, so the cluster cannot tell a capacity from a retention.
+/// Refuses retention options on a work queue, and capacity options on a stream. The cluster cannot, since both use the same API fields.
 pub(super) fn check_limits(name: &str, options: &QueueOptions, is_stream: bool) -> Result {
     let text = match (is_stream, options.retention_flag) {
         (false, Some(option)) => format!(
@@ -28,7 +28,7 @@ pub(super) fn check_limits(name: &str, options: &QueueOptions, is_stream: bool) 
     Err(Failure::Usage(text))
 }
 
-/// Refuses a new stream that does not say what it keeps.
+/// Refuses to create a stream without an explicit retention setting.
 pub(super) fn check_retention(settings: &QueueSettings) -> Result {
     let has_limit =
         settings.max_age.is_some() || settings.max_bytes.or(settings.max_messages).is_some();
@@ -65,7 +65,7 @@ pub(super) async fn show(context: &Context, queue: &Queue, stats: &QueueStats) -
     Ok(())
 }
 
-/// The end of the sentence about a purge.
+/// A suffix for the message about a purged stream, such as ", for its 2 groups". Empty if there are no groups.
 pub(super) fn for_groups(groups: u32) -> String {
     match u64::from(groups) {
         0 => String::new(),

@@ -1,4 +1,4 @@
-//! Who works on queues, for `queue list` and `queue show`. Both show their counts even if this is not known.
+//! Looks up the consumers of queues for `queue list` and `queue show`. Both commands still show their counts if the lookup fails.
 
 use std::collections::HashMap;
 
@@ -13,7 +13,7 @@ use crate::show;
 /// The table of `queue show` has at most this many consumers.
 const ROWS_MAX: u32 = 20;
 
-/// The answer of the cluster, and what it lacks.
+/// The consumers that the cluster reported for each queue, and whether any may be missing.
 #[derive(Debug, Default)]
 pub(in crate::verbs) struct Workers {
     by_incarnation: HashMap<u64, QueueConsumers>,
@@ -84,7 +84,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Says so if consumers may be missing.
+    /// Prints a remark if the list of consumers may be incomplete.
     pub(in crate::verbs) fn tell_gap(&self) {
         if let Some(gap) = &self.gap {
             show::remark(&format!("programs that call Receive may be missing: {gap}"));

@@ -20,7 +20,7 @@ use crate::show;
 
 /// Blanks between columns.
 const GAP: u16 = 2;
-/// The minimum width to which a name is cut. A name never takes more than it needs.
+/// The minimum width to which a name column is truncated. A column of shorter names is not widened to it.
 const NAME_MIN: u16 = 8;
 
 const HELP: [(&str, &str); 11] = [
@@ -50,7 +50,7 @@ enum Kind {
     Number,
     /// Shown whole or not at all: a truncated address looks like another one.
     Word,
-    /// May be cut.
+    /// Text that may be truncated to fit.
     Text,
 }
 
@@ -90,7 +90,7 @@ const QUEUES: [Column; 12] = [
     column("STATE", 2, Text, None),
 ];
 
-/// Columns that a table without rows does not have.
+/// Columns that apply only to streams and their groups. They are hidden in an empty table.
 const OF_STREAMS: [&str; 2] = ["KEPT", "LAG"];
 
 /// The number of lines needed to show everything.
@@ -98,7 +98,7 @@ pub(super) fn height(seen: &Overview, view: &View, width: u16) -> u16 {
     let nodes = seen.nodes.len() + 1;
     let queues = rows::all(seen, view).len() + 1;
     let lines = 3 + remarks(seen, width).len() + nodes + queues;
-    // The nodes get at most half of the height.
+    // Use at least twice the node table's height, since `all` gives that table at most half of the screen.
     u16::try_from(lines.max(2 * nodes)).unwrap_or(u16::MAX)
 }
 
@@ -108,7 +108,7 @@ pub(super) fn all(frame: &mut Frame, seen: &Overview, view: &mut View, keys: boo
     let remarks = remarks(seen, area.width);
     let nodes = table(&NODES, None, seen.nodes.iter().map(node_cells).collect());
     let queues = table(&QUEUES, Some(view), rows::all(seen, view));
-    // The queues keep a line even if there are many nodes.
+    // Limit the node table to half of the screen, so that the queues stay visible with many nodes.
     let nodes_height = (seen.nodes.len() as u16 + 1).min(area.height / 2);
     let areas = Layout::vertical([
         Constraint::Length(1),
@@ -306,7 +306,7 @@ impl Drawn<'_> {
         self.columns.iter().map(title).collect()
     }
 
-    /// The columns that are shown, by place, with their widths.
+    /// The columns to show within `width`, as (column index, column width).
     fn widths(&self, width: u16) -> Vec<(usize, u16)> {
         let titles = self.titles();
         let cells_wide = |place: usize| {

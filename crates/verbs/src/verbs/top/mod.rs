@@ -31,9 +31,9 @@ use view::{Action, View};
 
 const INTERVAL_MIN: Duration = Duration::from_millis(200);
 const INTERVAL_MAX: Duration = Duration::from_secs(3_600);
-/// How often the key reader looks whether anybody still waits for keys.
+/// How often the keyboard thread checks whether its receiver has been dropped.
 const KEYS_EVERY: Duration = Duration::from_millis(100);
-/// How many keys may wait.
+/// The capacity of the channel of keyboard events.
 const KEYS_AHEAD: usize = 64;
 /// The width for --once if no terminal reports one.
 const WIDTH: u16 = 120;
@@ -102,7 +102,7 @@ async fn objects(
     }
 }
 
-/// One frame as text, as high as it must be.
+/// Renders one frame as text, tall enough to show every row.
 fn frame(seen: &Overview, view: &View, width: u16) -> String {
     let height = draw::height(seen, view, width);
     let Ok(mut terminal) = Terminal::new(TestBackend::new(width.max(1), height));
@@ -119,7 +119,7 @@ fn text(buffer: &Buffer) -> String {
         while x < buffer.area.width {
             let symbol = buffer[(x, y)].symbol();
             line.push_str(symbol);
-            // A wide character takes the cells behind it.
+            // Skip the extra cells that a wide character covers.
             x += u16::try_from(Span::raw(symbol).width()).map_or(1, |width| width.max(1));
         }
         lines.push(line.trim_end().to_owned());
@@ -213,7 +213,7 @@ impl Drop for Screen {
     }
 }
 
-/// Reads keys on a thread of its own, since that blocks; it ends with the receiver.
+/// Reads keyboard events on a separate thread, since reading blocks. The thread exits when the receiver is dropped.
 fn read_keys() -> mpsc::Receiver<Event> {
     let (sender, receiver) = mpsc::channel(KEYS_AHEAD);
     tokio::task::spawn_blocking(move || {

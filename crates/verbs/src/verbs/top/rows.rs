@@ -24,7 +24,7 @@ pub(super) fn all(seen: &Overview, view: &View) -> Vec<(Vec<String>, Style)> {
     rows
 }
 
-/// A column in which all cells are empty is left out.
+/// The cells and style of a queue's or group's row. Columns that are empty in every row are dropped when the table is drawn.
 fn cells(queue: &QueueRow, group: Option<&GroupRow>) -> (Vec<String>, Style) {
     let rate = |rate: Option<f64>| match rate {
         None => "-".to_owned(),
@@ -32,7 +32,7 @@ fn cells(queue: &QueueRow, group: Option<&GroupRow>) -> (Vec<String>, Style) {
         Some(rate) => show_count(rate.round() as u64),
     };
     let age = |age: Option<Duration>| age.map_or_else(|| "-".to_owned(), show_about);
-    // A stream delivers nothing itself.
+    // Show a dash in a stream's delivery columns, since only its groups deliver messages.
     let delivering = |cell: String| {
         if queue.stream.is_some() {
             "-".to_owned()

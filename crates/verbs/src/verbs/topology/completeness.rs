@@ -75,7 +75,7 @@ fn exported(settings: &QueueSettings) -> String {
 /// The update that a flag makes with the value from a topology file.
 fn update(flag: &str, value: &Value) -> Update {
     let argument = match value {
-        // Such as `--keep forever`.
+        // A switch takes no value from the file, but its flag may include a fixed one, such as `--keep forever`.
         Value::Boolean(true) => flag.replace(' ', "="),
         Value::String(text) => format!("{flag}={text}"),
         other => format!("{flag}={other}"),
@@ -87,7 +87,7 @@ fn update(flag: &str, value: &Value) -> Update {
 
 /// The lines of `queue show` and `group show`.
 fn shown(settings: &QueueSettings) -> Vec<(&'static str, String)> {
-    // `overflow` is shown only beside a limit, and `keep_forever` as the absence of one.
+    // Add a limit unless `keep_forever` is set: `overflow` is shown only with a limit, and `keep_forever` only without one.
     let limit = (!settings.keep_forever).then_some(u64::MAX);
     let settings = Some(QueueSettings {
         max_messages: settings.max_messages.or(limit),

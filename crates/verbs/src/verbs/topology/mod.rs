@@ -107,7 +107,7 @@ async fn make(context: &Context, args: &ApplyFile, declared: &Declared) -> Resul
         if !agrees {
             return Err(Failure::Refused("nothing was changed".to_owned()));
         }
-        // Others may have changed the topology while the user was deciding, and the user has not agreed to that plan.
+        // Plan again and compare: the topology may have changed during the prompt, and the user agreed only to the original plan.
         if plan::of(&context.client, &request)
             .await
             .map_err(explained)?
@@ -196,7 +196,7 @@ fn declared(path: &Path) -> Result<Declared> {
     Declared::read(&text).map_err(|mistake| wrong(&mistake))
 }
 
-/// A refusal with the lines that it is about, and what to do.
+/// Converts a refusal to a failure that names the offending lines of the file, and says what to do.
 fn explained(error: Error, declared: &Declared, path: &Path) -> Failure {
     if let Some(mistakes) = declared.refused_for(&error) {
         return Failure::Refused(format!("{}: {mistakes}", input_name(path)));

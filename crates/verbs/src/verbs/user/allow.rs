@@ -112,7 +112,7 @@ fn check_group(args: &Permissions) -> Result {
     Err(Failure::Usage(wrong.to_owned()))
 }
 
-/// Each right on each pattern.
+/// Builds a permission for every combination of right and pattern.
 fn each(
     rights: &[Right],
     namespace: &str,
@@ -226,7 +226,7 @@ impl<'a> Revocation<'a> {
     fn new(args: &'a Permissions, namespace: Option<&'a String>) -> Self {
         let namespace = namespace.map(|name| if name.is_empty() { "default" } else { name });
         let rights = match &args.rights {
-            // Every right includes `watch`.
+            // Every right includes `watch`, so disallowing `watch` covers all rights.
             Rights::All => &[Right::Watch][..],
             Rights::These(rights) => rights,
         };
@@ -341,7 +341,7 @@ mod tests {
             permission(Right::Publish, "shop", "orders*", ""),
             permission(Right::Peek, "shop", "orders", ""),
         ];
-        // `-` is removed, `+` stays and still allows some of it.
+        // In the result, `-` marks a removed permission, and `+` a remaining one that still allows part of what was disallowed.
         let taken = |rights: &Rights, pattern: Option<&str>, namespace: Option<&str>| {
             let args = Permissions {
                 name: "billing".to_owned(),

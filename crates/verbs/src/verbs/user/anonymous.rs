@@ -1,4 +1,4 @@
-//! `user show anonymous`: who still comes without a login, and the next step of closing the cluster.
+//! `user show anonymous`: shows which clients still connect without a login, and the next step towards requiring one.
 
 use std::collections::BTreeSet;
 
@@ -52,7 +52,7 @@ pub(super) async fn show(context: &Context) -> Result {
     Ok(())
 }
 
-/// The next step towards closing the cluster. `used` has the rights that calls without a login have needed.
+/// Advice on the next step towards requiring logins. `used` has the rights that calls without a login have needed.
 fn next_step(anonymous: &User, others: &[User], used: &BTreeSet<Right>) -> String {
     let mut rights = shown::rights_of(anonymous);
     if rights.is_empty() {
@@ -105,7 +105,7 @@ fn first_admin(others: &[User]) -> String {
     )
 }
 
-/// Prints how to undo this step of closing the cluster.
+/// Prints the commands that give the `removed` permissions back to `anonymous`.
 pub(super) fn tell_way_back(context: &Context, removed: &[Permission]) {
     for grant in grants(removed) {
         let command = grant.command("allow", ANONYMOUS, &context.global.namespace);

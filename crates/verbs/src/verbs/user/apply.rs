@@ -51,7 +51,7 @@ pub(super) async fn apply(context: &Context, path: &Path, dry_run: bool) -> Resu
         context.remark(&text);
     }
     let changes = plan(&declared, &users, &me.user.unwrap_or_default().name);
-    // All changes come before any output, since a reader that has gone ends the command.
+    // Make all changes before printing anything, since a broken output pipe ends the command.
     let (made, result) = match dry_run {
         true => (&changes[..], Ok(())),
         false => make_all(client, &changes).await,
@@ -116,7 +116,8 @@ async fn remark_on_patterns(context: &Context, changes: &[Change<'_>]) {
     }
 }
 
-/// Release 0.3.0 exported the permissions in `default` without a namespace. Such a file must not move them to that of the command.
+/// Whether the user's current permissions show that the file was meant for the namespace `default`, which release 0.3.0 omitted in
+/// its exports. Applying such a file must not move the permissions to the command's namespace.
 fn was_applied_in_default(here: &User, in_default: &User, users: &[User]) -> bool {
     let has_any_only_in = |one: &User, other: &User| {
         let now = users.iter().filter(|now| now.name == one.name);
@@ -126,7 +127,7 @@ fn was_applied_in_default(here: &User, in_default: &User, users: &[User]) -> boo
     has_any_only_in(in_default, here) && !has_any_only_in(here, in_default)
 }
 
-/// The users of the file twice: with `here` for a missing namespace, and with `default`.
+/// Parses the file's users twice, filling in omitted namespaces first with `here` and then with `default`.
 fn read(path: &Path, here: &str) -> Result<(Vec<InFile>, Vec<InFile>)> {
     let (source, text) = (input_name(path), open_input(path).and_then(read_text));
     let text = text.map_err(|error| Failure::local(&source, error))?;
@@ -136,8 +137,8 @@ fn read(path: &Path, here: &str) -> Result<(Vec<InFile>, Vec<InFile>)> {
     Ok((read(here)?, read("default")?))
 }
 
-/// A file that is applied at each commit must not undo an emergency lockout. Returns the users as they are to be, and the names of
-/// those who stay disabled though the file does not say so.
+/// Keeps disabled users disabled if the file omits `disabled`, so that routinely applying it cannot undo an emergency lockout.
+/// Returns the desired users, and the names of those who were kept disabled.
 fn keep_disabled(declared: Vec<InFile>, users: &[User]) -> (Vec<User>, Vec<String>) {
     let (mut wanted, mut kept) = (Vec::new(), Vec::new());
     for InFile {
@@ -158,7 +159,7 @@ fn keep_disabled(declared: Vec<InFile>, users: &[User]) -> (Vec<User>, Vec<Strin
     (wanted, kept)
 }
 
-/// One user that is not as the file says.
+/// The changes needed to make one user match the file.
 struct Change<'a> {
     before: Option<&'a User>,
     wanted: &'a User,
@@ -166,8 +167,8 @@ struct Change<'a> {
     removed: Vec<Permission>,
 }
 
-/// Administrators come first, so that the last one is never missing in between. `anonymous` and the caller come last: the others
-/// have their rights by then, and the caller may lose the right to go on.
+/// Lists the changes in a safe order. Administrators come first, so that there always is one. `anonymous` and the caller (`me`) come
+/// last: all other users have their rights by then, and the caller may lose the right to make further changes.
 fn plan<'a>(declared: &'a [User], users: &'a [User], me: &str) -> Vec<Change<'a>> {
     let changes = declared.iter().map(|wanted| {
         let before = users.iter().find(|user| user.name == wanted.name);
@@ -243,7 +244,7 @@ impl Change<'_> {
         let request = UpdateUserRequest {
             name: wanted.name,
             description: Some(wanted.description),
-            // Somebody may have disabled it since it was read.
+            // Send `disabled` only if it changes, since somebody may have disabled the user after we read the list.
             disabled: (wanted.disabled != was_disabled).then_some(wanted.disabled),
             max_connections: Some(wanted.max_connections),
             allow: wanted.permissions,

@@ -73,8 +73,8 @@ impl UsersFile {
         toml::to_string(self).expect("it has only texts, numbers, lists and tables")
     }
 
-    /// The users of a text, or what is wrong with it. The error quotes no line, where somebody may have put a password.
-    /// `here` is the namespace of the permissions that name none.
+    /// Parses the users in `text`. Errors never quote a line, since it might contain a password.
+    /// `here` is the namespace for permissions that name none.
     pub(super) fn read(text: &str, here: &str) -> Result<Vec<InFile>, String> {
         let file: Self =
             toml::from_str(text).map_err(|error| ticketrail_hints::toml_mistake(text, &error))?;

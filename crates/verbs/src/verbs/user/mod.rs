@@ -73,7 +73,7 @@ pub(super) async fn run(context: &Context, verb: User) -> Result {
     }
 }
 
-/// How sentences name a user.
+/// Formats a user's name for use in a sentence.
 fn named(user: &str) -> String {
     format!("user `{}`", show::name(user))
 }
@@ -96,7 +96,7 @@ async fn show(context: &Context, name: &str) -> Result {
         .flat_map(|node| &node.secret_uses)
         .collect();
     uses.sort_by_key(|one| access::order(one.last_at));
-    // A later use replaces an earlier one.
+    // `uses` is sorted by time, so the map keeps only the latest use of each secret.
     let uses: BTreeMap<&str, &SecretUse> =
         uses.into_iter().map(|one| (&*one.secret_id, one)).collect();
     if context.show.is_json() {

@@ -1,4 +1,4 @@
-//! Patterns as they were typed: those that the shell has replaced by names of files, and those that match nothing yet.
+//! Checks permission patterns for likely mistakes: globs that the shell expanded to file names, and patterns that match nothing yet.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -12,9 +12,9 @@ use crate::invocation::Context;
 use crate::invocation::rights::matches;
 use crate::show::name;
 
-/// What a namespace has.
+/// The result of listing the names that exist in a namespace.
 pub(super) enum ExistingNames {
-    /// Its queues and exchanges.
+    /// The names of the namespace's queues and exchanges.
     Names(Vec<String>),
     NoNamespace,
     /// The namespace is a pattern, or the cluster did not answer.
@@ -42,7 +42,7 @@ impl ExistingNames {
         matches!(self, Self::Names(names) if names.iter().any(|one| one == name))
     }
 
-    /// What to say of the patterns that match nothing. They are allowed: rights may come before their queues.
+    /// Remarks about patterns that match no existing name. Such patterns are valid, since a right may be granted before its queue exists.
     pub(super) fn remarks(&self, namespace: &str, patterns: &[String]) -> Vec<String> {
         let mut remarks = Vec::new();
         if let Self::NoNamespace = self {
@@ -78,7 +78,7 @@ impl ExistingNames {
     }
 }
 
-/// Warns of the patterns that are written for another broker, in any part of these permissions.
+/// Warnings for namespace, name or group patterns that look like regular expressions or another broker's wildcards.
 pub(super) fn doubts<'a>(
     permissions: impl IntoIterator<Item = &'a Permission>,
 ) -> BTreeSet<String> {
@@ -104,7 +104,8 @@ pub(super) fn is_file(pattern: &str) -> bool {
     !pattern.contains('*') && Path::new(pattern).symlink_metadata().is_ok()
 }
 
-/// Refuses patterns of which several are `strange`: files here, and no names that the cluster knows. One alone may be chance.
+/// Fails if the shell seems to have expanded a glob: several patterns are local files and unknown to the cluster (`is_strange`).
+/// A single such pattern may be a coincidence.
 pub(super) fn check_not_expanded(patterns: &[String], is_strange: impl Fn(&str) -> bool) -> Result {
     let mut strange = patterns.iter().filter(|pattern| is_strange(pattern));
     match (strange.next(), strange.next()) {

@@ -159,7 +159,7 @@ async fn end_earlier_tokens(context: &Context, mut user: User, after: Duration) 
         one.kind() == SecretKind::Token && one.ends_at.is_none_or(|end| clock.until(&end) > after)
     });
     let mut earlier: Vec<_> = earlier.collect();
-    // This command may have logged in with one of them.
+    // Expire this command's own token last, since the remaining calls need it.
     earlier.sort_by_key(|one| one.id == own);
     for old in earlier {
         let request = EndSecretRequest {
@@ -186,7 +186,7 @@ fn is_in_context(context: &Context, secret_id: &str) -> bool {
         && matches!(&chosen.login, Some(Login::Token(token)) if token.contains(secret_id))
 }
 
-/// Prints a token, or names the file that has it. `words`: what is said beside a printed one, and before the name of the file.
+/// Prints a new token followed by the remark `printed` or, if the token is in `file`, prints `written` followed by the file's path.
 fn hand_over(
     context: &Context,
     token: &str,
@@ -200,7 +200,7 @@ fn hand_over(
         return context.done(&sentence, &object);
     }
     object["token"] = token.into();
-    // A reader that has gone would end the command quietly, with the token lost.
+    // Report even a broken pipe, which would normally end the command silently: the token is lost then.
     context.show.done(token, &object).map_err(|error| {
         let what = "the cluster made a token, but it is lost: make another with `ticketrail user rotate`; standard output";
         Failure::local(what, error)
@@ -221,7 +221,7 @@ pub(super) async fn password(context: &Context, user: String) -> Result {
         // Checked first, so that the user does not type a password twice in vain.
         client.user(&user).await.map_err(Failure::before_change)?;
     } else if !has_password && user != ANONYMOUS {
-        // A token that was left on some machine must not be enough to take a user over.
+        // Require the current password, so that a token left on some machine is not enough to take over the account.
         let password = secret::read(&format!("the current password of `{}`", name(&user))).await?;
         let user = user.clone();
         client = client.with_login(Some(Login::Password { user, password }))?;

@@ -45,7 +45,7 @@ pub(super) async fn set(context: &Context, wanted: TlsPolicy, force: bool) -> Re
     Ok(())
 }
 
-/// Fails if clients would be locked out, unless somebody at a terminal wants that.
+/// Fails if requiring TLS would lock out clients, unless the user confirms at a terminal.
 async fn check(context: &Context) -> Result {
     let survey = Survey::make(context).await?;
     if let Some(nodes) = survey.named(|member| matches!(member.said, TlsReport::NoCertificate)) {

@@ -95,7 +95,7 @@ impl Survey {
             .collect()
     }
 
-    /// The members that fit, for a sentence: `node 3`, `nodes 2, 3`.
+    /// Names the members for which `fits` is true, as in `node 3` or `nodes 2, 3`.
     pub(super) fn named(&self, fits: impl Fn(&Member) -> bool) -> Option<String> {
         named(self.members.iter().filter(|member| fits(member)))
     }
@@ -116,7 +116,7 @@ impl Survey {
         })
     }
 
-    /// A remark if the nodes with certificates do not enforce the same.
+    /// A remark if the nodes that have certificates enforce different TLS policies.
     pub(super) fn different_policies(&self) -> Option<String> {
         let groups = self.grouped(|own| Some(tls_policy(own.policy()).to_owned()));
         (groups.len() > 1).then(|| {
@@ -128,7 +128,7 @@ impl Survey {
         })
     }
 
-    /// Each value with the members that have it: `require at nodes 1, 2`.
+    /// Groups the members by `value`, and formats each group as in `require at nodes 1, 2`.
     fn grouped(&self, value: impl Fn(&NodeTls) -> Option<String>) -> Vec<String> {
         let mut groups: BTreeMap<String, Vec<&Member>> = BTreeMap::new();
         for member in &self.members {
@@ -141,7 +141,7 @@ impl Survey {
             .collect()
     }
 
-    /// None if TLS is required wherever the nodes use it.
+    /// Advice on the next step towards requiring TLS; `None` if it is already required wherever the nodes use it.
     pub(super) fn next_step(&self) -> Option<String> {
         if let Some(nodes) = self.named(|member| matches!(member.said, TlsReport::NoCertificate)) {
             return Some(format!(

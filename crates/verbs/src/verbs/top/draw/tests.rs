@@ -1,4 +1,4 @@
-//! What is drawn, as text.
+//! Tests of the screen of `top`, rendered as text.
 
 use std::time::Duration;
 
