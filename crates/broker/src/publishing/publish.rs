@@ -135,6 +135,7 @@ pub struct Published {
     /// Accepted items, ascending.
     pub accepted: Vec<AcceptedRange>,
     /// Refused items, in ascending order. For an all-or-nothing publish, either this or `accepted` is empty.
+    /// A rejection may name a queue that is hidden from the user, so report it through [`AuthorizedBroker::refusal_for`].
     pub refused: Vec<RefusedItem>,
 }
 

@@ -28,9 +28,15 @@ pub(super) enum Verdict {
         queues: Queues,
     },
     /// The producer has already published this sequence number. `id` is the original message's id, or 0 if that is forgotten.
-    Duplicate { item: u32, id: MessageId },
+    Duplicate {
+        item: u32,
+        id: MessageId,
+    },
     /// Not a producer's retry, but all target queues already know the deduplication id. `id` is the lowest message id that they remember for it.
-    Deduplicated { item: u32, id: MessageId },
+    Deduplicated {
+        item: u32,
+        id: MessageId,
+    },
     Refused(RefusedItem),
 }
 
