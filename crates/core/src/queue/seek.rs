@@ -152,7 +152,8 @@ impl Queue {
         true
     }
 
-    /// Clears one piece of per-key state: a range of follower positions, or a parked message's hold on its key. Returns false if none is left.
+    /// Clears one piece of the state of ordering keys: the recorded order of a range of prefetched messages, or a parked message's hold on
+    /// its key. Returns false if there was nothing to clear.
     fn forget_some_places(&mut self, context: &mut ApplyContext) -> bool {
         let group = &mut self.group;
         if let Some((first, span)) = group.keys.places.first() {

@@ -1,4 +1,4 @@
-//! Rows of a checkpoint: the values.
+//! Encodes and decodes the value of each key-value row in a checkpoint.
 
 use std::sync::Arc;
 

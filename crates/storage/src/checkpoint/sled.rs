@@ -29,7 +29,7 @@ const LOCK_WAIT_MAX: Duration = Duration::from_secs(5);
 /// How long closing is waited for.
 const CLOSE_WAIT_MAX: Duration = Duration::from_secs(5);
 const LOCK_POLL: Duration = Duration::from_millis(5);
-/// The maximum rows in one batch, which sled copies.
+/// The maximum rows in one batch. sled copies each batch, so this bounds the extra memory.
 const BATCH_ROWS: usize = 4_096;
 
 /// A checkpoint store backed by a sled database in one folder.

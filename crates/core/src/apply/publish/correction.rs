@@ -18,7 +18,7 @@ const NO_WAY_BACK: Rejection = Rejection::InvalidField {
 };
 
 impl State {
-    /// If the publish corrects a consumer group's dead letter, returns (the dead letter, the group, the replacement message).
+    /// If the publish replaces a consumer group's dead letter with an edited copy, returns (the dead letter, the group, the copy).
     pub(super) fn correction_of<'a>(
         &self,
         command: &'a Publish,
