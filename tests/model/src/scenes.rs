@@ -28,7 +28,7 @@ pub type Played = Result<(Coverage, Script), Difference>;
 pub type Scene = fn() -> Played;
 
 /// All scenes, by name.
-pub const SCENES: [(&str, Scene); 30] = [
+pub const SCENES: [(&str, Scene); 31] = [
     ("all namespaces", all_namespaces),
     (
         "a producer that goes far, and rests",
@@ -47,6 +47,10 @@ pub const SCENES: [(&str, Scene); 30] = [
     ),
     ("more is parked than one entry may move", parked_flood),
     ("dead letters by the thousand", letters::many_letters),
+    (
+        "a full queue behind a dead-letter exchange",
+        letters::full_behind_an_exchange,
+    ),
     ("as many jobs as there may be", letters::all_jobs),
     (
         "more expires at once than one entry lets go",

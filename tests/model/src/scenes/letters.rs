@@ -1,13 +1,19 @@
 //! Dead letters, jobs and leases by the thousand.
 
-use ticketrail_core::command::{ChangeJob, Command, EndLeases, JobChange, SettleKind, UpdateQueue};
+use ticketrail_core::command::{
+    ChangeJob, Command, CreateBinding, EndLeases, ForwardDeadLetters, JobChange, SettleKind,
+    UpdateQueue,
+};
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::{
-    DeadLetter, JobId, JobTask, OnReject, QueueChanges, QueueSettings, RetryBackoff, limits,
+    Binding, BindingRule, DeadLetter, Destination, ExchangeType, JobId, JobTask, OnReject,
+    QueueChanges, QueueSettings, RetryBackoff, limits,
 };
 
 use super::Played;
+use super::fanout::exchange;
 use super::stage::{Stage, dead_letters_to, start_job};
+use crate::jobs::unread;
 
 /// All that was rejected is retried, moved, taken back and deleted, while more is parked.
 pub(super) fn many_letters() -> Played {
@@ -41,6 +47,43 @@ pub(super) fn many_letters() -> Played {
     stage.job("other", JobTask::Delete)?;
     let left = |id| stage.pair.model.queues[&id].messages.len();
     assert_eq!((left(orders), left(other)), (0, 0), "all is decided");
+    stage.end()
+}
+
+/// Of two dead letters for an exchange, the second stays parked because the first has filled the queue behind it.
+pub(super) fn full_behind_an_exchange() -> Played {
+    let mut stage = Stage::new()?;
+    let small = QueueSettings {
+        max_messages: Some(1),
+        ..QueueSettings::default()
+    };
+    stage.queue("dead", small)?;
+    stage.one(exchange("failed", ExchangeType::Fanout))?;
+    stage.one(Command::CreateBinding(CreateBinding {
+        namespace: limits::DEFAULT_NAMESPACE.to_owned(),
+        binding: Binding {
+            exchange: "failed".to_owned(),
+            to: Destination::Queue("dead".to_owned()),
+            rule: BindingRule::default(),
+        },
+    }))?;
+    let dead_letter = Some(DeadLetter {
+        exchange: "failed".to_owned(),
+        routing_key: None,
+    });
+    let settings = QueueSettings {
+        dead_letter,
+        ..QueueSettings::default()
+    };
+    let orders = stage.queue("orders", settings)?;
+    stage.publish("orders", 2)?;
+    stage.receive("orders", 2, 0)?;
+    stage.settle_all(orders, SettleKind::Reject)?;
+    let model = &stage.pair.model;
+    let parked = model.dead_letters(&model.queues[&orders]);
+    let letters = parked.into_iter().map(unread).collect();
+    let forwarded = stage.one(Command::ForwardDeadLetters(ForwardDeadLetters { letters }))?;
+    assert_eq!(forwarded, Outcome::Moved { moved: 1, left: 1 });
     stage.end()
 }
 
