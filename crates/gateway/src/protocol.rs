@@ -89,9 +89,9 @@ impl Serving {
         let half = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;
         tokio::select! {
             () = self.gateway.streams.ended() => {}
-            () = sleep_until(half) => tracing::info!("streams that have not ended are cut off"),
+            () = sleep_until(half) => tracing::info!("streaming calls that are still open are closed"),
             () = quorum_lost_for(self.gateway.broker.replica(), limits::STOP_WITHOUT_QUORUM_MAX) => {
-                tracing::info!("no majority is to be heard: streams are cut off");
+                tracing::info!("no majority is reachable: streaming calls are closed");
             }
         }
         self.gateway.stopping.end();
@@ -100,7 +100,7 @@ impl Serving {
             self.gateway.streams.ended().await;
         };
         if timeout_at(deadline, clients).await.is_err() {
-            tracing::warn!("some calls did not end in time and are cut off");
+            tracing::warn!("some calls did not finish in time and are cancelled");
         }
     }
 

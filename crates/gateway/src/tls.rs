@@ -86,12 +86,12 @@ impl Party {
     pub fn tls_required(self) -> Problem {
         let message = match self {
             Self::Client => {
-                "this cluster requires TLS, and this connection is plain: connect with `https://`, and give the client the \
+                "this cluster requires TLS, and this connection is plaintext: connect with `https://`, and give the client the \
                  certificate of the cluster's CA, which its operator has"
             }
             Self::Node => {
-                "this cluster requires TLS between nodes, and this connection is plain: a node needs a certificate of the \
-                 cluster's CA in `[tls]`; clients connect to the node's other port"
+                "this cluster requires TLS between nodes, and this connection is plaintext: a node needs a certificate of the cluster's \
+                 CA in `[tls]`; clients connect to the node's other port"
             }
         };
         Problem::new(Reason::TlsRequired, message)
@@ -146,7 +146,7 @@ impl Encryption {
     pub fn may_restart_with(&self, next: Option<&Certificates>) -> Result<(), String> {
         let lacks = match (next, self.config()) {
             (None, _) if self.refuses_plain(Party::Client) => {
-                "its settings have no `tls.certificate`"
+                "its configuration has no `tls.certificate`"
             }
             (Some(next), _) if self.refuses_plain(Party::Node) && !next.is_between_nodes() => {
                 "`tls.between_nodes` is false"

@@ -21,7 +21,7 @@ pub enum StartError {
         source: std::io::Error,
     },
     /// The data folder is left over from a backup restore that did not finish.
-    #[error("`{0}` holds a restore that did not come to its end: empty it and restore again")]
+    #[error("`{0}` contains an incomplete restore: empty it and restore again")]
     UnfinishedRestore(String),
     /// There is a gap between the end of the state and the start of the log, and no peer is configured from which
     /// to fetch a newer state.
@@ -47,8 +47,8 @@ pub enum StartError {
     Rejoin(String),
     /// The log ends before the state: synced entries are gone.
     #[error(
-        "DATA_LOSS: the checkpoint ends at entry {applied}, the log at entry {}. To rejoin: move this node's folder aside \
-         and start it empty under a new node id", show(*last)
+        "DATA_LOSS: the checkpoint ends at entry {applied}, the log at entry {}. To rejoin: move this node's directory aside and start \
+         it empty under a new node id", show(*last)
     )]
     LogLost {
         /// The last entry in the state.

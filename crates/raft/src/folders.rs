@@ -85,8 +85,9 @@ impl Folders {
         fresh: DiskId,
         disk_of: &dyn Fn(&Path) -> io::Result<Arc<dyn Disk>>,
     ) -> Result<(Self, Storage, Recovery), StartError> {
-        let open =
-            |folder: &str| disk_of(&root.join(folder)).map_err(StartError::io("opening a folder"));
+        let open = |folder: &str| {
+            disk_of(&root.join(folder)).map_err(StartError::io("opening a directory"))
+        };
         let (disk, snapshots) = (open("log")?, open("snapshots")?);
         let (held, disk_id) = identity::open_as(&*disk, config.owner(), fresh.0, STATE_VERSION)?;
         let (log, writer, recovery) = Log::open(disk, config)?;

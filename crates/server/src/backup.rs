@@ -21,8 +21,8 @@ use crate::config::{Bootstrap, JoinMode, ServerConfig, is_reachable};
 pub enum RestoreError {
     /// The configuration sets `join`, or a `bootstrap` with other members, but a restored node must start a new cluster alone.
     #[error(
-        "leave out `{setting}`, or let `ticketrail init` write the settings of one new node: a restored node is the only member of a \
-         new cluster; the others join through it, with `join` and empty data folders"
+        "leave out `{setting}`, or let `ticketrail init` write the configuration of one new node: a restored node is the only member of \
+         a new cluster; the others join through it, with `join` and empty data directories"
     )]
     JoinMode {
         /// The name of the setting.
@@ -83,7 +83,7 @@ pub fn restore(
     let (contents, overdue) =
         ticketrail_raft::restore_backup(folder, &config.data_dir, &first_member, expired)?;
     give_to_its_owner(&config.data_dir).map_err(|source| ticketrail_raft::RestoreError::Io {
-        doing: "giving the files to the owner of the data folder",
+        doing: "giving the files to the owner of the data directory",
         source,
     })?;
     Ok(Restored {

@@ -17,8 +17,8 @@ pub enum StorageError {
     },
     /// Bytes that were once durable are damaged or gone. Never repaired by guessing.
     #[error(
-        "DATA_LOSS: `{file}` at offset {offset}, {}: {reason}. To rejoin: move this folder aside, start the node with an \
-         empty one under a new node id, and let it copy from its peers; never reuse the old id",
+        "DATA_LOSS: `{file}` at offset {offset}, {}: {reason}. To rejoin: move this directory aside, start the node with an empty one \
+         under a new node id, and let it copy from its peers; never reuse the old id",
         index_range(*first_index, *last_index)
     )]
     DataLoss {
@@ -35,7 +35,7 @@ pub enum StorageError {
     },
     /// The folder belongs to another cluster or node.
     #[error(
-        "this folder belongs to node {found_node_id} of cluster {found_cluster_id:032x}, not to node {node_id} of cluster \
+        "this directory belongs to node {found_node_id} of cluster {found_cluster_id:032x}, not to node {node_id} of cluster \
          {cluster_id:032x}: check the data directory"
     )]
     ForeignFolder {
@@ -53,7 +53,7 @@ pub enum StorageError {
     Locked,
     /// The file was written by a newer version of this software.
     #[error(
-        "`{file}` has format {found}, this program knows up to {known}: a newer release wrote it; start that one, or a later one \
+        "`{file}` has format {found}, this binary supports up to {known}: a newer release wrote it; start that one, or a later one \
          (nothing was changed)"
     )]
     NewerFormat {

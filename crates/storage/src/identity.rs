@@ -140,7 +140,7 @@ fn read_whole(disk: &dyn Disk) -> Result<Option<IdentityFile>, StorageError> {
             Some(other) => Err(StorageError::damaged(
                 FILE,
                 0,
-                format!("missing, though the folder holds `{other}`"),
+                format!("missing, though the directory holds `{other}`"),
             )),
         };
     }

@@ -394,7 +394,7 @@ fn every_flipped_byte_is_refused_at_the_start_or_when_it_is_read() {
             Err(error) => {
                 let text = error.to_string();
                 assert!(
-                    text.contains(&name) || text.contains("folder belongs"),
+                    text.contains(&name) || text.contains("directory belongs"),
                     "{text}"
                 );
                 at_start += 1;

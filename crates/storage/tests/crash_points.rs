@@ -498,7 +498,7 @@ fn every_flipped_byte_is_noticed_or_lies_outside_live_data() {
             match opened {
                 Err(error) => {
                     assert!(
-                        error.is_data_loss() || error.to_string().contains("folder belongs"),
+                        error.is_data_loss() || error.to_string().contains("directory belongs"),
                         "{error}"
                     );
                     refused += 1;

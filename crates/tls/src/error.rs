@@ -130,7 +130,8 @@ impl From<io::Error> for HandshakeError {
                     match alert {
                         AlertDescription::UnknownCA =>
                             "it does not trust the CA, or lacks an intermediate one",
-                        AlertDescription::CertificateExpired => "that is out of date by its clock",
+                        AlertDescription::CertificateExpired =>
+                            "by its clock, the certificate is expired or not yet valid",
                         _ => "its own error says why, such as another CA, name or date",
                     }
                 ),

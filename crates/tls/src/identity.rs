@@ -71,13 +71,13 @@ impl Identity {
         let (chain, certified) = certified(pair)?;
         if chain[0].names.is_empty() && chain[0].is_ca {
             return Err(pair.certificate.error(&format!(
-                "has the certificate of a CA (`{}`), whose key belongs on no node: give the node a certificate of its own, with DNS names",
+                "has the certificate of a CA (`{}`), whose private key must not be on a node: give the node a certificate of its own, with DNS names",
                 chain[0].subject
             )));
         }
         if chain[0].names.is_empty() {
             return Err(pair.certificate.error(&format!(
-                "has a certificate (`{}`) without a subject alternative name, and a common name does not count: issue it again with DNS names",
+                "has a certificate (`{}`) without a subject alternative name, and a common name is not enough: issue it again with DNS names",
                 chain[0].subject
             )));
         }
@@ -120,7 +120,7 @@ fn certified(pair: &KeyPair) -> Result<(Vec<Certificate>, Arc<CertifiedKey>), Er
                 key::SUPPORTED
             ),
             None => format!(
-                "the key in {} is not that of {certificate}: copy the two that were issued together",
+                "the private key in {} does not match {certificate}: copy the two that were issued together",
                 pair.key.origin()
             ),
         }));

@@ -72,7 +72,7 @@ impl Ca {
         let is_own = |one: &Certificate| one.is_ca && one.subject.starts_with(NAME);
         if !all.iter().any(is_own) {
             return Err(pair.certificate.error(&format!(
-                "has `{}`, which is no CA that Ticketrail made: issue certificates with that CA's own tools",
+                "has `{}`, which is not a CA that Ticketrail created: issue certificates with that CA's own tools",
                 all[0].subject
             )));
         }
@@ -80,7 +80,9 @@ impl Ca {
         let found = all.into_iter().find(|one| is_own(one) && is_of_key(one));
         let Some((certificate, key)) = found.zip(key) else {
             let ca = pair.certificate.origin();
-            return Err(pair.key.error(&format!("is not the key of a CA in {ca}")));
+            return Err(pair
+                .key
+                .error(&format!("is not the private key of a CA in {ca}")));
         };
         Ok(Self {
             issuer: Issuer::new(of_ca(&certificate.subject), key),
@@ -180,7 +182,7 @@ fn common_name(subject: &str) -> DistinguishedName {
 }
 
 fn failed(error: rcgen::Error) -> Error {
-    Error(format!("a certificate cannot be made: {error}"))
+    Error(format!("a certificate cannot be created: {error}"))
 }
 
 #[cfg(test)]

@@ -251,7 +251,7 @@ async fn a_node_that_holds_what_an_operator_gave_up_says_so_and_stops_nobody_els
     shop.cluster.serves(2).await;
     shop.cluster.queue("after the loss").create().await;
     shop.start(&[1]);
-    shop.is_refused(1, &["FORKED", "Keep this folder"]).await;
+    shop.is_refused(1, &["FORKED", "Keep this directory"]).await;
     shop.cluster.queue("after its return").create().await;
 }
 
@@ -261,7 +261,7 @@ async fn a_publish_names_the_voter_that_is_waited_for_and_the_status_warns_until
     shop.sell().await;
     shop.stop(&[1, 2]).await;
     shop.shell(2, "rm data/seal");
-    shop.waits(2, "the majority goes on by itself in").await;
+    shop.waits(2, "the majority continues by itself in").await;
     let publish = ["publish", QUEUE, "tea", "--timeout", "1s"];
     until("the reason", secs(20), async || {
         let said = String::from_utf8(shop.cluster.ticketrail(&publish).await.stderr).unwrap();

@@ -70,7 +70,7 @@ async fn clients_leave_files_for_peers_also_after_the_limit_was_lowered() {
     let crowd = crowd(&cluster, 1).await;
     assert!(crowd.len() > 100, "only {} clients", crowd.len());
     prlimit(&cluster, 1, "--nofile=200");
-    cluster.says(1, "clients are cut off").await;
+    cluster.says(1, "clients are disconnected").await;
     // A majority needs new connections to node 1 now.
     cluster.kill(3);
     cluster.restart(2).await;

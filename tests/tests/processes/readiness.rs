@@ -155,7 +155,7 @@ async fn a_node_that_gets_heartbeats_and_misses_one_entry() {
     });
     watched.publish_past_the_victim().await;
     watched
-        .all_tell("it hears its leader and gets no further")
+        .all_tell("it hears its leader but makes no progress")
         .await;
     watched
         .page_says("/metrics", "unwell{why=\"stuck\"} 1")

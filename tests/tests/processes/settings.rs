@@ -308,12 +308,12 @@ fn tables(settings: &[Setting], flags: &BTreeMap<String, (String, String)>) -> S
         if section != Some(&setting.section) {
             section = Some(&setting.section);
             text.push_str(&setting.heading());
-            text.push_str("| key | flag, variable | default | bounds | meaning |\n");
-            text.push_str("| --- | --- | --- | --- | --- |\n");
+            text.push_str("| key, flag, variable | default (range) | meaning |\n");
+            text.push_str("| --- | --- | --- |\n");
         }
         let flag = flags.get(&setting.key()).map(|(flag, variable)| {
             used += 1;
-            format!("`{flag}`, `{variable}`")
+            format!(", `{flag}`, `{variable}`")
         });
         text.push_str(&setting.row(&flag.unwrap_or_default()));
     }

@@ -217,7 +217,7 @@ async fn upgrade_from(release: Release) {
         4,
         release,
         &[
-            &format!("knows up to {}", release.state_version),
+            &format!("supports up to {}", release.state_version),
             "release of the other nodes",
         ],
     )

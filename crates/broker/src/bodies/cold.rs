@@ -83,7 +83,7 @@ impl Cold {
         loop {
             let piece = self.piece_with(index).ok_or("no file holds it")?;
             let read = piece.read.clone().await;
-            let read = read.unwrap_or_else(|_| Err("its read was broken off".to_owned()));
+            let read = read.unwrap_or_else(|_| Err("its read was interrupted".to_owned()));
             if let Ok(entries) = &read
                 && let Some(entry) = self.take(&piece, entries, index)
             {

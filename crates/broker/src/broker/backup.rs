@@ -38,7 +38,7 @@ impl AuthorizedBroker {
         let export = export.unwrap_or_else(|_| Err("it was not ready in time".to_owned()));
         export.map_err(|why| {
             let message = format!(
-                "this node cannot make a backup now: {why}; try again, or ask another node"
+                "this node cannot take a backup now: {why}; try again, or ask another node"
             );
             Problem::new(Reason::Overloaded, message).retry_after(EXPORT_AGAIN_AFTER)
         })
@@ -62,7 +62,7 @@ impl Broker {
             name = act.name,
             detail = act.detail,
             %problem,
-            "an act may be missing in the audit log"
+            "an action may be missing from the audit log"
         );
         false
     }

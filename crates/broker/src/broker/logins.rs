@@ -77,7 +77,7 @@ impl Broker {
         };
         let until = half_way(deadline).min(Instant::now() + FIRST_CONTACT_MAX);
         if is_about_to() && access.catch_up(until).await.is_err() && is_about_to() {
-            let message = "this node has restarted, and checks no login until it has caught up; try again, or ask another node";
+            let message = "this node has restarted, and cannot authenticate clients until it has caught up; try again, or ask another node";
             return Err(Problem::new(Reason::NoLeader, message).retry_after(RETRY_AFTER));
         }
         Ok(())

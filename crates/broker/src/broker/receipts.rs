@@ -59,7 +59,7 @@ impl AuthorizedBroker {
     ) -> Result<Receipt, Problem> {
         let receipt = self.read_receipt(receipt)?;
         if receipt.queue_tag != receipts.queue_tag {
-            let must = "the receipt of a delivery of the named queue, it is of another";
+            let must = "a receipt from the named queue, but it is from another";
             return Err(Problem::invalid_field("receipt", must));
         }
         Ok(receipt)
@@ -163,7 +163,7 @@ impl AuthorizedBroker {
         if !caller.is_anonymous() || caller.may(Right::Watch, resource) {
             return caller.check(Right::Consume, resource);
         }
-        let message = "a client without a login may not consume the queue of this receipt; log in as a user who may";
+        let message = "an anonymous client may not consume the queue of this receipt; authenticate as a user who may";
         Err(Problem::new(Reason::NotLoggedIn, message).with("login", "missing"))
     }
 

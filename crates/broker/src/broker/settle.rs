@@ -102,7 +102,7 @@ impl AuthorizedBroker {
                 let queue = state.queue_by_id(neighbours[0].queue);
                 if queue.is_some_and(|queue| queue.namespace != namespace) {
                     let field = format!("{field}[{place}].receipt");
-                    let must = "the receipt of a delivery of the named namespace, it is of another";
+                    let must = "a receipt from the named namespace, but it is from another";
                     return Err(Problem::invalid_field(field, must));
                 }
                 place += neighbours.iter().map(|range| range.count).sum::<u32>();

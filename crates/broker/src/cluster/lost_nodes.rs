@@ -63,7 +63,7 @@ pub(crate) async fn watch_for_lost_nodes(log: Arc<Log>) {
                 .silence(node)
                 .is_some_and(|(now, silence)| now == boot && silence < GONE_AFTER);
             if !alive {
-                tracing::info!(%node, %boot, "a node's process is gone; its sessions have their grace");
+                tracing::info!(%node, %boot, "a node's process is gone; the grace period of its sessions begins");
                 let lost = Command::SessionsLost(SessionsLost { node, boot });
                 if let Err(error) = log.submit(&lost, Instant::now() + GONE_AFTER).await {
                     tracing::debug!(%error, "sessions of a lost node could not be ended yet");

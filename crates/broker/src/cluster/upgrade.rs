@@ -42,7 +42,7 @@ pub(crate) async fn raise_version(cluster: Arc<Cluster>, admission: Arc<Admissio
         };
         tracing::info!(
             version = known,
-            "all members know a newer version of the state machine: it is raised"
+            "all members support a newer version of the state machine: upgrading to it"
         );
         let raise = Command::SetVersion(SetVersion { version: known });
         if let Err(error) = cluster

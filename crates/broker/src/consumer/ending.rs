@@ -28,7 +28,7 @@ impl Consumer {
         self.flush();
         let finished = timeout(limits::LAST_SETTLEMENTS_WAIT_MAX, self.commands.finish()).await;
         if finished.is_err() {
-            tracing::debug!("the last settlements of a client that went away did not get through");
+            tracing::debug!("the last settlements of a disconnected client were not committed");
         }
     }
 
@@ -108,12 +108,12 @@ impl Consumer {
             }
             AttachmentEnd::Moved => Problem::new(
                 Reason::SessionMoved,
-                "another stream took the session over; this one gets nothing more",
+                "another subscription took over the session; this one receives no more messages",
             ),
             AttachmentEnd::CutOff => Problem::new(
                 Reason::OutcomeUnknown,
-                "the stream was cut off: its deliveries were not read in time, or the cluster \
-                 considered this node lost; open it again with the session id",
+                "the subscription was closed: its deliveries were not read in time, or the cluster considered this node lost; open it \
+                 again with the session id",
             )
             .retry_after(RETRY_AFTER),
             AttachmentEnd::Failed(problem) => problem,

@@ -34,7 +34,7 @@ pub(crate) async fn reconcile(log: Arc<Log>) {
             )
         });
         for (session, connection) in lost {
-            tracing::info!(%session, "a session was taken for lost; its stream ends so that the client comes back");
+            tracing::info!(%session, "a session was considered lost; its subscription is closed so that the client reconnects");
             log.hub.unserve(session, connection);
         }
         // Detach only sessions that had no stream at the previous check too: the stream's own detach command is usually still in flight.
@@ -88,11 +88,11 @@ async fn detach(log: &Log, (session, connection): Served) -> bool {
     let deadline = Instant::now() + LOOK_EVERY;
     match log.submit(&command, deadline).await {
         Ok(_) => {
-            tracing::info!(%session, "a session had lost its stream; it has its grace");
+            tracing::info!(%session, "a session lost its subscription; its grace period begins");
             true
         }
         Err(problem) => {
-            tracing::debug!(%session, %problem, "a session without a stream was not detached");
+            tracing::debug!(%session, %problem, "a session without a subscription was not detached");
             !matches!(problem.reason(), Reason::NoLeader | Reason::OutcomeUnknown)
         }
     }

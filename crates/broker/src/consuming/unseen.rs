@@ -74,7 +74,7 @@ fn release(deliverer: &Arc<Deliverer>, leases: Vec<SettleRange>) -> Option<JoinH
             .deliverer()
             .settle(None, leases, &reasons, Urgency::Now, deadline);
         if let Err(problem) = released.await {
-            tracing::debug!(%problem, "messages that no client has seen are left to their leases");
+            tracing::debug!(%problem, "messages that no client has seen will be redelivered when their leases expire");
         }
     };
     Some(runtime.spawn(enclose(task.boxed())))

@@ -61,7 +61,7 @@ impl AuthorizedBroker {
     ) -> Result<Committed<u64>, Problem> {
         if let Some(Holder::Attempt(id)) = &holder {
             if id.is_empty() {
-                let must = "that of an answer of ListLeases, it is empty";
+                let must = "a value that ListLeases returned, it is empty";
                 return Err(Problem::invalid_field("receive_attempt_id", must));
             }
             check::at_most(id.len(), ATTEMPT_ID_BYTES_MAX, "receive_attempt_id")?;

@@ -29,7 +29,7 @@ impl AuthorizedBroker {
         if let Some(to_queue) = &to_queue {
             check::name(to_queue, "to_queue")?;
             if to_queue == queue.queue() {
-                let must = "another queue than the one that has the messages";
+                let must = "a queue other than the one that has the messages";
                 return Err(Problem::invalid_field("to_queue", must));
             }
         }

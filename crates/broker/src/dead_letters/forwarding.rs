@@ -145,7 +145,7 @@ impl Forwarding {
             Ok((_, Outcome::Moved { moved, .. })) => self.note(moved, &offsets, asked),
             Ok(_) => self.tried.add_all(),
             Err(problem) => {
-                tracing::debug!(%queue, %problem, "dead letters were not sent on");
+                tracing::debug!(%queue, %problem, "dead letters were not forwarded");
                 self.tried.add_all();
             }
         }
@@ -255,8 +255,8 @@ fn tell(log: &Log, queue: QueueId) {
             group,
             dead_letter_exchange,
             parked,
-            "dead letters stay parked in their queue: the exchange that they are for is not there, leads to no queue for them, or to one \
-             that is full; `ticketrail dead` shows them"
+            "dead letters stay parked in their queue: their dead-letter exchange does not exist, or routes them to no queue or to a full \
+             one; `ticketrail dead` shows them"
         );
     }
 }

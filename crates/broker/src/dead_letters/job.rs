@@ -250,7 +250,7 @@ impl Job {
                 job = self.id.0,
                 index = why.index,
                 error = %why.why,
-                "a job leaves dead letters alone that cannot be read on this node: replace its disk, then start the job again"
+                "an operation skips dead letters that cannot be read on this node: replace its disk, then start the operation again"
             );
         }
         (letters, to)

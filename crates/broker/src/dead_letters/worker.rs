@@ -164,8 +164,8 @@ fn take_up(log: &Log, id: JobId, limiter: Option<RateLimiter>, now: Instant) -> 
     if filter.is_none() {
         tracing::error!(
             job = id.0,
-            "this node cannot read which dead letters a job is for, and leaves them alone: let a node of a newer release lead, or \
-             cancel the job"
+            "this node cannot read which dead letters an operation selects, and skips them: let a node of a newer release lead, or \
+             cancel the operation"
         );
     }
     let limiter = limiter.unwrap_or_else(|| match moved {

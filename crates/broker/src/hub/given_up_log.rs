@@ -160,10 +160,10 @@ fn tell_unused(namespace: &str, name: &str, count: u64) {
     let (queue, group) = split_group(name);
     let advice = match group {
         None => {
-            "a queue that nobody used is deleted with its messages: to keep such messages, raise its `idle_expiry` or set none"
+            "an idle queue was deleted with its messages: to keep such messages, raise its `idle_expiry` or set none"
         }
         Some(_) => {
-            "a group that nobody used is deleted with its position: to keep such groups, raise their `idle_expiry` or set none"
+            "an idle group was deleted with its position: to keep such groups, raise their `idle_expiry` or set none"
         }
     };
     tracing::info!(namespace, queue, group, count, "{advice}");
@@ -181,8 +181,8 @@ fn tell_one(named: &Named, cause: Cause, fate: GivenUp, note: &Note) {
     let (count, reason) = (note.count, note.reasons());
     let advice = match (cause, fate) {
         (Cause::Consumers, GivenUp::Parked) if *has_held_keys => {
-            "consumers could not process messages, which are parked in their queue and hold their keys: `ticketrail queue keys --held` \
-             names them; decide with `ticketrail dead`"
+            "consumers could not process messages, which are parked in their queue and block their ordering keys: `ticketrail queue keys \
+             --held` names them; decide with `ticketrail dead`"
         }
         _ => advice(cause, fate),
     };
@@ -208,33 +208,33 @@ fn tell_one(named: &Named, cause: Cause, fate: GivenUp, note: &Note) {
 fn advice(cause: Cause, fate: GivenUp) -> &'static str {
     match (cause, fate) {
         (Cause::Consumers, GivenUp::DeadLettered) => {
-            "consumers could not process messages, which are dead letters now: `ticketrail dead` shows why, and sends them back once the \
-             workers are repaired"
+            "consumers could not process messages, which are dead letters now: `ticketrail dead` shows why, and redrives them once the \
+             workers are fixed"
         }
         (Cause::Consumers, GivenUp::Parked) => {
             "consumers could not process messages, which are parked in their queue: create the dead-letter queue if one is named, or \
              decide with `ticketrail dead`"
         }
         (Cause::Consumers, GivenUp::Dropped) => {
-            "messages that consumers rejected are gone: to keep such messages, give the queue a dead-letter queue, or have it park them"
+            "messages that consumers rejected were dropped: to keep such messages, give the queue a dead-letter queue, or have it park them"
         }
         (Cause::Time, GivenUp::DeadLettered) => {
-            "messages expired before a consumer took them, and are dead letters now: add consumers, or give them more time; \
-             `ticketrail dead` sends them back"
+            "messages expired before a consumer took them, and are dead letters now: add consumers, or give them more time; `ticketrail \
+             dead` redrives them"
         }
         (Cause::Capacity, GivenUp::DeadLettered) => {
-            "a queue held more than it may, and its oldest messages are dead letters now: add consumers, or raise its limit; \
-             `ticketrail dead` sends them back"
+            "a queue exceeded its limit, and its oldest messages are dead letters now: add consumers, or raise its limit; `ticketrail \
+             dead` redrives them"
         }
         (Cause::Time | Cause::Capacity, GivenUp::Parked) => {
-            "messages that expired or overflowed are parked in their queue, since the dead-letter queue is not there or full: create it, \
-             or work on what is in it with `ticketrail dead`"
+            "messages that expired or overflowed are parked in their queue, since the dead-letter queue is missing or full: create it, \
+             or drain it with `ticketrail dead`"
         }
         (Cause::Time, GivenUp::Dropped) => {
-            "messages expired before a consumer took them, and are gone: to keep such messages, give the queue a dead-letter queue"
+            "messages expired before a consumer took them, and were dropped: to keep such messages, give the queue a dead-letter queue"
         }
         (Cause::Capacity, GivenUp::Dropped) => {
-            "a queue held more than it may, and its oldest messages are gone: to keep such messages, give the queue a dead-letter queue \
+            "a queue exceeded its limit, and its oldest messages were dropped: to keep such messages, give the queue a dead-letter queue \
              and the overflow policy DEAD_LETTER_HEAD"
         }
     }

@@ -95,14 +95,14 @@ fn id(bytes: &[u8], field: &str, origin: &str) -> Result<u128, Problem> {
 fn in_words(ms: u64) -> String {
     const UNITS: &[(u64, &str)] = &[
         (366 * 86_400_000, "year"),
-        (86_400_000, "days"),
+        (86_400_000, "day"),
         (3_600_000, "h"),
         (60_000, "min"),
         (1_000, "s"),
     ];
     let fits = |(size, _): &&(u64, &str)| ms >= *size && ms.is_multiple_of(*size);
     match UNITS.iter().find(fits) {
-        Some((size, "year")) if ms > *size => format!("{} years", ms / size),
+        Some((size, unit @ ("year" | "day"))) if ms > *size => format!("{} {unit}s", ms / size),
         Some((size, unit)) => format!("{} {unit}", ms / size),
         None => format!("{ms} ms"),
     }
@@ -197,6 +197,12 @@ pub(crate) fn queue(in_namespace: &str, text: &str, field: &str) -> Result<(), P
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn one_day_is_singular() {
+        assert_eq!(in_words(86_400_000), "1 day");
+        assert_eq!(in_words(7 * 86_400_000), "7 days");
+    }
 
     #[test]
     fn ids_have_16_bytes() {

@@ -159,7 +159,7 @@ pub(crate) fn check_headers(headers: &[v1::Header]) -> Result<(), Problem> {
         at_most(header.key.len(), limits::HEADER_KEY_BYTES_MAX, &path("key"))?;
         // With at most 64 headers, a quadratic search for duplicates is cheaper than a set.
         if headers[..place].iter().any(|other| other.key == header.key) {
-            let must = format!("unique in the message, `{}` is there before", header.key);
+            let must = format!("unique in the message, `{}` appears twice", header.key);
             return Err(Problem::invalid_field(path("key"), must));
         }
         let value = header.value.as_ref().and_then(|value| value.value.as_ref());

@@ -89,7 +89,7 @@ pub(crate) fn alternate_exchange(wire: String) -> Result<Option<String>, Problem
 /// Validates a binding, sorts its headers by name, and ignores its labels. Field paths in errors are relative to the binding.
 pub(crate) fn binding(wire: v1::Binding) -> Result<Binding, Problem> {
     if wire.exchange.is_empty() {
-        let must = "given: the default exchange has no bindings, it sends each message to the queue that its key names";
+        let must = "given: the default exchange has no bindings, it sends each message to the queue that its routing key names";
         return Err(Problem::invalid_field("exchange", must));
     }
     name(&wire.exchange, "exchange")?;
@@ -138,7 +138,7 @@ fn header_matches(wire: Vec<v1::HeaderMatch>) -> Result<Vec<HeaderMatch>, Proble
     for (place, header) in wire.into_iter().enumerate() {
         let path = |field: &str| format!("headers[{place}].{field}");
         if header.key.is_empty() || matches.iter().any(|other| other.name == header.key) {
-            let must = "given, and not that of another one";
+            let must = "given, and unique";
             return Err(Problem::invalid_field(path("key"), must));
         }
         at_most(header.key.len(), limits::HEADER_KEY_BYTES_MAX, &path("key"))?;

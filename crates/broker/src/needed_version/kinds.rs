@@ -165,9 +165,9 @@ pub(super) fn right(right: Right) -> Needs {
         | Right::Configure
         | Right::Operate
         | Right::Admin => A_USER,
-        Right::Redrive => since(NARROW_RIGHTS, "the right `redrive`"),
-        Right::Pause => since(NARROW_RIGHTS, "the right `pause`"),
-        Right::Backup => since(NARROW_RIGHTS, "the right `backup`"),
-        Right::Audit => since(NARROW_RIGHTS, "the right `audit`"),
+        Right::Redrive => since(NARROW_RIGHTS, "the permission `redrive`"),
+        Right::Pause => since(NARROW_RIGHTS, "the permission `pause`"),
+        Right::Backup => since(NARROW_RIGHTS, "the permission `backup`"),
+        Right::Audit => since(NARROW_RIGHTS, "the permission `audit`"),
     }
 }

@@ -37,13 +37,13 @@ macro_rules! bounds {
 
 bounds! {
     /// Bytes of publishes under way on this node.
-    PublishBytes = "publish_bytes", "bytes of publishes under way", "limits.publish_bytes_max";
+    PublishBytes = "publish_bytes", "bytes of publishes in flight", "limits.publish_bytes_max";
     /// Bytes of publishes under way on one connection.
-    ConnectionBytes = "connection_bytes", "bytes of publishes under way on one connection", "limits.connection_bytes_max";
+    ConnectionBytes = "connection_bytes", "bytes of publishes in flight on one connection", "limits.connection_bytes_max";
     /// Bytes of all other requests under way on this node.
-    ReservedBytes = "reserved_bytes", "bytes of requests under way", "limits.reserved_bytes_max";
+    ReservedBytes = "reserved_bytes", "bytes of requests in flight", "limits.reserved_bytes_max";
     /// Bytes of messages in responses that clients have not read yet. Limited to a fraction of the memory limit.
-    AnswerBytes = "answer_bytes", "bytes of messages in answers that are not read", "limits.memory_bytes_max";
+    AnswerBytes = "answer_bytes", "bytes of messages in unread responses", "limits.memory_bytes_max";
     /// Memory use, on this node or on any node that replicates the log.
     Memory = "memory", "memory", "limits.memory_bytes_max";
     /// Free disk space, on this node or on any node that replicates the log.

@@ -174,7 +174,7 @@ impl Pressure {
                     setting = bound.setting(),
                     "publishes are refused"
                 ),
-                None => tracing::info!("publishes are taken again"),
+                None => tracing::info!("publishes are accepted again"),
             }
             let since = blocked.map_or(now, |blocked| blocked.since);
             *blocked = short.map(|(bound, here, elsewhere)| Blocked {

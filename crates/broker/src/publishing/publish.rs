@@ -47,7 +47,7 @@ impl Producer {
     }
 
     pub(super) fn wrong_epoch() -> Problem {
-        Problem::invalid_field("epoch", "the epoch that OpenProducer gave")
+        Problem::invalid_field("epoch", "the epoch that OpenProducer returned")
     }
 }
 

@@ -110,7 +110,7 @@ fn leases(
         let range =
             lease_of(item, |receipt| broker.read_receipt(receipt), reasons).map_err(wrong)?;
         if let Some(first) = places.insert((range.queue, range.first_offset), place) {
-            let must = format!("of another message than that of `settlements[{first}]`");
+            let must = format!("for a different message than `settlements[{first}]`");
             return Err(wrong(Problem::invalid_field("receipt", must)));
         }
         ranges.push(range);

@@ -39,7 +39,7 @@ pub(crate) async fn watch(admission: Arc<Admission>, replica: Replica) {
                 is_told = true;
                 tracing::warn!(
                     streams,
-                    "a disk is short, and these streams keep the most: lower their retention, or purge them"
+                    "a disk is low on space, and these streams are the largest: lower their retention, or purge them"
                 );
             }
             let everybody = replica.with_state(Visibility::of_anonymous);

@@ -52,7 +52,7 @@ impl<'a> Stream<'a> {
             StartPosition::At(StreamPosition::Earliest) => return Ok(first),
             StartPosition::At(StreamPosition::Latest) => return Ok(end),
             StartPosition::At(StreamPosition::Offset(at)) if at < first => {
-                format!("offset {at} was cut")
+                format!("offset {at} was trimmed")
             }
             StartPosition::At(StreamPosition::Offset(at)) if at > end => {
                 format!("offset {at} is beyond the end")
@@ -62,7 +62,7 @@ impl<'a> Stream<'a> {
             StartPosition::Time(time) => {
                 match self.state.offset_at_time(self.namespace, self.name, time) {
                     Ok(at) => return Ok(at),
-                    Err(_) => "messages from this time on were cut".to_owned(),
+                    Err(_) => "messages from this time on were trimmed".to_owned(),
                 }
             }
         };

@@ -290,7 +290,7 @@ impl StreamPage {
 fn created_again(request: &ReadStream<'_>) -> Problem {
     let (namespace, stream) = (namespace_or_default(request.namespace), request.stream);
     let message = format!(
-        "stream `{stream}` of namespace `{namespace}` was deleted and created again, so its offsets have begun anew; read it without `incarnation`"
+        "stream `{stream}` of namespace `{namespace}` was deleted and created again, so its offsets have restarted; read it without `incarnation`"
     );
     Problem::new(Reason::QueueNotFound, message)
         .with("namespace", namespace)

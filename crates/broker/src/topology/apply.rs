@@ -225,8 +225,8 @@ fn check_answer(changes: &[PlannedChange]) -> Result<(), Problem> {
         return Ok(());
     }
     let message = format!(
-        "the list of changes is too large for a response ({bytes} bytes, at most {ANSWER_BYTES_MAX}), and nothing was done: \
-         make a part of the changes first"
+        "the list of changes is too large for a response ({bytes} bytes, at most {ANSWER_BYTES_MAX}), and nothing was done: apply some \
+         of the changes first"
     );
     Err(Problem::new(Reason::TopologyTooLarge, message))
 }
@@ -238,7 +238,7 @@ fn in_part(problem: Problem, made: usize, together: usize) -> Problem {
         // `NoLeader` promises that nothing was done, but other changes of this call may have been applied.
         Reason::NoLeader if !is_alone => Problem::new(
             Reason::OutcomeUnknown,
-            "the cluster has no leader at the moment, and a part of the changes may be made; repeat this to make the rest",
+            "the cluster has no leader at the moment, and some of the changes may have been applied; repeat this to apply the rest",
         )
         .retry_after(RETRY_AFTER),
         _ => problem,

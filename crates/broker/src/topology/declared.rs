@@ -101,7 +101,7 @@ impl DeclaredTopology {
         let bindings = bindings.filter(|binding| visibility.sees_binding(namespace, binding));
         let bindings: Vec<Binding> = bindings.collect();
         if budget == 0 {
-            let what = "bindings with more headers than an answer holds";
+            let what = "bindings with more headers than fit in a response";
             return Err(Problem::topology_too_large(what));
         }
         let queues = visibility.queues(state, namespace, None);

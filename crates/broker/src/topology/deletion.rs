@@ -75,14 +75,13 @@ impl AuthorizedBroker {
 fn in_part(problem: Problem, gone: DeletedQueue) -> Problem {
     match problem.reason() {
         Reason::NoLeader | Reason::OutcomeUnknown => {
-            let message =
-                "a part is deleted, but time ran out before the rest; repeat this to delete it";
+            let message = "the deletion timed out partway; repeat it to delete the rest";
             Problem::new(Reason::OutcomeUnknown, message).retry_after(RETRY_AFTER)
         }
         reason @ (Reason::QueueNotEmpty | Reason::ExchangeInUse | Reason::NamespaceNotEmpty) => {
             let (why, bindings) = (problem.message(), gone.bindings);
             let message = format!(
-                "it came into use when a part of it was deleted already, with {bindings} bindings: {why}"
+                "it came into use after part of it had been deleted, with {bindings} bindings: {why}"
             );
             Problem::new(reason, message)
         }

@@ -181,9 +181,7 @@ fn refused(
             Problem::field_must(field.replacen("binding", at, 1), must)
         }
         Rejection::QueueNotFound { queue, .. } if is_exchange(queue) => {
-            let must = format!(
-                "the name of a queue, `{queue}` is an exchange: for that there is `to_exchange`"
-            );
+            let must = format!("the name of a queue, `{queue}` is an exchange: use `to_exchange`");
             Problem::invalid_field(format!("{at}.queue"), must)
         }
         Rejection::QueueNotFound { queue, .. } => {
@@ -208,7 +206,7 @@ fn refused(
             missing(format!("{at}.{field}"), "exchange", exchange, names)
         }
         Rejection::RoutingCycle { .. } => {
-            Problem::from(rejection).field(at, "messages could come back to an exchange")
+            Problem::from(rejection).field(at, "messages could loop back to an exchange")
         }
         other => Problem::from(other).inside(at),
     }

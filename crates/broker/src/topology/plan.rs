@@ -129,14 +129,14 @@ fn queue_changes(
         };
         if there.exclusive {
             let must = format!(
-                "another one: `{name}` is an exclusive queue, which is deleted when its consumer ends"
+                "a different name: `{name}` is an exclusive queue, which is deleted when its consumer ends"
             );
             problems.add(Problem::invalid_field(format!("{at}.name"), must));
             continue;
         }
         if there.settings.kind != settings.kind {
             let must = format!(
-                "{}, as that of `{name}` is and stays; for another kind delete the queue and apply this again",
+                "{}, since the kind of `{name}` cannot change; for another kind delete the queue and apply this again",
                 setting_changes::queue_kind(there.settings.kind).to_uppercase()
             );
             problems.add(Problem::invalid_field(format!("{at}.settings.kind"), must));
@@ -209,7 +209,7 @@ fn exchange_changes(
         };
         if there.kind != settings.kind {
             let must = format!(
-                "{}, as that of `{name}` is and stays; for another type delete the exchange and apply this again",
+                "{}, since the type of `{name}` cannot change; for another type delete the exchange and apply this again",
                 setting_changes::exchange_type(there.kind)
             );
             problems.add(Problem::invalid_field(format!("{at}.settings.type"), must));

@@ -75,14 +75,14 @@ impl Valid<Permission> {
                 .find(|(_, text)| !["", "*"].contains(&text.as_str()))
             {
                 Some((part, _)) => {
-                    let must = format!("left out: `{}` holds for the whole cluster", right.word());
+                    let must = format!("left out: `{}` applies to the whole cluster", right.word());
                     Err(wrong(part, &must))
                 }
                 None => Ok(Self(Permission::everywhere(right))),
             };
         }
         if given.name.is_empty() {
-            let must = "given: a name, the beginning of names followed by `*`, or `*` for all";
+            let must = "given: a name, a prefix followed by `*`, or `*` for all";
             return Err(wrong("name", must));
         }
         Ok(Self(Permission {

@@ -230,7 +230,7 @@ fn check_password(password: &str) -> Result<(), Problem> {
     let must = if !(PASSWORD_BYTES_MIN..=PASSWORD_BYTES_MAX).contains(&password.len()) {
         format!("{PASSWORD_BYTES_MIN} to {PASSWORD_BYTES_MAX} bytes")
     } else if TokenHash::of(password).is_some() {
-        "no token: a token works in the place of a password as it is".to_owned()
+        "something other than a token: a token already works in place of a password".to_owned()
     } else {
         return Ok(());
     };

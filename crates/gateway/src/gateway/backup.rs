@@ -67,7 +67,7 @@ impl Sending {
             Ok(()) => tracing::info!("a backup was sent"),
             Err(None) => tracing::info!("the client of a backup is gone, or does not read"),
             Err(Some(problem)) => {
-                tracing::warn!(%problem, "a backup was not sent to its end");
+                tracing::warn!(%problem, "a backup was not sent completely");
                 let told = self.frames.send(Err(problem));
                 // Ignore a timeout: a client that has stopped reading simply misses the error.
                 let _ = timeout(limits::LAST_FRAMES_MAX, told).await;

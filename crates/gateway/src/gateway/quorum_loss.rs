@@ -18,8 +18,8 @@ impl QuorumLoss {
     pub(crate) fn set(&self, is_lost: bool) {
         let changed = |known: &mut bool| std::mem::replace(known, is_lost) != is_lost;
         match (self.0.send_if_modified(changed), is_lost) {
-            (true, true) => tracing::warn!("no majority of the nodes is there for this node"),
-            (true, false) => tracing::info!("a majority of the nodes is there again"),
+            (true, true) => tracing::warn!("this node cannot reach a majority of the nodes"),
+            (true, false) => tracing::info!("this node can reach a majority of the nodes again"),
             (false, _) => {}
         }
     }
@@ -68,7 +68,9 @@ impl Gateway {
                 does_not_vote(node, &why)
             }
             Some(Unhealthy::Unverified(why)) => does_not_vote(self.node_id, &why),
-            Some(why) => format!("nothing was done, try another node; this one is not well: {why}"),
+            Some(why) => {
+                format!("nothing was done, try another node; this one is unhealthy: {why}")
+            }
         };
         let problem = Problem::new(Reason::NoLeader, message);
         Err(self.with_other_nodes(problem.retry_after(limits::RETRY_AFTER)))
@@ -76,8 +78,8 @@ impl Gateway {
 
     /// The error for a stream whose node lost its quorum.
     pub fn lost_quorum(&self) -> Problem {
-        let message = "this node is cut off from the majority; whether what is not answered was done is not known: \
-             repeat it at another node with the same sequences or receipts";
+        let message = "this node is cut off from the majority; the outcome of unanswered requests is unknown: repeat them on another node with the \
+             same sequences or receipts";
         let problem = Problem::new(Reason::OutcomeUnknown, message);
         self.with_other_nodes(problem.retry_after(limits::RETRY_AFTER))
     }

@@ -106,14 +106,14 @@ impl Gateway {
 
     /// The error for calls and streams that are refused or ended because this node is stopping.
     pub fn shutting_down(&self) -> Problem {
-        let message = "this node stops; go on at another node";
+        let message = "this node is stopping; continue on another node";
         self.stops(Reason::ShuttingDown, message)
     }
 
     /// The error for a stream that shutdown ends while some of its accepted requests are still unanswered.
     pub fn cut_off(&self) -> Problem {
-        let message = "this node stops; whether what is not answered was done is not known: repeat it \
-             at another node with the same sequences or receipts";
+        let message = "this node is stopping; the outcome of unanswered requests is unknown: repeat them on another node with the same sequences \
+             or receipts";
         self.stops(Reason::OutcomeUnknown, message)
     }
 

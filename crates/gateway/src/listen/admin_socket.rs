@@ -70,7 +70,7 @@ impl AdminSocket {
             let (socket, slots, acceptor) = &port;
             let slot = Arc::clone(slots).acquire_owned().await.ok()?;
             let (stream, kill) = (socket.next_of_owner().await, acceptor.kill.child_token());
-            let stream = Cancellable::new(stream, Some(kill), "this node stops");
+            let stream = Cancellable::new(stream, Some(kill), "this node is stopping");
             let connection = Connection {
                 from: None,
                 publish: acceptor.config.publish_budget(),

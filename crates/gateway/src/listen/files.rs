@@ -96,7 +96,7 @@ impl ClientFiles {
             closed => tracing::warn!(
                 limit,
                 closed,
-                "too few open files, so clients are cut off: {ADVICE}"
+                "too few open files, so clients are disconnected: {ADVICE}"
             ),
         }
     }

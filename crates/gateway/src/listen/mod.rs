@@ -141,7 +141,7 @@ impl Acceptor {
             let (max, setting) = (config.connections_max, Bound::Connections.setting());
             tracing::debug!(%from, max, "too many connections, one is refused");
             let why = format!(
-                "this node has {max} connections, as many as it may (`{setting}`); close some, or use another node"
+                "this node has {max} connections, its limit (`{setting}`); close some, or use another node"
             );
             turn_away(stream, &why, opening, config, &self.turned_away);
             return None;

@@ -171,8 +171,7 @@ impl Counted {
         let limit = limits::CALL_TIME_MAX;
         let whole_by = self.whole_by.get_or_insert_with(|| Box::pin(sleep(limit)));
         whole_by.as_mut().poll(cx).map(|()| {
-            let message =
-                format!("a message was begun, and the rest of it did not come within {limit:?}");
+            let message = format!("only part of a message arrived within {limit:?}");
             Some(Err(
                 Problem::new(Reason::DeadlinePassed, message).into_status()
             ))

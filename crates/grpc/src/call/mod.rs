@@ -379,7 +379,7 @@ fn problem_of(code: Code, text: &str) -> Problem {
         }
         Code::Internal | Code::InvalidArgument => Problem::invalid_field(
             "request",
-            "a gRPC message of the method's type; make the client from the published protos",
+            "a gRPC message of the method's type; generate the client from the published protos",
         ),
         Code::Unimplemented => Problem::new(
             Reason::NotYet,

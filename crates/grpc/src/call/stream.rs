@@ -96,7 +96,7 @@ impl<T: Send + 'static> Outbox<T> {
             Err(_) => {
                 let permit = tokio::time::timeout_at(stuck_at, self.sender.reserve()).await;
                 let Ok(permit) = permit else {
-                    tracing::info!("a client does not read what waits for it and is cut off");
+                    tracing::info!("a client is not reading its responses and is disconnected");
                     // Cannot fail: this is the only place that sets the status.
                     let _ = self.final_status.set(cut_off(self.patience).into_status());
                     return Err(Gone);
@@ -151,7 +151,7 @@ impl<T: Send + 'static> Outbox<T> {
 
 fn cut_off(after: Duration) -> Problem {
     let message = format!(
-        "the stream was cut off: for {} s its client neither read nor sent anything; open it again",
+        "the streaming call was closed: for {} s its client neither read nor sent anything; open it again",
         after.as_secs()
     );
     Problem::new(Reason::OutcomeUnknown, message).retry_after(limits::RETRY_AFTER)
@@ -228,7 +228,7 @@ mod tests {
             assert_eq!(frames.next().await.unwrap().unwrap(), place);
         }
         let told = frames.next().await.unwrap().unwrap_err();
-        assert!(told.message().contains("cut off"), "{told}");
+        assert!(told.message().contains("was closed"), "{told}");
         assert!(frames.next().await.is_none());
     }
 

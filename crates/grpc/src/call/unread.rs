@@ -64,7 +64,7 @@ fn stuck_at(left: &Left) -> Option<Instant> {
     if Instant::now() < stuck_at {
         return Some(stuck_at);
     }
-    tracing::info!("a client does not read its answer, which is given up");
+    tracing::info!("a client is not reading its response, which is discarded");
     *left = None;
     None
 }

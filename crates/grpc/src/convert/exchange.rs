@@ -14,7 +14,7 @@ pub(crate) fn changed_alternate(
     let paths = mask.map(|mask| mask.paths.as_slice()).unwrap_or_default();
     for (place, path) in paths.iter().enumerate() {
         if path != "alternate_exchange" {
-            let must = "`alternate_exchange`, which alone can be changed";
+            let must = "`alternate_exchange`, the only field that can be changed";
             return Err(Problem::invalid_field(
                 format!("update_mask.paths[{place}]"),
                 must,

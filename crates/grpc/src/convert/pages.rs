@@ -35,7 +35,7 @@ pub(crate) fn filter_tag(filter: &MessageFilter) -> String {
 
 /// The error for an invalid page token.
 pub(crate) fn bad_token() -> Problem {
-    let must = "the `next_page_token` of the page before, or empty for the first page";
+    let must = "the `next_page_token` of the previous page, or empty for the first page";
     Problem::invalid_field("page_token", must)
 }
 

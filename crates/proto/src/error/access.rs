@@ -28,7 +28,7 @@ impl RequiredRight<'_> {
     /// The words that follow "may not" in the error message.
     fn deed(&self) -> String {
         if self.right.is_cluster_wide() {
-            return format!("do this without the right `{}`", self.right.word());
+            return format!("do this without the permission `{}`", self.right.word());
         }
         let what = match (self.name, self.group) {
             ("", _) => "anything".to_owned(),
@@ -94,8 +94,8 @@ impl Problem {
     #[must_use]
     pub fn login_missing(wanted: Option<RequiredRight<'_>>, remark: Option<&str>) -> Self {
         let lacks = match wanted {
-            Some(wanted) => format!("a client without a login may not {}", wanted.deed()),
-            None => "this cluster needs a login".to_owned(),
+            Some(wanted) => format!("an anonymous client may not {}", wanted.deed()),
+            None => "this cluster requires authentication".to_owned(),
         };
         let remark = remark.map_or_else(String::new, |remark| format!(", and {remark}"));
         let problem = not_logged_in("missing", format!("{lacks}{remark}; {HOW_TO_LOG_IN}"));
@@ -122,8 +122,8 @@ impl Problem {
     #[must_use]
     pub fn login_over(user: &str) -> Self {
         refused(format!(
-            "the login of user `{user}` is over: its secret has ended, or the user was disabled or deleted; log in again, or ask an \
-             administrator"
+            "user `{user}` is no longer authenticated: its credential has expired or was revoked, or the user was disabled or deleted; \
+             authenticate again, or ask an administrator"
         ))
     }
 
@@ -138,13 +138,13 @@ impl Problem {
     /// The credentials are in no format that the node knows.
     #[must_use]
     pub fn login_unreadable() -> Self {
-        refused("the login cannot be read: `authorization` must be `Bearer TOKEN`, or `Basic` with user and password".to_owned())
+        refused("the credentials cannot be read: `authorization` must be `Bearer TOKEN`, or `Basic` with user and password".to_owned())
     }
 
     /// The token lacks the prefix of Ticketrail's tokens.
     #[must_use]
     pub fn no_token() -> Self {
-        refused("this is no token of Ticketrail, which begins with `trk1_`; `ticketrail user rotate NAME` makes one".to_owned())
+        refused("this is not a Ticketrail token, which begins with `trk1_`; `ticketrail user rotate NAME` creates one".to_owned())
     }
 
     /// The token was truncated, or changed in transit.
@@ -164,8 +164,8 @@ impl Problem {
     #[must_use]
     pub fn token_refused() -> Self {
         refused(
-            "the token is not accepted: it is wrong, has ended or is of another cluster, or its user is disabled or deleted; an \
-             administrator can make a new one: ticketrail user rotate NAME"
+            "the token is not accepted: it is wrong, expired, revoked or from another cluster, or its user is disabled or deleted; an \
+             administrator can create a new one: ticketrail user rotate NAME"
                 .to_owned(),
         )
     }
@@ -176,8 +176,8 @@ impl Problem {
         let seconds = i64::try_from(end.0 / 1_000).unwrap_or(i64::MAX);
         let (end, name) = (Timestamp { seconds, nanos: 0 }, quoted(user));
         refused(format!(
-            "this token of user `{user}` has ended at {end}; log in again, or an administrator can make a new one: ticketrail user rotate \
-             {name}"
+            "this token of user `{user}` expired at {end}; log in again, or an administrator can create a new one: ticketrail user \
+             rotate {name}"
         ))
     }
 
@@ -190,7 +190,7 @@ impl Problem {
     /// The certificate belongs to a user who cannot log in with it.
     #[must_use]
     pub fn certificate_refused() -> Self {
-        refused("the certificate is not accepted: its login has ended, or its user is disabled; ask an administrator".to_owned())
+        refused("the certificate is not accepted: its credential has expired or was revoked, or its user is disabled; ask an administrator".to_owned())
     }
 
     /// Too many wrong passwords came for this name from this host.
@@ -206,8 +206,7 @@ impl Problem {
     /// Too many passwords are waiting to be checked.
     #[must_use]
     pub fn passwords_busy() -> Self {
-        let message =
-            "this node checks too many passwords at once; try again, or log in with a token";
+        let message = "this node is checking too many passwords at once; try again, or authenticate with a token";
         Self::new(Reason::Overloaded, message)
     }
 
@@ -215,7 +214,7 @@ impl Problem {
     #[must_use]
     pub fn too_many_connections(user: &str, max: u32) -> Self {
         let message = format!(
-            "user `{user}` has as many connections to this node as it may, {max}; close some, or an administrator can allow more: \
+            "user `{user}` has reached its limit of connections to this node, {max}; close some, or an administrator can allow more: \
              ticketrail user update {} --max-connections N",
             quoted(user)
         );
@@ -226,7 +225,7 @@ impl Problem {
     #[must_use]
     pub fn only_for_itself(node: u64) -> Self {
         let message = format!(
-            "with its certificate, node {node} may only ask for the cluster's status and to be added and promoted itself; log in as a user"
+            "with its certificate, node {node} may only ask for the cluster's status and to be added and promoted itself; authenticate as a user"
         );
         Self::new(Reason::NotAllowed, message)
     }
@@ -234,8 +233,8 @@ impl Problem {
     /// The error for an anonymous client that would lock itself out by revoking its own `admin` right.
     #[must_use]
     pub fn would_lock_out() -> Self {
-        let message = "this call has no login, and would take `admin` from itself; first make an administrator (`ticketrail user create NAME`, \
-                       `ticketrail user allow NAME admin`), then log in as that user and repeat it";
+        let message = "this call is anonymous, and would revoke its own `admin` permission; first create an administrator (`ticketrail \
+                       user create NAME`, `ticketrail user allow NAME admin`), then log in as that user and repeat it";
         Self::new(Reason::WouldLockOut, message)
     }
 }

@@ -37,8 +37,8 @@ pub(super) fn quota_full(namespace: &str, limit: u64, never_fits: bool) -> Probl
     } else {
         let message = format!(
             "namespace `{namespace}` has reached its quota of {limit} bytes, so the message was refused. A worker that publishes before \
-             it acknowledges frees no room, unless it does both in one transaction; try again when the namespace contains less, or \
-             ask an administrator to raise its `max_bytes` with SetQuota or `ticketrail namespace quota`"
+             it acknowledges frees no space, unless it does both in one transaction; try again when the namespace contains less, or ask \
+             an administrator to raise its `max_bytes` with SetQuota or `ticketrail namespace quota`"
         );
         Problem::new(Reason::QueueFull, message).retry_after(FULL_RETRY)
     };
@@ -74,8 +74,8 @@ fn with_quota(problem: Problem, namespace: &str, quota: &str, limit: u64) -> Pro
 /// A queue has no room for another key.
 pub(super) fn too_many_keys(queue: &str, limit: u64) -> Problem {
     let message = format!(
-        "queue `{queue}` has messages with {limit} different keys, its limit, so a message with a new `group_key` was refused; try again \
-         after a pause, when consumers have finished some keys, or spread the keys over several queues"
+        "queue `{queue}` has messages with {limit} different ordering keys, its limit, so a message with a new `group_key` was refused; \
+         try again after a pause, when consumers have finished some keys, or spread the keys over several queues"
     );
     Problem::new(Reason::TooManyKeys, message)
         .with("queue", queue)
@@ -213,7 +213,7 @@ mod tests {
         assert!(
             problem
                 .message()
-                .starts_with("queue `orders` has messages with 7 different keys"),
+                .starts_with("queue `orders` has messages with 7 different ordering keys"),
             "{problem}"
         );
         assert!(problem.into_refusal().retry_after.is_some());

@@ -188,12 +188,12 @@ impl Problem {
     pub fn not_leader(leader: Option<&str>) -> Self {
         match leader {
             Some(address) => {
-                let message = format!("this node does not lead; ask the leader at {address}");
+                let message = format!("this node is not the leader; ask the leader at {address}");
                 Self::new(Reason::NotLeader, message).with("leader", address)
             }
             None => Self::new(
                 Reason::NotLeader,
-                "this node does not lead; ask another one",
+                "this node is not the leader; ask another one",
             ),
         }
     }

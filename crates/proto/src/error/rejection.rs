@@ -82,26 +82,26 @@ impl From<&Rejection> for Problem {
             }
             Rejection::DeadLetterNotFound => Problem::new(
                 Reason::DeadLetterNotFound,
-                "the dead letter is not there any more, or a consumer has leased it; Peek shows those that are there",
+                "the dead letter no longer exists, or a consumer has leased it; Peek shows those that remain",
             ),
             Rejection::MessageNotFound => Problem::new(
                 Reason::MessageNotFound,
-                "the message is not in its queue any more, or a consumer has leased it; Peek shows those that are there, and EndLeases ends a lease",
+                "the message is not in its queue any more, or a consumer has leased it; Peek shows those that remain, and EndLeases ends a lease",
             ),
             Rejection::JobNotFound { job } => Problem::new(
                 Reason::JobNotFound,
-                format!("job {job} not found; ListJobs shows those that are remembered, and only a redrive can be undone"),
+                format!("operation {job} not found; ListJobs shows those that are remembered, and only a redrive can be undone"),
             )
             .with("job_id", job),
             Rejection::JobEnded { job } => Problem::new(
                 Reason::JobEnded,
-                format!("job {job} has ended and cannot be changed; begin another one, or take a redrive back with UndoRedrive"),
+                format!("operation {job} has ended and cannot be changed; start another one, or undo a redrive with UndoRedrive"),
             )
             .with("job_id", job),
             // Only the node that proposes a job's steps gets this error; it then rereads the job's progress.
             Rejection::JobElsewhere => Problem::new(
                 Reason::EtagMismatch,
-                "the job has advanced, or was stopped, since it was read; read it again",
+                "the operation has advanced, or was stopped, since it was read; read it again",
             ),
             Rejection::RevisionMismatch { current } => Problem::new(
                 Reason::EtagMismatch,
@@ -119,7 +119,7 @@ impl From<&Rejection> for Problem {
             Rejection::ExchangeInUse { by, bindings } => routing::exchange_in_use(by, *bindings),
             Rejection::BindingNotFound => Problem::new(
                 Reason::BindingNotFound,
-                "the exchange has no binding that is equal to this one; ListBindings shows those that it has",
+                "the exchange has no such binding; ListBindings shows those that it has",
             ),
             Rejection::RoutingCycle { through } => routing::routing_cycle(through),
             Rejection::TooManyCopies { limit } => routing::too_many_copies(*limit),
@@ -145,11 +145,11 @@ impl From<&Rejection> for Problem {
             ),
             Rejection::RequestReused => Problem::new(
                 Reason::RequestIdReused,
-                "the request id was used for another batch; make a new one for each batch, and repeat it only with the same one",
+                "the request id was used for another batch; use a new one for each batch, and repeat it only with the same one",
             ),
             Rejection::QueueIsExclusive { queue } => Problem::new(
                 Reason::QueueIsExclusive,
-                format!("queue `{queue}` was made for another consumer, which alone gets its messages; create one with CreateQueue to share it"),
+                format!("queue `{queue}` is exclusive to another consumer; create one with CreateQueue to share it"),
             )
             .with("queue", queue),
             Rejection::UserNotFound { user } => users::user_not_found(user),
@@ -181,7 +181,7 @@ impl From<&Rejection> for Problem {
                 Reason::ProducerExists,
                 format!(
                     "messages up to sequence {last_sequence} were stored under the producer name `{name}`, which was expected to be new; \
-                     continue after them with another expectation, take another name, or delete this one with DeleteProducer"
+                     continue after them with another expectation, choose another name, or delete this one with DeleteProducer"
                 ),
             )
             .with("name", name)
@@ -189,7 +189,7 @@ impl From<&Rejection> for Problem {
             Rejection::ProducerNotFound { name } => Problem::new(
                 Reason::ProducerNotFound,
                 format!(
-                    "no message was ever stored under the producer name `{name}`; ListProducers shows the names that there are"
+                    "no message was ever stored under the producer name `{name}`; ListProducers shows the existing names"
                 ),
             )
             .with("name", name),
@@ -239,8 +239,8 @@ pub(super) fn public_fields(fields: &[&'static str]) -> Vec<&'static str> {
 
 fn queue_exists(differs: &[&'static str]) -> Problem {
     if differs.contains(&"kind") {
-        let message = "the queue exists with another kind, which never changes: one is a stream and the other a work queue; \
-             take another name, or delete it with DeleteQueue and create it again";
+        let message = "the queue exists with another kind, which never changes: one is a stream and the other a work queue; choose another name, \
+             or delete it with DeleteQueue and create it again";
         return Problem::already_exists(message.to_owned(), &["kind"], "queue");
     }
     let names = public_fields(differs);
@@ -254,13 +254,13 @@ fn queue_exists(differs: &[&'static str]) -> Problem {
 fn node_id_used(node: u64, retired: bool) -> Problem {
     let message = if retired {
         format!(
-            "node {node} was removed from the cluster and its id is never used again; \
-             start it with an empty data folder under a new id with --join"
+            "node {node} was removed from the cluster and its id is never used again; start it with an empty data directory under a new \
+             id with --join"
         )
     } else {
         format!(
-            "the cluster knows node {node} with another disk, which has its votes and its log; \
-             start this one with an empty data folder under a new id with --join, then remove node {node}"
+            "the cluster knows node {node} with another disk, which has its votes and its log; start this one with an empty data \
+             directory under a new id with --join, then remove node {node}"
         )
     };
     Problem::new(Reason::NodeIdUsed, message).with("node_id", node)

@@ -6,8 +6,8 @@ use super::{Problem, Reason};
 pub(super) fn exchange_exists(differs: &[&str]) -> Problem {
     let message = match differs.contains(&"type") {
         true => {
-            "the exchange exists with another type, which never changes; take another name, or delete it with DeleteExchange \
-             and create it again"
+            "the exchange exists with another type, which never changes; choose another name, or delete it with DeleteExchange and \
+             create it again"
                 .to_owned()
         }
         false => format!(
@@ -40,7 +40,7 @@ pub(super) fn routing_cycle(through: &[String]) -> Problem {
     let last = names.last().cloned();
     let way: Vec<String> = last.into_iter().chain(names).collect();
     let message = format!(
-        "messages could come back to an exchange ({}); remove one of these hops first",
+        "messages could loop back to an exchange ({}); remove one of these hops first",
         way.join(" -> ")
     );
     Problem::new(Reason::RoutingCycle, message).with("through", through.join(","))
@@ -72,11 +72,11 @@ pub(super) fn unroutable(exchange: &str, routing_key: &str) -> Problem {
     };
     let message = match exchange {
         "" => format!(
-            "no queue takes the routing key `{routing_key}`; create the queue with CreateQueue"
+            "no queue matches the routing key `{routing_key}`; create the queue with CreateQueue"
         ),
         _ => format!(
-            "no queue takes this message{with_key} from the exchange `{exchange}`; bind one with CreateBinding, or ask \
-             ExplainRoute which binding comes nearest"
+            "no queue receives this message{with_key} from the exchange `{exchange}`; bind one with CreateBinding, or ask ExplainRoute \
+             which binding is the closest match"
         ),
     };
     let problem = Problem::new(Reason::Unroutable, message).with("routing_key", routing_key);
@@ -142,7 +142,7 @@ mod tests {
             })
         };
         let without = told("");
-        let text = "no queue takes this message from the exchange `events`;";
+        let text = "no queue receives this message from the exchange `events`;";
         assert!(without.message().starts_with(text), "{without}");
         let with = told("any");
         assert!(with.message().contains("(routing key `any`)"), "{with}");

@@ -51,7 +51,8 @@ impl Problem {
     /// The lease of a transaction's settlement is over.
     #[must_use]
     pub fn lease_lost() -> Self {
-        let message = "the lease has ended, and another consumer may have the message";
+        let message =
+            "the lease has expired or was ended, and another consumer may have the message";
         Self::new(Reason::LeaseLost, message)
     }
 
@@ -72,7 +73,7 @@ impl Problem {
     /// Another transaction had this request id.
     #[must_use]
     pub fn transaction_id_reused() -> Self {
-        let message = "the request id was used for another transaction; make a new one for each transaction, and repeat it only with the same one";
+        let message = "the request id was used for another transaction; use a new one for each transaction, and repeat it only with the same one";
         Self::new(Reason::RequestIdReused, message)
     }
 
@@ -240,7 +241,7 @@ mod tests {
             Problem::transaction_refused(vec![(0, Problem::lease_lost())], items).into_status();
         assert_eq!(status.code(), Code::Aborted);
         for part in [
-            ": settlements[0] LEASE_LOST (the lease has ended",
+            ": settlements[0] LEASE_LOST (the lease has expired or was ended",
             "; items[1], items[4] QUEUE_FULL (queue `bills` is full",
             "; items[2] UNROUTABLE (queue `oders` not found",
         ] {

@@ -6,20 +6,20 @@ use super::{Problem, Reason};
 use crate::public::secret_id;
 
 pub(super) fn user_not_found(user: &str) -> Problem {
-    let message = format!("user `{user}` not found; ListUsers shows those that there are");
+    let message = format!("user `{user}` not found; ListUsers shows the existing users");
     Problem::new(Reason::UserNotFound, message).with("user", user)
 }
 
 pub(super) fn user_exists(user: &str) -> Problem {
     let message = format!(
-        "user `{user}` exists already; change it with UpdateUser, give it a new secret with AddSecret, or take another name"
+        "user `{user}` exists already; change it with UpdateUser, give it a new credential with AddSecret, or choose another name"
     );
     Problem::new(Reason::UserExists, message).with("user", user)
 }
 
 pub(super) fn secret_not_found(user: &str, secret: SecretId) -> Problem {
     let id = secret_id(secret);
-    let message = format!("user `{user}` has no secret {id}; GetUser shows those that it has");
+    let message = format!("user `{user}` has no credential {id}; GetUser shows those that it has");
     Problem::new(Reason::SecretNotFound, message)
         .with("user", user)
         .with("secret_id", id)
@@ -28,8 +28,8 @@ pub(super) fn secret_not_found(user: &str, secret: SecretId) -> Problem {
 pub(super) fn last_admin() -> Problem {
     Problem::new(
         Reason::LastAdmin,
-        "this would remove the cluster's last administrator; first make sure that another user has the right `admin`, is not disabled, and has \
-         a secret without an end",
+        "this would remove the cluster's last administrator; first make sure that another user has the permission `admin`, is not \
+         disabled, and has a credential that never expires",
     )
 }
 
@@ -42,18 +42,19 @@ pub(super) fn too_many_users(limit: u64) -> Problem {
 }
 
 pub(super) fn too_many_secrets(limit: u64) -> Problem {
-    let message =
-        format!("the user has {limit} secrets that work, its limit; end one with EndSecret first");
+    let message = format!(
+        "the user has {limit} valid credentials, its limit; revoke one with EndSecret first"
+    );
     Problem::new(Reason::QuotaExceeded, message)
         .with("quota", "secrets")
         .with("limit", limit)
-        .quota("secrets", format!("at most {limit} secrets of a user"))
+        .quota("secrets", format!("at most {limit} credentials per user"))
 }
 
 /// The error does not name the producer's owner: the caller may have no right to know that.
 pub(super) fn producer_of_other_user(name: &str) -> Problem {
     let message = format!(
-        "the producer name `{name}` belongs to another user; take another name, or ask a user who may operate the whole namespace to \
+        "the producer name `{name}` belongs to another user; choose another name, or ask a user who may operate the whole namespace to \
          delete this one with DeleteProducer"
     );
     Problem::new(Reason::NotAllowed, message).with("producer", name)
@@ -92,7 +93,7 @@ mod tests {
             (
                 Rejection::LastAdmin,
                 Reason::LastAdmin,
-                "a secret without an end",
+                "a credential that never expires",
             ),
             (
                 Rejection::ProducerOfOtherUser { name: user() },
@@ -100,7 +101,11 @@ mod tests {
                 "`billing`",
             ),
             (too_many("users"), Reason::TooManyUsers, "7 users"),
-            (too_many("secrets"), Reason::QuotaExceeded, "7 secrets"),
+            (
+                too_many("secrets"),
+                Reason::QuotaExceeded,
+                "7 valid credentials",
+            ),
         ] {
             let problem = Problem::from(&rejection);
             assert_eq!(problem.reason(), reason);

@@ -23,7 +23,7 @@ pub enum DecodeError {
         field: &'static str,
     },
     /// Written by a later release.
-    #[error("{what} has version {found}, this program knows up to {known}: upgrade this node")]
+    #[error("{what} has version {found}, this binary supports up to {known}: upgrade this node")]
     UnknownVersion {
         /// The name of the protobuf message type.
         what: &'static str,
@@ -33,7 +33,7 @@ pub enum DecodeError {
         known: u32,
     },
     /// A command of a later release.
-    #[error("the command is not known to this program: upgrade this node")]
+    #[error("the command is not known to this binary: upgrade this node")]
     UnknownCommand,
     /// A requested message body is not in its log entry.
     #[error("no message {item} in the command at place {place} of the entry")]

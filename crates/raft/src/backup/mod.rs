@@ -23,11 +23,11 @@ pub enum RestoreError {
     #[error(transparent)]
     Backup(#[from] BackupError),
     /// The files are intact, but do not contain a valid copy of a cluster.
-    #[error("the backup is no copy of a cluster: {0}; use another one")]
+    #[error("the backup is not a copy of a cluster: {0}; use another one")]
     Broken(String),
     /// The backup was written by a newer version of this software.
     #[error(
-        "the state in the backup has version {found}, this software knows up to {known}: use a newer one"
+        "the state in the backup has version {found}, this binary supports up to {known}: use a newer one"
     )]
     NewerState {
         /// Version of the state.
@@ -37,13 +37,13 @@ pub enum RestoreError {
     },
     /// The new cluster has the same id as the backed-up one, so the two could be confused.
     #[error(
-        "the backup is of cluster {0:032x}, and the new cluster must have another id, so that their nodes and receipts are \
-         not taken for each other's: leave out `cluster_id`, or give another one"
+        "the backup is of cluster {0:032x}, and the new cluster must have another id, so that their nodes and receipts are not mistaken \
+         for each other's: leave out `cluster_id`, or give another one"
     )]
     SameCluster(u128),
     /// There is something in the data folder.
     #[error(
-        "the data folder `{folder}` is not empty, it holds `{found}`; name one that is empty or not there"
+        "the data directory `{folder}` is not empty, it contains `{found}`; name one that is empty or does not exist"
     )]
     NotEmpty {
         /// The data folder.
@@ -52,7 +52,7 @@ pub enum RestoreError {
         found: String,
     },
     /// An I/O operation on the data folder failed.
-    #[error("{doing}: {source}; mend that, and restore again into an empty data folder")]
+    #[error("{doing}: {source}; fix that, and restore again into an empty data directory")]
     Io {
         /// What was being done.
         doing: &'static str,
@@ -60,10 +60,10 @@ pub enum RestoreError {
         source: io::Error,
     },
     /// The storage layer failed in the data folder.
-    #[error("{0}; mend that, and restore again into an empty data folder")]
+    #[error("{0}; fix that, and restore again into an empty data directory")]
     Storage(#[from] StorageError),
     /// The node's folders could not be opened.
-    #[error("{0}; mend that, and restore again into an empty data folder")]
+    #[error("{0}; fix that, and restore again into an empty data directory")]
     Folders(#[from] StartError),
 }
 

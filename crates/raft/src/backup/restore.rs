@@ -78,7 +78,7 @@ pub fn restore_backup(
         let _ = take_back(root);
         return Err(error);
     }
-    end(root).map_err(while_doing("finishing the data folder"))?;
+    end(root).map_err(while_doing("finishing the data directory"))?;
     Ok((contents, overdue))
 }
 
@@ -125,8 +125,8 @@ fn take_back(root: &Path) -> io::Result<()> {
 
 /// Creates an empty folder that is marked as unfinished.
 fn begin(root: &Path) -> Result<(), RestoreError> {
-    create_private_folder(root).map_err(while_doing("making the data folder"))?;
-    if let Some(found) = something_in(root).map_err(while_doing("reading the data folder"))? {
+    create_private_folder(root).map_err(while_doing("creating the data directory"))?;
+    if let Some(found) = something_in(root).map_err(while_doing("reading the data directory"))? {
         let folder = root.display().to_string();
         return Err(RestoreError::NotEmpty { folder, found });
     }
@@ -141,7 +141,7 @@ fn begin(root: &Path) -> Result<(), RestoreError> {
             None => Ok(()),
         }
     };
-    mark().map_err(while_doing("marking the data folder"))
+    mark().map_err(while_doing("marking the data directory"))
 }
 
 fn end(root: &Path) -> io::Result<()> {

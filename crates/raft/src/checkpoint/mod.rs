@@ -233,7 +233,7 @@ impl Checkpointer {
         }
         let applied = self.checkpoint.index.unwrap_or(0);
         if let Err(error) = self.log.discard_snapshot_parts(applied) {
-            tracing::warn!(%error, "what came of a snapshot could not be removed");
+            tracing::warn!(%error, "a partly received snapshot could not be removed");
         }
         let compacted = self.compactor.run_once(CheckpointStatus {
             checkpoint_index: self.checkpoint.index,
@@ -337,7 +337,7 @@ impl Checkpointer {
         let mut store = match self.opener.open() {
             // Usually the failed store, which never closes, still locks the folder. Discard it: snapshot file and log hold the same data.
             Err(error) if !is_shortage(&error) => {
-                tracing::warn!(%error, "the store that found no space is given up for a new one");
+                tracing::warn!(%error, "the store that ran out of space is replaced by a new one");
                 self.opener.discard()?;
                 self.stores_given_up += 1;
                 self.opener.open()?
@@ -351,7 +351,7 @@ impl Checkpointer {
             tracing::warn!(
                 held,
                 expected = self.checkpoint.index,
-                "the checkpoint is not what was last written: it is written anew"
+                "the checkpoint differs from what was last written: it is rewritten"
             );
             (self.store, self.checkpoint.index) = (Some(store), held);
             self.shared.lock().replaced = true;

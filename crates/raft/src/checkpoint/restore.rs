@@ -121,7 +121,7 @@ fn continue_log_after(last: Option<LogId>, log: &Log) {
     let Some(last) = last else { return };
     let term = term_of(&last);
     if log.term_of(last.index) != Some(term) {
-        tracing::warn!(index = last.index, "the log goes on behind a snapshot");
+        tracing::warn!(index = last.index, "the log continues after a snapshot");
         // Ignore the result: a failed purge stops the log, which reports that through its failure hook.
         log.purge(last.index, term, Box::new(|_| {}));
     }
@@ -208,7 +208,7 @@ fn read_newest(snapshot_files: &SnapshotFiles) -> Result<(State, SnapshotMeta), 
                 let doing = "reading a snapshot file";
                 return Err(StartError::Io { doing, source });
             }
-            Err(error) => tracing::error!(%error, "a snapshot file is passed over"),
+            Err(error) => tracing::error!(%error, "a snapshot file is skipped"),
         }
     }
     Ok((State::new(), SnapshotMeta::default()))

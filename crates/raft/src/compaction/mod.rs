@@ -191,7 +191,7 @@ impl Compactor {
                 if let Some(reason) = self.log.failed() {
                     return Err(reason);
                 }
-                tracing::error!(%error, "compaction of bodies is given up; nothing is lost");
+                tracing::error!(%error, "compaction of bodies was abandoned; nothing is lost");
                 self.count(&self.counts.failures, 1);
                 self.stuck.extend(error.holder);
                 // The retry is put off, since causes such as a full disk do not go away at once.

@@ -120,7 +120,7 @@ async fn fetch_and_install<R: Runtime>(
         }
         Installed::Refused => {
             fetcher.discard_or_warn::<R>(Some(last.index)).await;
-            Err("the leader that offered it is not in office any more".to_owned())
+            Err("the leader that offered it is no longer the leader".to_owned())
         }
     }
 }

@@ -46,13 +46,13 @@ pub enum MemberChange {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
     /// This node does not lead. The change was not made and never will be.
-    #[error("this node does not lead")]
+    #[error("this node is not the leader")]
     NotLeader {
         /// The leader, if known.
         leader: Option<NodeId>,
     },
     /// The change was not made, because the previous one is not committed yet.
-    #[error("another change of the members is under way")]
+    #[error("another membership change is in progress")]
     InProgress,
     /// The change was not made, because it does not fit the current members.
     #[error("{0}")]

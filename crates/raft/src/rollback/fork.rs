@@ -88,9 +88,9 @@ impl RollbackGuard {
             return false;
         };
         self.shared.fail(&format!(
-            "FORKED: this node holds confirmed entries that its leader, node {leader}, lacks (entry {index} differs): the others went on \
-             from older disks while it was away. Keep this folder, which alone has these messages. Do `ticketrail cluster remove {node}`, \
-             and let an empty node join in its place"
+            "FORKED: this node holds confirmed entries that its leader, node {leader}, lacks (entry {index} differs): the others \
+             continued from older disks while it was down. Keep this directory, which alone has these messages. Run `ticketrail cluster \
+             remove {node}`, and let an empty node join in its place"
         ));
         true
     }

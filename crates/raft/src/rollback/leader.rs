@@ -120,7 +120,7 @@ impl RollbackGuard {
             .map(|known| (known.boot_id, known.term, known.outcome));
         if known != Some((boot_id, term, outcome)) {
             if outcome == AppendOutcome::OldDisk {
-                tracing::warn!(member = %node, "a member came back with an older state of its disk, and stops: its log says the way out");
+                tracing::warn!(member = %node, "a member restarted with an older state of its disk, and is stopping: its log explains how to recover");
             }
             let since = self.shared.answered.now();
             unverified.insert(

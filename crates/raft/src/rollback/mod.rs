@@ -88,7 +88,7 @@ impl RollbackGuard {
         if let Some(why) = past.doubt.filter(|_| is_trusted) {
             tracing::warn!(
                 why,
-                "this node's disk is used unverified, as its settings say: if it was put back, confirmed messages can be lost"
+                "this node's disk is used unverified, as configured: if it was rolled back, confirmed messages can be lost"
             );
         }
         let disk = DiskVerification {
@@ -162,9 +162,9 @@ impl RollbackGuard {
         }
         let node = self.shared.node_id;
         let refusal = format!(
-            "OLD_DISK: this disk is an older state of node {node}: {lack}. Was it put back to a snapshot, or is the folder a copy? \
-             If the newest disk is there, mount that at `data_dir`. Else start this node once with --catch-up (`catch_up = true`): \
-             it takes what it lacks from the others, which must all be up or have a leader"
+            "OLD_DISK: this disk is an older state of node {node}: {lack}. Was it rolled back to a snapshot, or is the directory a copy? \
+             If the newest disk is available, mount that at `data_dir`. Otherwise start this node once with --catch-up (`catch_up = \
+             true`): it fetches the missing entries from the others, which must all be up or have a leader"
         );
         // Stop immediately if this node was already taking part in Raft. Otherwise the task `verify_disk` stops it a moment later.
         if took_part {
@@ -267,20 +267,20 @@ impl RollbackGuard {
             (Some(wait), Some(since)) => {
                 let left = (since + wait).saturating_sub((self.shared.now)());
                 format!(
-                    "the majority goes on by itself in {} s",
+                    "the majority continues by itself in {} s",
                     left.as_millis().div_ceil(1_000)
                 )
             }
             (Some(wait), None) => format!(
-                "once a majority is up, that goes on by itself within {} s",
+                "once a majority is up, it continues by itself within {} s",
                 wait.as_secs()
             ),
             (None, _) => format!(
-                "if that cannot come back, start this node once with {way_out}, and remove what stays away"
+                "if recovery is impossible, start this node once with {way_out}, and remove the nodes that stay down"
             ),
         };
         Some(match disk.floor {
-            _ if disk.refusal.is_some() => format!("{doubt}: it stops"),
+            _ if disk.refusal.is_some() => format!("{doubt}: it is stopping"),
             Some(_) => format!("{doubt}: it catches up with the others"),
             None if wait_max == Some(Duration::ZERO) => {
                 format!("{doubt}: it votes as soon as a majority is up")
@@ -288,7 +288,9 @@ impl RollbackGuard {
             None if nodes.is_empty() && disk.evidence.is_some() => format!(
                 "{doubt}: it looks for a node that holds what this disk lacks; if there is none, start this node once with {way_out}"
             ),
-            None if nodes.is_empty() => format!("{doubt}: it asks the others how far they are"),
+            None if nodes.is_empty() => {
+                format!("{doubt}: it asks the others for their log positions")
+            }
             None => format!(
                 "{doubt}: it waits for {}, which may hold confirmed messages that this disk lacks; {end}",
                 nodes.join(" and ")

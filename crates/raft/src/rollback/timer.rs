@@ -27,8 +27,8 @@ impl RollbackGuard {
         tracing::warn!(
             ?away,
             term,
-            "this node goes on without the voters that are away: if a disk was put back to an older state, they may have confirmed messages that \
-             the cluster lacks"
+            "this node continues without the voters that are down: if a disk was rolled back to an older state, they may have confirmed \
+             messages that the cluster lacks"
         );
         let absence = |node_id| Absence {
             node_id,

@@ -28,7 +28,7 @@ pub(crate) enum ExportError {
     #[error("this node has no state yet")]
     Empty,
     /// Too many export requests are waiting, or a peer's snapshot is about to be installed.
-    #[error("too many wait for a snapshot of this node")]
+    #[error("too many readers are waiting for a snapshot of this node")]
     Busy,
     /// The replica stops or failed.
     #[error("the replica stopped")]

@@ -76,7 +76,7 @@ impl SnapshotFiles {
                 Ok(file) => file,
                 Err(error) if is_shortage(&error) => return Err(error.into()),
                 Err(error) => {
-                    tracing::error!(%error, "a snapshot file is passed over");
+                    tracing::error!(%error, "a snapshot file is skipped");
                     continue;
                 }
             };

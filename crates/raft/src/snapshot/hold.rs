@@ -75,7 +75,7 @@ impl Holds {
                 held.broken.store(true, Ordering::Release);
                 tracing::warn!(
                     index = held.index,
-                    "a reader of a snapshot took too long: what it held is let go"
+                    "a reader of a snapshot took too long: the snapshot is released"
                 );
             }
             keep

@@ -317,11 +317,11 @@ impl ReplicaState {
         // Record the divergence on disk first, so that a restart does not continue from this state.
         let marked = self.on_divergence.get().map_or(Ok(()), |mark| mark());
         if let Err(error) = marked {
-            tracing::error!(%error, "that this node's state is wrong could not be written down");
+            tracing::error!(%error, "the divergence of this node's state could not be recorded");
         }
         self.fail(&format!(
-            "DIVERGED: after entry {index} this node's state has digest {own:016x}, a majority's {agreed:016x}. The others go \
-             on; at its next start this node takes its state from one of them"
+            "DIVERGED: after entry {index} this node's state has digest {own:016x}, a majority's {agreed:016x}. The others continue; at \
+             its next start this node takes its state from one of them"
         ));
     }
 

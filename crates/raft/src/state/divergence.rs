@@ -156,7 +156,7 @@ impl Digests {
             .filter(|(node, _)| is_new || **node == member);
         for (node, _) in differ {
             self.counts.others_differ.fetch_add(1, Ordering::Relaxed);
-            tracing::error!(%node, index, "a node differs from a majority: it is told, and stops");
+            tracing::error!(%node, index, "a node differs from a majority: it is told to stop");
         }
         match state.own_at(index).filter(|own| *own != agreed) {
             Some(own) => Err(Diverged { index, own, agreed }),

@@ -57,7 +57,7 @@ pub(crate) enum FetchError {
     #[error("the snapshot cannot be written: {0}")]
     Storage(#[from] StorageError),
     /// This node stops.
-    #[error("this node stops")]
+    #[error("this node is stopping")]
     Stopped,
 }
 
@@ -114,7 +114,7 @@ impl Fetcher {
                 let log = self.log.clone();
                 let discarded = R::blocking(move || log.discard_snapshot_parts(u64::MAX)).await;
                 if !matches!(discarded, Ok(Ok(()))) {
-                    tracing::warn!("what came of a snapshot could not be removed");
+                    tracing::warn!("a partly received snapshot could not be removed");
                 }
             }
         }
@@ -138,7 +138,7 @@ impl Fetcher {
     /// the removal.
     pub(crate) async fn discard_or_warn<R: Runtime>(&self, last_index: Option<u64>) {
         if let Err(error) = self.discard::<R>(last_index).await {
-            tracing::warn!(%error, "what was fetched of a snapshot could not be removed");
+            tracing::warn!(%error, "a partly fetched snapshot could not be removed");
         }
     }
 
@@ -239,7 +239,11 @@ impl Fetcher {
         let mut next = writer.last_index().map_or(0, |last| last + 1);
         if next > 0 {
             let bytes = writer.bytes();
-            tracing::info!(from = next, bytes, "a snapshot that was cut off goes on");
+            tracing::info!(
+                from = next,
+                bytes,
+                "an interrupted snapshot transfer resumes"
+            );
             self.progress.add(bytes);
             self.counts.resumed.fetch_add(1, Ordering::Relaxed);
         }
@@ -323,7 +327,7 @@ impl Fetcher {
                 Err(error @ TransportError::Refused { .. }) => return Err(error.into()),
                 Err(error) if tries == AGAIN_MAX => return Err(error.into()),
                 Err(error) => {
-                    tracing::debug!(%from, %error, "a piece of a snapshot did not come");
+                    tracing::debug!(%from, %error, "a piece of a snapshot did not arrive");
                     self.counts.resumed.fetch_add(1, Ordering::Relaxed);
                     tries += 1;
                 }

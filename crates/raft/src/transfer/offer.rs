@@ -87,7 +87,7 @@ impl Offering {
         let mut silent = 0;
         loop {
             if self.transfers.is_stopping() {
-                let closed = ReplicationClosed::new("this node stops");
+                let closed = ReplicationClosed::new("this node is stopping");
                 return Err(StreamingError::Closed(closed));
             }
             match self.ask::<R>(target, vote, wanted, absences).await {

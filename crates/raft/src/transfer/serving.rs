@@ -89,8 +89,8 @@ fn refused(reason: &str, message: impl ToString) -> Refused {
 /// The refusal for a reader whose program would misread the state.
 pub(crate) fn too_new(reader: NodeId, known: u32, version: u32) -> Refused {
     let message = format!(
-        "the cluster's state machine is at version {version}, the program of node {reader} knows up to {known}: \
-         start the release of the other nodes there"
+        "the cluster's state machine is at version {version}, the binary of node {reader} supports up to {known}: start the release of \
+         the other nodes there"
     );
     refused(TOO_NEW, message)
 }
@@ -152,7 +152,7 @@ impl Serving {
         drop(opening);
         let mut table = self.lock();
         if table.closed {
-            return Err(refused(GONE, "this node stops"));
+            return Err(refused(GONE, "this node is stopping"));
         }
         table.made += 1;
         let opened = peer::OpenedSnapshot {

@@ -125,7 +125,7 @@ async fn the_wait_has_no_end_with_the_strict_rule_with_catch_up_or_on_a_disk_kno
             async || {
                 assert!(!cluster.replica(TWO).is_disk_verified());
                 let (node, why) = cluster.replica(THREE).status().peer_disk_doubt?;
-                (calls() > before + 20 && node == TWO && why.contains("if that cannot come back"))
+                (calls() > before + 20 && node == TWO && why.contains("if recovery is impossible"))
                     .then_some(())
             },
         )

@@ -63,7 +63,7 @@ fn endpoints(list: &str) -> Result<Vec<String>, ConfigError> {
             .trim_start_matches("http://")
             .trim_start_matches("https://")
             .trim_end_matches('/');
-        let must = "a list of `host:port` with commas";
+        let must = "a comma-separated list of `host:port`";
         is_address(bare)
             .then(|| bare.to_owned())
             .ok_or_else(|| invalid("join", must, list))
@@ -123,7 +123,7 @@ fn member(text: &str) -> Result<(NodeId, PeerAddress), ConfigError> {
     let wrong = || {
         invalid(
             "bootstrap",
-            "a list of `ID=PEER_HOST:PORT@CLIENT_HOST:PORT` with commas",
+            "a comma-separated list of `ID=PEER_HOST:PORT@CLIENT_HOST:PORT`",
             text,
         )
     };

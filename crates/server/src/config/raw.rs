@@ -9,69 +9,61 @@ use super::{ConfigError, RawSnapshots, RawTls, RawTracing, RawUsers};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawConfig {
-    /// Number of this node. A number is never used again once its disk is lost (required; at least 1).
+    /// This node's id. Never reuse it after its disk is lost (required; at least 1).
     pub node_id: Option<u64>,
     /// Address for clients, `host:port` (required).
     pub listen: Option<String>,
-    /// Address for the other nodes, `host:port`. Until TLS is required, whoever reaches it counts as a node
-    /// (required).
+    /// Address for other nodes. Unless TLS is required, anyone who reaches it is trusted as a node (required).
     pub peer_listen: Option<String>,
-    /// Folder for all data of this node (required).
+    /// Data directory (required).
     pub data_dir: Option<PathBuf>,
-    /// Whether clients may ask the server for its protos, by gRPC reflection (default `true`).
+    /// Enables gRPC reflection (default `true`).
     pub reflection: Option<bool>,
-    /// The first members, the same on each of them: `1=PEER_HOST:PORT@CLIENT_HOST:PORT,2=...`. Only the very
-    /// first start uses it (default none).
+    /// Initial members, read only on the first start: `1=PEER_HOST:PORT@CLIENT_HOST:PORT,2=...` (default none).
     pub bootstrap: Option<String>,
-    /// Identity of the cluster, the same on all nodes. Only the very first start uses it. Give a random one if
-    /// the same addresses have served another cluster before (default made from `bootstrap`; 32 hexadecimal
-    /// digits, not all 0).
+    /// Read only on the first start. Set a random id if another cluster has used the same addresses (default derived from
+    /// `bootstrap`; 32 hexadecimal digits, not all 0).
     pub cluster_id: Option<String>,
-    /// Client addresses of members through which a node with a new number joins: `host:port,...`. It replaces
-    /// `bootstrap` (default none).
+    /// Client addresses through which a new node joins, instead of `bootstrap`: `host:port,...` (default none).
     pub join: Option<String>,
-    /// With `join`: the node gets the log, but never votes (default `false`).
+    /// With `join`, the node replicates but never votes (default `false`).
     pub learner: Option<bool>,
-    /// Accept a disk that was put back to an older state. The node fetches the missing entries from the others
-    /// before it votes again (default `false`).
+    /// Accepts a rolled-back disk, and fetches the missing entries before voting (default `false`).
     pub catch_up: Option<bool>,
-    /// How long the node waits for voters that are away to verify its disk, after a restart of its machine. `false`: for
-    /// ever, which is safe if machines are restored from snapshots. `true`: not at all (default a wait of 30 s).
+    /// After a reboot, the node waits for absent voters to verify its disk. `true` skips the wait. `false` waits indefinitely,
+    /// which is safe with VM snapshots (default a wait of 30 s).
     pub trust_disk: Option<bool>,
-    /// The node votes with a disk that is known to be an older state. Messages that only absent nodes have are
-    /// lost (default `false`).
+    /// Votes with a rolled-back disk, losing messages that only absent nodes have (default `false`).
     pub accept_loss: Option<bool>,
-    /// Address at which clients reach this node, `host:port`. For a node that joins or has moved; a first
-    /// member takes it from `bootstrap` (default `listen`).
+    /// Address announced to clients by a node that joins or has moved. Initial members use `bootstrap` (default `listen`).
     pub advertise: Option<String>,
-    /// Address at which other nodes reach this node, `host:port`. For a node that joins or has moved; a first
-    /// member takes it from `bootstrap` (default `peer_listen`).
+    /// The same for other nodes (default `peer_listen`).
     pub peer_advertise: Option<String>,
-    /// Time in milliseconds without a sign from the leader after which a node starts an election. Give all nodes
-    /// at least ten times the longest round trip between them (default 450; 450 to 10,000).
+    /// Silence from the leader that triggers an election. Use at least ten times the longest round trip between nodes (default
+    /// 450; 450 to 10,000).
     pub election_timeout_ms: Option<u64>,
-    /// Encryption, and the proof that a node is one. [TLS](tls.md) explains it.
+    /// Certificates and private keys for [TLS](tls.md) are PEM text or file paths. The node reloads changes within 3 seconds.
     #[serde(default)]
     pub tls: RawTls,
-    /// The first user, and the way back in. [Users and rights](users.md) explains them.
+    /// Initial and emergency access for [authentication](users.md).
     #[serde(default)]
     pub users: RawUsers,
     /// Limits on what clients may send.
     #[serde(default)]
     pub limits: RawLimits,
-    /// Compaction of the disk.
+    /// Disk compaction.
     #[serde(default)]
     pub storage: RawStorage,
-    /// Snapshots and log for nodes that lag.
+    /// Raft snapshots and log retention.
     #[serde(default)]
     pub snapshots: RawSnapshots,
-    /// Stopping the node.
+    /// Graceful shutdown.
     #[serde(default)]
     pub stop: RawStop,
-    /// Metrics and health checks, for monitoring.
+    /// [Metrics](metrics.md) and health checks.
     #[serde(default)]
     pub metrics: RawMetrics,
-    /// The console, which shows the cluster in a browser.
+    /// The [web console](console.md).
     #[serde(default)]
     pub console: RawConsole,
     /// The node's log.
@@ -86,8 +78,7 @@ pub struct RawConfig {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawStorage {
-    /// Bytes of deleted messages that may stay on disk because they share a file with live ones. Beyond that,
-    /// compaction moves the live ones and frees the files (default 1 GiB; at least 64 MiB).
+    /// Space that deleted messages may occupy before compaction frees it (default 1 GiB; at least 64 MiB).
     pub dead_bytes_max: Option<u64>,
 }
 
@@ -95,7 +86,7 @@ pub struct RawStorage {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawStop {
-    /// Time in milliseconds that calls and streams get to end (default 10,000; 1,000 to 600,000).
+    /// Time that open calls get to finish (default 10,000; 1,000 to 600,000).
     pub timeout_ms: Option<u64>,
 }
 
@@ -103,10 +94,9 @@ pub struct RawStop {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawLog {
-    /// Form of a line: text for people, or one JSON object (default `text`; `text` or `json`).
+    /// Format of log lines (default `text`; `text` or `json`).
     pub format: Option<String>,
-    /// The lines to write: a level, or directives such as `info,ticketrail_raft=debug` (default
-    /// `info,openraft=off`).
+    /// A level, or directives such as `info,ticketrail_raft=debug` (default `info,openraft=off`).
     pub filter: Option<String>,
 }
 
@@ -114,11 +104,9 @@ pub struct RawLog {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawMetrics {
-    /// Address of `/metrics`, `/healthz` and `/readyz`, `host:port`. It serves plain HTTP, and with `[tls]`
-    /// also HTTPS (default off).
+    /// Address of `/metrics`, `/targets`, `/healthz` and `/readyz`. It serves HTTP, and with `[tls]` also HTTPS (default off).
     pub listen: Option<String>,
-    /// Number of queues that have their own series. The oldest queues get them, and all others are summed up.
-    /// As many streams and as many groups get series, too (default 1,000; 0 to 20,000).
+    /// Number of queues, of streams and of groups with their own series (default 1,000; 0 to 20,000).
     pub queues_max: Option<usize>,
 }
 
@@ -126,8 +114,7 @@ pub struct RawMetrics {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawConsole {
-    /// Address of the console, `host:port`. On any address except loopback, users need the token from the
-    /// node's log (default off).
+    /// Address of the console. Beyond loopback, anonymous access needs the token from the node's log (default off).
     pub listen: Option<String>,
 }
 
@@ -135,43 +122,39 @@ pub struct RawConsole {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawLimits {
-    /// Largest message body, in bytes (default 1 MiB; 1 B to 16 MiB).
+    /// Largest message body (default 1 MiB; 1 B to 16 MiB).
     pub body_bytes_max: Option<usize>,
-    /// Most messages in a batch (default 100; 100 to 1,000).
+    /// Messages per batch (default 100; 100 to 1,000).
     pub batch_messages_max: Option<usize>,
-    /// Most bytes in a batch (default 4 MiB; 1 MiB to 16 MiB, never less than `body_bytes_max`, and from
-    /// 256 KiB if `body_bytes_max` allows it).
+    /// Bytes per batch (default 4 MiB; 1 MiB to 16 MiB, never less than `body_bytes_max`, and from 256 KiB if `body_bytes_max`
+    /// allows it).
     pub batch_bytes_max: Option<usize>,
-    /// Bytes of publishes under way. A quarter is reserved for unary calls (default 64 MiB; at least 24 MiB,
-    /// four of the largest requests).
-    pub publish_bytes_max: Option<u32>,
-    /// Bytes of publishes under way on one connection (default 32 MiB; at least 24 MiB, four of the largest
+    /// Publishes in flight. A quarter is reserved for unary calls (default 64 MiB; at least 24 MiB, four of the largest
     /// requests).
+    pub publish_bytes_max: Option<u32>,
+    /// Publishes in flight per connection (default 32 MiB; at least 24 MiB, four of the largest requests).
     pub connection_bytes_max: Option<u32>,
-    /// Bytes of all other requests under way (default 32 MiB; at least 6 MiB, the largest request).
+    /// All other requests in flight (default 32 MiB; at least 6 MiB, the largest request).
     pub reserved_bytes_max: Option<u32>,
-    /// Resident memory in bytes at which the node refuses publishes. Messages in answers may take an eighth of
-    /// it (default 60 % of the machine's or its control group's; at least 256 MiB).
+    /// Resident memory at which publishes are refused. Responses may use an eighth of it (default 60 % of machine or cgroup
+    /// memory; at least 256 MiB).
     pub memory_bytes_max: Option<u64>,
-    /// Free bytes on the disk below which the node refuses publishes (default 512 MiB; at least 0 B).
+    /// Free disk space below which publishes are refused (default 512 MiB; at least 0 B).
     pub disk_free_bytes_min: Option<u64>,
-    /// The same in percent of the disk. The larger of the two counts (default 1; 0 to 90).
+    /// The same as a percentage. The larger applies (default 1; 0 to 90).
     pub disk_free_percent_min: Option<u8>,
-    /// The node refuses publishes when so many entries are committed but not yet applied (default 4,096; at
-    /// least 1).
+    /// Committed but unapplied entries at which publishes are refused (default 4,096; at least 1).
     pub apply_lag_entries_max: Option<u32>,
-    /// Connections of clients, on all their ports together. The process needs an open file for each (default 16,384; at least 1).
+    /// Client connections on all ports. Each needs an open file (default 16,384; at least 1).
     pub connections_max: Option<u32>,
-    /// Open publish streams (default 8,192, or as many as the memory allows; at least 1, at most 512 per GiB
-    /// of `memory_bytes_max`).
+    /// Streaming publishers (default 8,192, memory permitting; at least 1, at most 512 per GiB of `memory_bytes_max`).
     pub publish_streams_max: Option<u32>,
-    /// Open consume streams (default 16,384, or as many as the memory allows; at least 1, at most 512 per GiB
-    /// of `memory_bytes_max`).
+    /// Streaming consumers (default 16,384, memory permitting; at least 1, at most 512 per GiB of `memory_bytes_max`).
     pub consumers_max: Option<u32>,
     /// Calls that wait for messages (default 16,384; at least 1).
     pub long_polls_max: Option<u32>,
-    /// Rate at which backlogs are delivered from the disk while anything is published. Each backlog gets twice
-    /// the rate of the publishes on top (default full speed for about a third of the time; at least 1 MiB).
+    /// Rate at which backlogs are read from disk while clients publish. Each backlog may also be read at twice the publish rate
+    /// (default full speed for about a third of the time; at least 1 MiB).
     pub backlog_bytes_per_second: Option<u64>,
 }
 

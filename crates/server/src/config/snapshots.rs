@@ -13,16 +13,14 @@ const TIB: u64 = 1 << 40;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawSnapshots {
-    /// The node writes a snapshot file when it has applied so many bytes since the last one (default 1 GiB;
-    /// 1 MiB to 1 TiB).
+    /// Bytes applied between snapshots (default 1 GiB; 1 MiB to 1 TiB).
     pub every_bytes: Option<u64>,
-    /// Bytes of log that are kept for nodes that lag. A node that lags further gets a snapshot (default 1 GiB;
-    /// 1 MiB to 1 TiB).
+    /// Log kept for lagging nodes. A node further behind gets a snapshot (default 1 GiB; 1 MiB to 1 TiB).
     pub log_bytes_kept: Option<u64>,
-    /// Highest rate at which a node fetches a snapshot (default 128 MiB; 64 KiB to 1 TiB).
+    /// Rate limit for fetching a snapshot (default 128 MiB; 64 KiB to 1 TiB).
     pub fetch_bytes_per_second: Option<u64>,
-    /// While a peer or a backup reads a snapshot, the node keeps it until so many more bytes are applied. A
-    /// slower reader has to start again (default 8 GiB; 64 MiB to 1 TiB).
+    /// Bytes that may be applied while a peer or backup reads a snapshot. A slower reader must start again (default 8 GiB; 64
+    /// MiB to 1 TiB).
     pub hold_bytes_max: Option<u64>,
 }
 

@@ -13,33 +13,25 @@ use super::{ConfigError, RawConfig};
 #[derive(Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawTls {
-    /// The node's certificate, followed by any intermediate ones. Like the keys and the CA, it is PEM text or
-    /// the path of a file, and the node notices a change within 3 seconds (default none).
+    /// The node's certificate chain (default none).
     pub certificate: Option<String>,
     /// Its private key, without a password (default in `certificate`).
     pub key: Option<String>,
-    /// The certificate authorities that issue the certificates of nodes. Required unless `between_nodes` is
-    /// `false` (default none).
+    /// CAs of node certificates. Required unless `between_nodes` is `false` (default none).
     pub ca: Option<String>,
-    /// The certificate authorities that issue the certificates with which clients log in. A node asks each client for a
-    /// certificate, and requires none (default `ca`).
+    /// CAs of client certificates, which are optional (default `ca`).
     pub client_ca: Option<String>,
-    /// The certificate for other nodes, if clients see one of another CA, such as a public one (default
-    /// `certificate`).
+    /// Separate certificate for other nodes, if clients see one from another CA (default `certificate`).
     pub node_certificate: Option<String>,
     /// Its private key (default in `node_certificate`).
     pub node_key: Option<String>,
-    /// The DNS name that makes a certificate of `ca` that of a node. Issue it to nothing else (default
-    /// `ticketrail-node`).
+    /// DNS name that identifies a certificate as a node's. Issue it to nothing else (default `ticketrail-node`).
     pub node_name: Option<String>,
-    /// Whether nodes use TLS with each other. If not, only clients are encrypted, and anybody who reaches
-    /// `peer_listen` counts as a node (default `true`).
+    /// Encrypts and authenticates connections between nodes (default `true`).
     pub between_nodes: Option<bool>,
-    /// Refuse plain connections from the first start on. Once `ticketrail cluster tls` has set a policy, that
-    /// counts instead (default `false`).
+    /// Refuses plaintext connections. A policy set with `ticketrail cluster tls` overrides it (default `false`).
     pub require: Option<bool>,
-    /// Clients on loopback may connect without TLS even where it is required. Turn it off if a proxy on the
-    /// node's machine forwards connections from elsewhere (default `true`).
+    /// Always allows plaintext clients on loopback. Disable it if a local proxy forwards remote connections (default `true`).
     pub plain_loopback: Option<bool>,
 }
 
@@ -106,7 +98,7 @@ impl RawTls {
             ("tls.key", &self.key),
         )?;
         let for_clients = for_clients.ok_or_else(|| {
-            Error::new("`tls.certificate` is missing: `ticketrail certificate create` makes one")
+            Error::new("`tls.certificate` is missing: `ticketrail certificate create` creates one")
         })?;
         let for_nodes = pair(
             ("tls.node_certificate", &self.node_certificate),
@@ -116,8 +108,8 @@ impl RawTls {
         let between_nodes = self.between_nodes.unwrap_or(true);
         if between_nodes && ca.is_none() {
             return Err(Error::new(
-                "`tls.ca` is missing, by which this node tells other nodes from strangers: give the certificate of the CA that \
-                 issues theirs. To encrypt only clients, set `tls.between_nodes = false`",
+                "`tls.ca` is missing, which this node needs to authenticate other nodes: give the certificate of the CA that issues \
+                 theirs. To encrypt only clients, set `tls.between_nodes = false`",
             ));
         }
         let client_ca = self.client_ca.as_deref();

@@ -10,8 +10,7 @@ use super::validated::invalid;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawTracing {
-    /// Collector for the spans of sampled messages, as OTLP over gRPC: `http://host:port`. The program must be
-    /// built with the feature `otlp` (default off).
+    /// OTLP/gRPC collector, `http://host:port`. The binary must be built with the feature `otlp` (default off).
     pub otlp_endpoint: Option<String>,
 }
 
@@ -23,7 +22,7 @@ impl RawTracing {
             return Ok(None);
         };
         if !cfg!(feature = "otlp") {
-            let must = "left out: this program was built without the feature `otlp`";
+            let must = "left out: this binary was built without the feature `otlp`";
             return Err(invalid(SETTING, must, text));
         }
         match text.strip_prefix("http://").is_some_and(is_address) {

@@ -10,11 +10,10 @@ use super::validated::invalid;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawUsers {
-    /// Makes a new cluster begin closed, with the user `admin`: the id and the SHA-256 of that user's token, as `ID:HEX`.
-    /// `ticketrail init --secure` writes it. Give all first members the same. Only the very first start uses it (default none).
+    /// Token id and hash of the user `admin`, as `ID:HEX`, written by `ticketrail init --secure`. A new cluster then requires
+    /// authentication. Read only on the first start (default none).
     pub first_admin_token_sha256: Option<String>,
-    /// Whether the node serves `admin.sock` in its data folder. Whoever can open that socket is an administrator, without a
-    /// login (default `true`).
+    /// Serves `admin.sock` in the data directory. Anyone who can open it is an administrator (default `true`).
     pub admin_socket: Option<bool>,
 }
 

@@ -187,7 +187,7 @@ impl RawConfig {
         if listen == peer_listen && !listen.ends_with(":0") {
             return Err(invalid(
                 "peer_listen",
-                "another address than `listen`",
+                "different from `listen`",
                 peer_listen,
             ));
         }
@@ -419,7 +419,7 @@ mod tests {
             ),
             (
                 |w| w.peer_listen = w.listen.clone(),
-                "`peer_listen` must be another address",
+                "`peer_listen` must be different from `listen`",
             ),
             (|w| w.data_dir = None, "`data_dir` is missing"),
             (
@@ -447,7 +447,7 @@ mod tests {
                     w.bootstrap = None;
                     w.join = Some("a".into());
                 },
-                "`join` must be a list of `host:port`",
+                "`join` must be a comma-separated list of `host:port`",
             ),
             (
                 |w| {
@@ -500,11 +500,11 @@ mod tests {
             ),
             (
                 |w| w.bootstrap = Some("2=b:1".into()),
-                "`bootstrap` must be a list of `ID=PEER",
+                "`bootstrap` must be a comma-separated list of `ID=PEER",
             ),
             (
                 |w| w.bootstrap = Some("0=b:1@b:2".into()),
-                "`bootstrap` must be a list of `ID=PEER",
+                "`bootstrap` must be a comma-separated list of `ID=PEER",
             ),
             (
                 |w| w.bootstrap = Some("2=b:1@b:2,2=a:1@a:2".into()),

@@ -33,8 +33,8 @@ type Body = UnsyncBoxBody<Bytes, Infallible>;
 pub(crate) type Started = Arc<OnceLock<Arc<MetricSources>>>;
 
 const INDEX: &str = "Ticketrail.\n\
-    /metrics  numbers, for Prometheus\n\
-    /targets  where the numbers of all nodes are, for its http_sd_configs\n\
+    /metrics  metrics, for Prometheus\n\
+    /targets  the metrics addresses of all nodes, for its http_sd_configs\n\
     /healthz  200 while the process works\n\
     /readyz   200 while this node serves clients\n";
 
@@ -112,7 +112,7 @@ async fn answer(
         "/" => plain(StatusCode::OK, INDEX),
         _ => plain(
             StatusCode::NOT_FOUND,
-            "there is /metrics, /targets, /healthz and /readyz\n",
+            "the paths are /metrics, /targets, /healthz and /readyz\n",
         ),
     })
 }
@@ -152,7 +152,7 @@ fn starting(path: &str) -> Response<Body> {
     match path {
         "/healthz" => plain(StatusCode::OK, "ok: it starts\n"),
         _ => unavailable(
-            "not ready: this node reads its disk, or fetches its state from another one\n",
+            "not ready: this node is reading its disk, or fetching its state from another one\n",
         ),
     }
 }

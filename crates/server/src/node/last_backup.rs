@@ -32,7 +32,7 @@ impl LastBackup {
         let now = SystemTime::now();
         *self.at.lock().unwrap_or_else(PoisonError::into_inner) = Some(now);
         if let Err(error) = File::create(&self.file).and_then(|file| file.set_modified(now)) {
-            tracing::warn!(%error, "the time of the last backup cannot be written down");
+            tracing::warn!(%error, "the time of the last backup cannot be saved");
         }
     }
 

@@ -69,12 +69,12 @@ impl OpennessFile {
                 let rights = node.openness().anonymous_rights.join(", ");
                 tracing::warn!(
                     rights,
-                    "this cluster is open: whoever reaches this node has these rights without a login; docs/users.md says how to close it"
+                    "this cluster allows anonymous access: anyone who can reach this node has these permissions; docs/users.md explains how to require authentication"
                 );
             }
             if now != self.kept {
                 if let Err(error) = write(&self.folder, now).await {
-                    tracing::warn!(%error, file = FILE, "a file in the data folder cannot be written, and is tried again");
+                    tracing::warn!(%error, file = FILE, "a file in the data directory cannot be written, and is tried again");
                     tokio::time::sleep(limits::OPENNESS_WRITE_AGAIN).await;
                     continue;
                 }

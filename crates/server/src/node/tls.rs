@@ -47,7 +47,7 @@ pub(super) async fn check_policy(
         check_members(node, policy == TlsPolicy::Require).await?;
         if caller == Protection::Exposed {
             return Err(not_ready(
-                "this call is plain itself, so you could not take it back: connect with TLS first",
+                "this call is itself unencrypted, so you could not undo the change: connect with TLS first",
             ));
         }
     }

@@ -199,8 +199,7 @@ fn problem_in(status: &Status) -> Problem {
 }
 
 fn unknown() -> Problem {
-    let message = "the members may or may not have been changed; look at them, or ask again: a \
-                   change that is already made is answered OK";
+    let message = "the members may or may not have been changed; check them, or ask again: repeating a completed change succeeds";
     Problem::new(Reason::OutcomeUnknown, message).retry_after(limits::RETRY_AFTER)
 }
 

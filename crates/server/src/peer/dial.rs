@@ -77,7 +77,7 @@ impl Dialer {
         Ok(Cancellable::new(
             stream,
             end,
-            "this plain connection gives way to TLS",
+            "this plaintext connection is being replaced by TLS",
         ))
     }
 
@@ -189,8 +189,8 @@ fn note_failure(encryption: &Encryption, port: Party, address: &str, error: &Han
 fn refused(error: &HandshakeError) -> io::Error {
     let advice = match error.failure() {
         HandshakeFailure::NotTls => {
-            ": give it a certificate. If the cluster has gone back to plain while this node was down, stop this node, delete \
-             `tls-policy` in its data folder, and remove `tls.require`"
+            ": give it a certificate. If the cluster has gone back to plaintext while this node was down, stop this node, delete \
+             `tls-policy` in its data directory, and remove `tls.require`"
         }
         HandshakeFailure::Connection => return io::Error::other(error.to_string()),
         HandshakeFailure::Untrusted | HandshakeFailure::Refused => "",
@@ -201,7 +201,7 @@ fn refused(error: &HandshakeError) -> io::Error {
 /// Always uses the scheme `http`: with `https`, tonic would try to do the TLS handshake itself.
 fn endpoint(address: &str) -> Result<Endpoint, String> {
     Endpoint::from_shared(format!("http://{address}"))
-        .map_err(|error| format!("`{address}` is no address: {error}"))
+        .map_err(|error| format!("`{address}` is not an address: {error}"))
 }
 
 async fn connect(address: &str) -> io::Result<TcpStream> {

@@ -49,7 +49,7 @@ impl PeerEndpoint {
             tracing::warn!(
                 sender,
                 %problem,
-                "a node is refused: is `bootstrap` alike on all nodes, and `node_id` another one on each?"
+                "a node is refused: is `bootstrap` the same on all nodes, and `node_id` different on each?"
             );
         });
     }
@@ -203,9 +203,8 @@ fn refused(refusal: &PeerRefusal) -> Problem {
         }
         PeerRefusal::Malformed(what) => Problem::invalid_field("request", format!("whole: {what}")),
         PeerRefusal::Unverified => Problem::new(Reason::NotBootstrapped, refusal.to_string()),
-        PeerRefusal::Stopped => {
-            Problem::new(Reason::ShuttingDown, "this node stops").retry_after(limits::RETRY_AFTER)
-        }
+        PeerRefusal::Stopped => Problem::new(Reason::ShuttingDown, "this node is stopping")
+            .retry_after(limits::RETRY_AFTER),
     }
 }
 

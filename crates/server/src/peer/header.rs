@@ -43,7 +43,9 @@ impl LocalNode {
         let (cluster, own) = (self.cluster_id, self.node);
         let (sender, meant) = (header.sender_node_id, header.target_node_id);
         if header.cluster_id[..] != cluster.to_be_bytes() {
-            return refuse(format!("this is cluster {cluster:032x}, it is of another"));
+            return refuse(format!(
+                "this is cluster {cluster:032x}, it is from another"
+            ));
         }
         if meant != own.0 {
             return refuse(format!("this is node {own}, it is for node {meant}"));

@@ -28,7 +28,7 @@ impl JoinBarrier {
         if self.is_open() {
             return Ok(());
         }
-        let message = "this node's disk is empty and it has no part in the cluster yet";
+        let message = "this node's disk is empty and it is not a member of the cluster yet";
         Err(Problem::new(Reason::NotBootstrapped, message))
     }
 }

@@ -76,10 +76,12 @@ impl<Q: Message + 'static, A: Message + Default + 'static> PeerPipeline<Q, A> {
         let sent = self.send(request);
         async move {
             match sent {
-                Some(answered) => answered
-                    .await
-                    .unwrap_or_else(|_| Err(PipelineError::Broken("this node stops".to_owned()))),
-                None => Err(PipelineError::NotSent("too much waits for it".to_owned())),
+                Some(answered) => answered.await.unwrap_or_else(|_| {
+                    Err(PipelineError::Broken("this node is stopping".to_owned()))
+                }),
+                None => Err(PipelineError::NotSent(
+                    "too many requests are waiting for it".to_owned(),
+                )),
             }
         }
     }
@@ -138,7 +140,7 @@ impl<Q: Message + 'static, A: Message + Default + 'static> PipelineTask<Q, A> {
         let now = Instant::now();
         let since = *self.unanswered_since.get_or_insert(now);
         if self.kind == Kind::Entries && now - since >= limits::PEER_UNANSWERED_MAX {
-            let why = "whoever listens there closes the connection without an answer: another node, or one without a part in this cluster";
+            let why = "the process at that address closes the connection without an answer: another node, or one that is not a member of this cluster";
             self.pause.failed(why, now);
         }
     }

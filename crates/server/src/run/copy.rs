@@ -30,7 +30,8 @@ pub(super) async fn refuse_beside_original(
     }
     let node = peers.me().node;
     Err(RunError::Start(format!(
-        "this folder is a copy of that of node {node}, which is up at `{address}`. To add a node, start it with an empty data folder under a \
-         new id with --join. To move node {node}, stop it first, and copy its folder then. Do not remove node {node}"
+        "this directory is a copy of that of node {node}, which is up at `{address}`. To add a node, start it with an empty data \
+         directory under a new id with --join. To move node {node}, stop it first, and copy its directory then. Do not remove node \
+         {node}"
     )))
 }

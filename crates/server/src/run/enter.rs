@@ -87,7 +87,7 @@ async fn found_or_follow(replica: &Replica, peers: &Peers, members: BTreeMap<Nod
                 Ok(_) if !may_enter => {}
                 Ok(greeting) if greeting.stage == Stage::Member => match peers.admit(node).await {
                     Ok(()) => {
-                        tracing::info!(%node, "the cluster is there and takes this node in");
+                        tracing::info!(%node, "the cluster already exists and admits this node");
                         return peers.join_barrier().open();
                     }
                     Err(status) if reason_of(&status) == Some(Reason::InvalidField) => {
@@ -118,7 +118,7 @@ async fn found_or_follow(replica: &Replica, peers: &Peers, members: BTreeMap<Nod
             let message = "this disk is empty: waiting for a majority of the first members, or for the cluster";
             match began.elapsed() < limits::ENTER_TELL {
                 true => tracing::info!(?waits_for, "{message}"),
-                false => tracing::warn!(?waits_for, "{message}; are the addresses in `bootstrap` right, and alike on all nodes?"),
+                false => tracing::warn!(?waits_for, "{message}; are the addresses in `bootstrap` correct, and the same on all nodes?"),
             }
         });
         sleep(limits::ENTER_AGAIN).await;
@@ -132,7 +132,7 @@ async fn wait_to_be_added(peers: &Peers, address: &PeerAddress) {
         "this disk is empty: waiting to be added: ticketrail cluster add {node} --peer {peer} --client {client}"
     );
     peers.join_barrier().opened().await;
-    tracing::info!("the cluster takes this node in");
+    tracing::info!("the cluster admits this node");
 }
 
 /// Whether a node id can never again be used with this disk.
@@ -144,8 +144,8 @@ pub(super) fn is_gone(standing: Standing) -> bool {
 pub(super) fn used(me: NodeId, by: NodeId, greeting: &Greeting) -> String {
     match (greeting.standing, &greeting.known_at) {
         (Standing::Retired, _) => format!(
-            "node {me} was removed from the cluster (says node {by}) and its id is never used again; to come back, \
-             start it with an empty data folder under a new id with --join"
+            "node {me} was removed from the cluster (says node {by}) and its id is never used again; to rejoin, start it with an empty \
+             data directory under a new id with --join"
         ),
         (_, Some(known)) if greeting.is_up_there => format!(
             "two nodes have the number {me}: the other one is up at `{}` (says node {by}), and the cluster knows it; give this one a \
@@ -154,8 +154,8 @@ pub(super) fn used(me: NodeId, by: NodeId, greeting: &Greeting) -> String {
         ),
         _ => format!(
             "this node's disk is not the one that the cluster (says node {by}) knows as node {me}. Is the right disk mounted at \
-             `data_dir`, and is this node {me}? If the disk of node {me} is lost: start this one with an empty data folder under a new \
-             id with --join, and remove node {me} when the new one votes"
+             `data_dir`, and is this node {me}? If the disk of node {me} is lost: start this one with an empty data directory under a \
+             new id with --join, and remove node {me} when the new one votes"
         ),
     }
 }

@@ -25,9 +25,9 @@ pub(super) fn doubt(
     };
     match () {
         () if now.machine_boot != then.machine_boot => Some("its machine has restarted"),
-        () if now.mount != then.mount => Some("its disk was mounted anew"),
+        () if now.mount != then.mount => Some("its disk was remounted"),
         () if now.files != then.files || was_moved(folder) => {
-            Some("its data folder was copied, moved or changed")
+            Some("its data directory was copied, moved or changed")
         }
         () => None,
     }

@@ -83,9 +83,9 @@ pub(super) async fn cluster_id(
 
 fn not_without_login(node: NodeId) -> String {
     format!(
-        "node {node} cannot join: the cluster needs a login, and this node has no certificate that it knows as a node's. Give it one of the \
-         cluster's CA (`ticketrail init --join --secure`); or start it with `cluster_id` in place of `join`, and add it as an administrator \
-         with `ticketrail cluster add`"
+        "node {node} cannot join: the cluster requires authentication, and this node has no certificate that it recognizes as a node's. \
+         Give it one of the cluster's CA (`ticketrail init --join --secure`); or start it with `cluster_id` in place of `join`, and add \
+         it as an administrator with `ticketrail cluster add`"
     )
 }
 
@@ -97,7 +97,7 @@ fn not_without_tls(endpoint: &str, encryption: &Encryption) -> String {
     };
     format!(
         "this node cannot join: the cluster at `{endpoint}` requires TLS, and {why}. A node needs a certificate of the cluster's CA: \
-         `ticketrail init --join --secure` writes its settings"
+         `ticketrail init --join --secure` writes its configuration"
     )
 }
 
@@ -166,7 +166,7 @@ pub(super) async fn join(replica: &Replica, peers: &Peers, joining: Joining) {
     if until_done(replica, peers, endpoints, "become a voter", promote).await {
         tracing::info!("this node votes");
         if let Err(error) = tokio::fs::remove_file(&to_vote).await {
-            tracing::warn!(%error, file = %to_vote.display(), "a file that says that this node is to vote stays");
+            tracing::warn!(%error, file = %to_vote.display(), "the file that marks this node for promotion could not be removed");
         }
     }
 }
@@ -189,8 +189,8 @@ async fn reaches_leader(replica: &Replica, peers: &Peers, is_told: &mut bool) ->
                     %leader,
                     address = known.map(|member| member.address.peer.as_str()),
                     why,
-                    "this node cannot reach its leader, and asks for no vote until it can: open the way there, or correct the leader's \
-                     address with `ticketrail cluster add {leader}`"
+                    "this node cannot reach its leader, and asks for no vote until it can: check the network and firewall, or correct \
+                     the leader's address with `ticketrail cluster add {leader}`"
                 );
             }
         }
@@ -232,7 +232,7 @@ async fn until_done<T, F: Future<Output = Result<T, Status>>>(
                 // Not fatal: this node joined before the cluster required logins, and only repeats its request at each start.
                 Some(Reason::NotLoggedIn) if replica.is_initialized() => {
                     tracing::info!(
-                        "this node has no login, and does not ask to {what}: an administrator can do that for it"
+                        "this node has no credentials, and does not ask to {what}: an administrator can do that for it"
                     );
                     return false;
                 }

@@ -122,7 +122,7 @@ pub(super) async fn follow_members(
             let write = move || known_members::write(&data_dir, &written);
             match tokio::task::spawn_blocking(write).await {
                 Ok(Err(error)) if !told => {
-                    tracing::warn!(%error, "the members cannot be written down; it is tried again");
+                    tracing::warn!(%error, "the members cannot be saved; it is tried again");
                     told = true;
                 }
                 Ok(Err(_)) => {}

@@ -45,8 +45,8 @@ pub enum RunError {
     },
     /// The data folder is empty and nothing says which cluster to make.
     #[error(
-        "`{folder}` is empty: give `bootstrap` with the first members for the very first start of a cluster, `join` with \
-         endpoints of members to come into one, or `cluster_id` to wait until this node is added"
+        "`{folder}` is empty: give `bootstrap` with the first members for the very first start of a cluster, `join` with endpoints of \
+         members to join one, or `cluster_id` to wait until this node is added"
     )]
     NotBootstrapped {
         /// The path of the data folder.
@@ -78,7 +78,7 @@ pub enum RunError {
     Start(String),
     /// The limit on open files is too low to open all files of the data folder.
     #[error(
-        "too few open files to start ({limit}), and nothing is damaged: {}. It came as far as: {failed}",
+        "too few open files to start ({limit}), and nothing is damaged: {}. The step that failed: {failed}",
         files::ADVICE
     )]
     TooFewFiles {

@@ -61,7 +61,7 @@ impl OwnAddress {
                     let refused = format!("this node is refused: {why}");
                     return broker.replica().fail(&refused);
                 }
-                told.again(|| tracing::info!(why, "waiting to tell this node's new address"));
+                told.again(|| tracing::info!(why, "waiting to announce this node's new address"));
             }
             sleep(limits::ENTER_AGAIN).await;
         }
@@ -69,7 +69,7 @@ impl OwnAddress {
         if now != before
             && let Err(error) = data_folder::write(&self.folder, FILE, now).await
         {
-            tracing::warn!(%error, "this node's addresses cannot be written down");
+            tracing::warn!(%error, "this node's addresses cannot be saved");
         }
         warn_if_lost(&broker.replica().status(), &peers).await;
     }
@@ -108,7 +108,11 @@ impl OwnAddress {
             let deadline = Instant::now() + limits::JOIN_WAIT_MAX;
             set_own(broker, peers, &wanted, deadline).await?;
             let (from, to) = (line(known), line(&wanted));
-            tracing::info!(from, to, "this node has moved, as its settings say");
+            tracing::info!(
+                from,
+                to,
+                "this node has moved, according to its configuration"
+            );
         }
         Ok(())
     }

@@ -405,7 +405,7 @@ fn admin_socket(config: &ServerConfig) -> Option<AdminSocket> {
     AdminSocket::remove_stale(&config.data_dir);
     let bound = (config.users.admin_socket).then(|| AdminSocket::bind(&config.data_dir))?;
     let warn = |error: &std::io::Error| {
-        tracing::warn!(%error, "`admin.sock` cannot be made in the data folder, so a lost password cannot be reset on this node");
+        tracing::warn!(%error, "`admin.sock` cannot be created in the data directory, so a lost password cannot be reset on this node");
     };
     bound.inspect_err(warn).ok()
 }

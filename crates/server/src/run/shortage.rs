@@ -26,13 +26,13 @@ fn tell(before: &LogShortage, now: &LogShortage) {
             reason,
             "the log waits, and this node stores nothing meanwhile"
         ),
-        (Some(_), None) => tracing::info!("the log goes on"),
+        (Some(_), None) => tracing::info!("the log accepts writes again"),
         _ => {}
     }
     let is_new = now.times_shared > before.times_shared;
     if is_new {
         tracing::warn!(
-            "a snapshot or a copy shares the space that the log has written ahead: it is taken anew, as far as the disk has space"
+            "a snapshot or a copy shares the space that the log has preallocated: it is allocated again, as far as the disk has space"
         );
     }
     if now.shared_bytes == 0 && (is_new || before.shared_bytes > 0) {

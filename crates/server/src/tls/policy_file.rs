@@ -65,7 +65,7 @@ impl PolicyFile {
         if kept.policy > encryption.strictest() && !is_settled {
             let lacks = match encryption.config() {
                 Some(_) => "`tls.between_nodes` is false",
-                None => "its settings have no `tls.certificate`",
+                None => "its configuration has no `tls.certificate`",
             };
             return Err(format!(
                 "the cluster requires TLS, as this node knows from its last run, but {lacks}: give it its `[tls]` again. To turn TLS off, first run \

@@ -142,7 +142,7 @@ pub(crate) async fn follow_policy(encryption: Encryption, broker: Broker, file: 
             let file = file.clone();
             match spawn_blocking(move || file.write(kept)).await {
                 Ok(Err(error)) => drop(told.again_after(limits::STRANGER_TELL, || {
-                    tracing::warn!(%error, "the TLS policy cannot be written down; it is tried again");
+                    tracing::warn!(%error, "the TLS policy cannot be saved; it is tried again");
                 })),
                 Ok(Ok(())) | Err(_) => written = Some(kept),
             }

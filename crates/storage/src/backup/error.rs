@@ -18,26 +18,27 @@ pub enum BackupError {
         source: io::Error,
     },
     /// There is something in the folder already.
-    #[error("the folder is not empty, it holds `{found}`; name one that is empty or not there")]
+    #[error(
+        "the directory is not empty, it contains `{found}`; name one that is empty or does not exist"
+    )]
     NotEmpty {
         /// The name of one entry that was found in the folder.
         found: String,
     },
     /// The files of a backup are there already, without a manifest.
     #[error(
-        "the folder is not empty: it holds a backup that is still being written, or was killed; if none runs, remove its \
-         files, which are of no use without a `manifest`"
+        "the directory is not empty: it holds a backup that is still being written, or was killed; if none runs, remove its files, which \
+         are of no use without a `manifest`"
     )]
     Leftover,
     /// There is no manifest.
     #[error(
-        "the folder holds no `manifest`: it is no backup, or one that did not come to its end, which is of no use; \
-         take another one"
+        "the directory holds no `manifest`: it is not a backup, or is an incomplete one that cannot be restored; take another one"
     )]
     Unfinished,
     /// One of the files is not there.
     #[error(
-        "`{file}` of the backup is missing; copy the whole folder again, or use another backup"
+        "`{file}` of the backup is missing; copy the whole directory again, or use another backup"
     )]
     Missing {
         /// The missing file.
@@ -57,8 +58,7 @@ pub enum BackupError {
     },
     /// A file may be intact, but is not the one that the manifest describes.
     #[error(
-        "`{file}` of the backup {what}: it was cut off, or is another backup's; copy the whole folder again, or use \
-         another backup"
+        "`{file}` of the backup {what}: it was truncated, or is another backup's; copy the whole directory again, or use another backup"
     )]
     NotTheManifests {
         /// File inside the folder.
@@ -68,7 +68,7 @@ pub enum BackupError {
     },
     /// The backup was written by a newer version of this software.
     #[error(
-        "`{file}` of the backup has format version {found}, this software knows up to {known}: use a newer one"
+        "`{file}` of the backup has format version {found}, this binary supports up to {known}: use a newer one"
     )]
     NewerFormat {
         /// File inside the folder.

@@ -31,7 +31,7 @@ impl Backup {
         if !folder.is_dir() {
             return Err(BackupError::Unfinished);
         }
-        let disk = OsDisk::new(folder).map_err(BackupError::io("open the folder", "."))?;
+        let disk = OsDisk::new(folder).map_err(BackupError::io("open the directory", "."))?;
         Self::open(Arc::new(disk))
     }
 
@@ -139,7 +139,7 @@ fn must_be(file: &'static str, found: Seal, seal: Seal) -> Result<(), BackupErro
     if found == seal {
         return Ok(());
     }
-    let what = "has another checksum than the manifest tells of".to_owned();
+    let what = "does not match the checksum in the manifest".to_owned();
     Err(BackupError::NotTheManifests { file, what })
 }
 

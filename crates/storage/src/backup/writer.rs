@@ -47,7 +47,7 @@ impl BackupWriter {
     ) -> Result<Self, BackupError> {
         Self::check_folder(folder)?;
         let made = (!folder.exists()).then(|| folder.to_owned());
-        let disk = OsDisk::new(folder).map_err(BackupError::io("make the folder", "."))?;
+        let disk = OsDisk::new(folder).map_err(BackupError::io("create the directory", "."))?;
         Self::create_on(Arc::new(disk), made, owner, last)
     }
 

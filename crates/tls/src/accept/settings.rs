@@ -11,7 +11,7 @@ use crate::trust::verify::{ExpectedName, Verifier, check_issuer, name_of};
 use crate::x509::certificate::{Certificate, quoted};
 use crate::x509::pem::Pem;
 
-const RESTART: &str = "If this is meant, restart the node";
+const RESTART: &str = "If this is intended, restart the node";
 
 /// The texts that a node's certificates are read from.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -283,7 +283,7 @@ pub(crate) fn name_of(text: &str) -> Result<ServerName<'static>, Error> {
     let bare = text.trim_start_matches('[').trim_end_matches(']');
     ServerName::try_from(bare.to_owned()).map_err(|_| {
         Error(format!(
-            "`{text}` is no DNS name or IP address: write it without a scheme and a port"
+            "`{text}` is not a DNS name or IP address: write it without a scheme and a port"
         ))
     })
 }

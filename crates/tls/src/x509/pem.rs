@@ -145,13 +145,13 @@ impl Pem {
         self.check_whole()?;
         if self.text.contains("ENCRYPTED PRIVATE KEY") || self.text.contains("Proc-Type: 4,") {
             return Err(self.error(
-                "has a key with a password, which nobody can type here: decrypt it with `openssl pkey -in FILE -out NEW`",
+                "has a private key with a password, which is not supported: decrypt it with `openssl pkey -in FILE -out NEW`",
             ));
         }
         match PrivateKeyDer::from_pem_slice(self.text.as_bytes()) {
             Ok(key) => Ok(key),
             Err(rustls::pki_types::pem::Error::NoItemsFound) => Err(self.lacks("private key")),
-            Err(_) => Err(self.error("has a damaged key: copy it again")),
+            Err(_) => Err(self.error("has a damaged private key: copy it again")),
         }
     }
 
@@ -217,12 +217,12 @@ fn read(path: &Path, origin: &str) -> Result<Vec<u8>, Error> {
         .and_then(|file| file.take(limits::PEM_BYTES_MAX + 1).read_to_end(&mut bytes));
     match read {
         Ok(count) if count as u64 > limits::PEM_BYTES_MAX => Err(Error(format!(
-            "{origin} has more than {} MiB, so it is no certificate or key",
+            "{origin} has more than {} MiB, so it is not a certificate or key",
             limits::PEM_BYTES_MAX >> 20
         ))),
         Ok(_) => Ok(bytes),
         Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Err(Error(format!(
-            "{origin} cannot be read: permission denied; let this process's user or group read the file and enter its folders"
+            "{origin} cannot be read: permission denied; let this process's user or group read the file and enter its directories"
         ))),
         Err(error) => Err(Error(format!("{origin} cannot be read: {error}"))),
     }

@@ -150,7 +150,7 @@ async fn a_client_trusts_the_host_or_the_name_of_the_cluster_and_says_what_it_fo
         connect(&by_name("b.example").unwrap(), &node).await,
         &["not for `b.example`"],
     );
-    assert_says(by_name("https://a.example"), &["no DNS name"]);
+    assert_says(by_name("https://a.example"), &["not a DNS name"]);
     let of_system = Connector::new(Trust::system(), None).unwrap();
     assert_says(
         connect(&of_system, &node).await,
@@ -337,7 +337,7 @@ fn a_running_node_keeps_its_certificate_until_a_good_one_comes() {
         (
             with(&good.certificate, &other.key),
             &ours.pem,
-            "is not that of the certificate",
+            "does not match the certificate",
         ),
         (
             with(&good.certificate, &good.certificate),

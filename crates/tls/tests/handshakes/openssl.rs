@@ -182,7 +182,7 @@ async fn keys_of_java_work_and_so_does_a_ca_that_is_trusted_in_place_of_its_root
     for (script, cause) in [
         (
             &*format!("leaf root; key leaf; {as_java}"),
-            "is not that of the certificate",
+            "does not match the certificate",
         ),
         ("key leaf secp521r1; leaf root", "(ECDSA P-521)"),
         (

@@ -76,10 +76,10 @@ async fn positions_outside_of_the_stream(cluster: &Cluster) {
     let mut streams = cluster.streams(0);
     let time = |seconds| at(Kind::Time(prost_types::Timestamp { seconds, nanos: 0 }));
     for (position, why) in [
-        (at(Kind::Offset(1)), "was cut"),
+        (at(Kind::Offset(1)), "was trimmed"),
         (at(Kind::Offset(6)), "beyond the end"),
         (at(Kind::Offset(u64::MAX)), "beyond the end"),
-        (time(1), "were cut"),
+        (time(1), "were trimmed"),
         (time(i64::MAX), "ahead"),
     ] {
         for answer in [

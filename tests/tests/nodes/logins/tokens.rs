@@ -45,7 +45,7 @@ async fn a_wrong_a_shortened_and_a_foreign_token_have_their_sentences() {
     for (presented, words) in [
         (wrong.as_str(), "not accepted"),
         (&token[..70], "shortened: it has 70 characters"),
-        ("eyJhbGciOi", "no token of Ticketrail"),
+        ("eyJhbGciOi", "not a Ticketrail token"),
     ] {
         let answer = who(&cluster.with_token(presented).channel(0)).await;
         let said = refused(answer, Reason::NotLoggedIn);
@@ -103,7 +103,7 @@ async fn a_token_ends_at_its_time_in_an_idle_cluster_and_ends_its_stream() {
     let ended = tokio::time::timeout(PATIENCE, ends).await.unwrap();
     refused(ended, Reason::NotLoggedIn);
     let said = refused(who(&brief.channel(0)).await, Reason::NotLoggedIn);
-    assert!(said.contains("has ended at"), "{said}");
+    assert!(said.contains("expired at"), "{said}");
     assert_eq!(name(&lasting.channel(0)).await, "billing");
 }
 

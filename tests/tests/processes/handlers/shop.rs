@@ -133,7 +133,7 @@ async fn lose_the_majority(
     let mail = producer.publish(MAILS, "we are back").await.unwrap();
     let mailer = client.consumer(MAILS).handle(|_| async { Ok(()) });
     let outage = async {
-        log::says(ORDERS, "no consume stream").await;
+        log::says(ORDERS, "no subscription").await;
         log::says(MAILS, "no publish stream").await;
         // The length of the outage is what is tested.
         sleep(away).await;

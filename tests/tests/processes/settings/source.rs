@@ -37,9 +37,13 @@ impl Setting {
     }
 
     pub(super) fn row(&self, flag: &str) -> String {
+        let range = match self.bounds.as_str() {
+            "" => String::new(),
+            bounds => format!(" ({bounds})"),
+        };
         format!(
-            "| `{}` | {flag} | {} | {} | {} |\n",
-            self.name, self.default, self.bounds, self.meaning
+            "| `{}`{flag} | {}{range} | {} |\n",
+            self.name, self.default, self.meaning
         )
     }
 }

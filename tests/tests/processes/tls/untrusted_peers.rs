@@ -151,7 +151,12 @@ pub(super) async fn a_stranger_can_neither_join_nor_be_added(site: &mut Site) {
             Some(site.other_ca.settings()),
             &*issued_by_own,
         ),
-        (13, Entrance::Join, Some(knows_the_ca), "needs a login"),
+        (
+            13,
+            Entrance::Join,
+            Some(knows_the_ca),
+            "requires authentication",
+        ),
         (14, Entrance::Wait, None, "TLS"),
         (
             15,

@@ -232,7 +232,7 @@ pub(super) async fn a_node_that_is_cut_off_serves_no_deleted_user(closed: &Close
 async fn has_noticed(cluster: &Cluster, id: NodeId, log_from: usize) {
     until("the node to be alone", READY_WITHIN, async || {
         let log = cluster.log_text(id).split_off(log_from);
-        log.find("no majority of the nodes is there").ok_or(log)
+        log.find("cannot reach a majority of the nodes").ok_or(log)
     })
     .await;
 }

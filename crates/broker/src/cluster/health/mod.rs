@@ -147,7 +147,7 @@ pub(crate) async fn watch(cluster: Arc<Cluster>) {
         cluster.observed().progress.note(&status);
         let Some(unhealthy) = cluster.observed().health(&status).unhealthy else {
             if !std::mem::take(&mut told).is_empty() {
-                tracing::info!("this node is well again");
+                tracing::info!("this node is healthy again");
             }
             unhealthy_checks = 0;
             continue;
@@ -157,7 +157,7 @@ pub(crate) async fn watch(cluster: Arc<Cluster>) {
             false => 0,
         };
         if unhealthy_checks > PATIENCE_LOOKS && told.insert(unhealthy.word()) {
-            tracing::warn!(why = unhealthy.to_string(), "this node is not well");
+            tracing::warn!(why = unhealthy.to_string(), "this node is unhealthy");
         }
     }
 }

@@ -6,10 +6,10 @@ use ticketrail_core::NodeId;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unhealthy {
     /// The node is shutting down.
-    #[error("this node stops")]
+    #[error("this node is stopping")]
     Stops,
     /// Entries are waiting to be synced to the disk, and no sync completes.
-    #[error("its disk hangs: what was written seconds ago is not synced")]
+    #[error("its disk hangs: writes from seconds ago are not synced")]
     DiskHangs,
     /// The node's disk may be an outdated copy. The text says why.
     #[error("{0}")]
@@ -18,12 +18,12 @@ pub enum Unhealthy {
     #[error("no leader is known")]
     NoLeader,
     /// The node leads but no majority answers, or it follows a leader that has gone silent.
-    #[error("no majority was heard of lately")]
+    #[error("it has not heard from a majority recently")]
     NoMajority,
     /// The leader reaches this node, but this node cannot reach the leader.
     #[error(
-        "it hears its leader, node {leader}, and cannot reach it at `{address}` ({why}): open the way there, or correct that address \
-         with `ticketrail cluster add {leader}`"
+        "it hears its leader, node {leader}, but cannot reach it at `{address}` ({why}): check the network and firewall, or correct that \
+         address with `ticketrail cluster add {leader}`"
     )]
     LeaderUnreachable {
         /// The leader.
@@ -37,10 +37,10 @@ pub enum Unhealthy {
     #[error("it has not reached its leader yet")]
     LeaderUntried,
     /// The leader's log begins after the end of this node's log.
-    #[error("it fetches a snapshot")]
+    #[error("it is fetching a snapshot")]
     Fetches,
     /// The node learns of committed entries, but applies none.
-    #[error("it hears its leader and gets no further: it is {} behind", count(*.entries))]
+    #[error("it hears its leader but makes no progress: it is {} behind", count(*.entries))]
     Stuck {
         /// The number of committed entries that the node lacks.
         entries: u64,
@@ -52,10 +52,10 @@ pub enum Unhealthy {
         entries: u64,
     },
     /// The node has just come back, and is catching up on the entries that it missed.
-    #[error("it still applies what was committed before")]
+    #[error("it is still applying committed entries")]
     CatchesUp,
     /// The node leads, and a majority answers its heartbeats but does not store its entries.
-    #[error("it leads, and no majority stores its entries")]
+    #[error("it is the leader, but no majority stores its entries")]
     CommitsNothing,
     /// The leader reports that this node's acknowledgements are overdue, whether or not the node has the entries.
     #[error("its leader has waited for seconds for it to acknowledge {}", count(*.entries))]

@@ -130,7 +130,7 @@ impl Cluster {
                 && !self.is_away(**other, member)
         });
         if let Some((other, _)) = taken {
-            let must = format!("another address than that of node {other}");
+            let must = format!("different from that of node {other}");
             return Err(Problem::invalid_field("client_address", must));
         }
         // For an existing member, this checks that it still has the same disk.
@@ -266,7 +266,7 @@ impl Cluster {
                     .filter(|(node, member)| **node != status.node_id && member.voter)
                     .filter(|(_, member)| answers(member));
                 let most_complete = able.max_by_key(|(_, member)| member.matched_index);
-                let message = "no other voter answers that could lead; bring one back first";
+                let message = "no other voter is available to lead; bring one back first";
                 *most_complete
                     .ok_or_else(|| Problem::new(Reason::NoMajority, message))?
                     .0
@@ -287,13 +287,13 @@ impl Cluster {
                     return Ok(leader);
                 }
                 let message =
-                    format!("node {leader} was quicker than node {asked} and leads; ask again");
+                    format!("node {leader} won the election instead of node {asked}; ask again");
                 Err(Problem::new(Reason::TransferFailed, message).with("leader_node_id", leader))
             }
             Ok(Err(_)) => Err(crate::log::submit::stopped()),
             Err(_) => {
                 let message = format!(
-                    "node {asked} did not take the leadership over in time; look at its log, then ask again"
+                    "node {asked} did not take over the leadership in time; check its log, then ask again"
                 );
                 Err(Problem::new(Reason::TransferFailed, message))
             }
@@ -329,7 +329,7 @@ impl Cluster {
                 }
                 Ok(Err(ChangeError::NotLeader { .. })) => return Err(Problem::not_leader(None)),
                 Ok(Err(ChangeError::Refused(why))) => {
-                    let message = format!("the members cannot be changed so: {why}");
+                    let message = format!("this membership change is not possible: {why}");
                     return Err(Problem::new(Reason::Internal, message));
                 }
                 Ok(Err(ChangeError::Unknown | ChangeError::Stopped)) | Err(_) => {
@@ -412,18 +412,17 @@ fn caught_up(status: &Status, node: NodeId) -> Result<(), Problem> {
 
 fn no_such_node(node: NodeId) -> Problem {
     let message =
-        format!("node {node} is no member of this cluster; see `ticketrail cluster status`");
+        format!("node {node} is not a member of this cluster; see `ticketrail cluster status`");
     Problem::new(Reason::NodeNotFound, message).with("node_id", node)
 }
 
 fn in_progress() -> Problem {
-    let message = "another change of the members is under way; try again when it is done";
+    let message = "another membership change is in progress; try again when it is done";
     Problem::new(Reason::ChangeInProgress, message)
 }
 
 fn outcome_unknown() -> Problem {
-    let message = "the members may or may not have been changed; look at them, or ask again: a \
-                   change that is already made is answered OK";
+    let message = "the members may or may not have been changed; check them, or ask again: repeating a completed change succeeds";
     Problem::new(Reason::OutcomeUnknown, message).retry_after(RETRY_AFTER)
 }
 

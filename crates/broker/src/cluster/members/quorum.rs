@@ -25,8 +25,7 @@ pub(super) fn check(status: &Status, voters: &BTreeSet<NodeId>) -> Result<(), Pr
             .to_owned()
     } else {
         format!(
-            "only {there} of {} voters that are left would answer, no majority; bring back node {} first, or \
-             promote others",
+            "only {there} of {} remaining voters would answer, which is not a majority; bring back node {} first, or promote others",
             voters.len(),
             missing.join(", ")
         )

@@ -88,7 +88,7 @@ impl Settlements {
         gathered: &mut Gathered,
     ) -> Result<(), Problem> {
         if is_full {
-            let must = "without so many repetitions of the same deliveries";
+            let must = "free of excessive repetitions of the same deliveries";
             return Err(Problem::invalid_field("first_delivery_id", must));
         }
         let runs = self.runs(range);
@@ -247,7 +247,9 @@ fn unknown_delivery(range: &DeliveryRange<'_>, next: u64) -> Problem {
         next => format!("1..={} were sent", next - 1),
     };
     let field = "first_delivery_id";
-    let message = format!("`{field}`: deliveries {first}..={last} are not on this stream; {known}");
+    let message = format!(
+        "`{field}`: deliveries {first}..={last} do not belong to this subscription; {known}"
+    );
     Problem::new(Reason::UnknownDelivery, message.clone()).field(field, message)
 }
 

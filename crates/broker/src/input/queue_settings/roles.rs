@@ -33,13 +33,15 @@ fn advice(role: Role, name: &str) -> &'static str {
             "absent for a work queue: use `message_ttl`, or create a queue of the kind STREAM"
         }
         (Role::WorkQueue, "keep_forever") => {
-            "absent for a work queue, which forgets what is acknowledged: create a queue of the kind STREAM"
+            "absent for a work queue, which deletes acknowledged messages: create a queue of the kind STREAM"
         }
         (Role::WorkQueue, _) => "absent for a work queue",
         (Role::Stream, "message_ttl") => {
             "absent for a stream: `max_age` says how long it keeps messages"
         }
-        (Role::Stream, "overflow") => "absent for a stream, which always cuts its oldest messages",
+        (Role::Stream, "overflow") => {
+            "absent for a stream, which always deletes its oldest messages"
+        }
         (Role::Stream, "idle_expiry") => {
             "absent for a stream, which stays until it is deleted; its groups may have it"
         }
@@ -50,7 +52,7 @@ fn advice(role: Role, name: &str) -> &'static str {
             "max_age" | "max_bytes" | "max_messages" | "keep_forever" | "message_ttl" | "overflow",
         ) => "absent for a group: the retention of its stream says what is kept",
         (Role::Group, "deduplication" | "deduplication_window") => {
-            "absent for a group: its stream leaves duplicates out when they are published"
+            "absent for a group: its stream drops duplicates when they are published"
         }
         (Role::Group, _) => "absent for a group",
     }
@@ -88,7 +90,7 @@ pub(super) fn check_retention(has_limit: bool, keep_forever: bool) -> Checked<()
             Err(Problem::invalid_field("settings.keep_forever", must))
         }
         (false, false) => {
-            let must = "true for a stream without a limit: say what it keeps with `max_age`, `max_bytes` or `max_messages`, or that it keeps everything";
+            let must = "true for a stream without a limit: set its retention with `max_age`, `max_bytes` or `max_messages`, or confirm that it keeps everything";
             Err(Problem::invalid_field("settings.keep_forever", must))
         }
         _ => Ok(()),

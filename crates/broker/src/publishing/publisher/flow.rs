@@ -14,7 +14,7 @@ use crate::runtime::sleep_until_some;
 use crate::runtime::when_woken::WhenWoken;
 
 /// The pause message for when other publishes have exhausted the budget of in-flight bytes.
-const BUSY: &str = "this node has as many publishes under way as it may (`limits.publish_bytes_max`, `limits.connection_bytes_max`)";
+const BUSY: &str = "this node has reached its limit of publishes in flight (`limits.publish_bytes_max`, `limits.connection_bytes_max`)";
 
 type Change = WhenWoken<Pin<Box<dyn Future<Output = ()> + Send + Sync>>>;
 

@@ -99,8 +99,8 @@ pub(super) async fn check_way_back(
         return Ok(());
     };
     let message = format!(
-        "node {node} gets no vote: it cannot reach its leader, node {me}, at `{}` ({why}); open the way there, or correct that address \
-         with `ticketrail cluster add {me}`",
+        "node {node} gets no vote: it cannot reach its leader, node {me}, at `{}` ({why}); check the network and firewall, or correct \
+         that address with `ticketrail cluster add {me}`",
         leader.address.peer
     );
     Err(Problem::new(Reason::NodeUnreachable, message).with("node_id", node))
@@ -118,8 +118,8 @@ async fn check_old_address_is_left(
         return Ok(());
     }
     let message = format!(
-        "node {node} still answers at `{old}`, so the process at the new address runs on a copy of its folder. To move the node, stop it \
-         first and take its folder as it is then. For one more node, start with an empty data folder under a new id with --join"
+        "node {node} still answers at `{old}`, so the process at the new address runs on a copy of its directory. To move the node, stop \
+         it first and then copy its directory. To add a node, start with an empty data directory under a new id with --join"
     );
     Err(Problem::new(Reason::NodeIdUsed, message).with("node_id", node))
 }

@@ -104,16 +104,16 @@ pub(crate) fn check_version(broker: &Broker, process: PeerProcess) -> Result<(),
         return Ok(());
     }
     let must = format!(
-        "a node with the release of the other nodes: the cluster's state machine is at version {version}, the program of \
-         node {node} knows up to {known}"
+        "a node with the release of the other nodes: the cluster's state machine is at version {version}, the binary of node {node} \
+         supports up to {known}"
     );
     Err(Problem::invalid_field("node_id", must))
 }
 
 fn unreachable(node: NodeId, address: &str, why: &str) -> Problem {
     let message = format!(
-        "node {node} does not answer at `{address}` as a node of this cluster ({why}); start it with `ticketrail serve --join`, or \
-         with `ticketrail serve --cluster-id` and an empty data folder, and check the address"
+        "node {node} does not answer at `{address}` as a node of this cluster ({why}); start it with `ticketrail serve --join`, or with \
+         `ticketrail serve --cluster-id` and an empty data directory, and check the address"
     );
     Problem::new(Reason::NodeUnreachable, message).with("node_id", node)
 }

@@ -81,7 +81,7 @@ pub(crate) fn recover(disk: &Arc<dyn Disk>, config: &LogConfig) -> Result<Recove
             return Err(StorageError::damaged(
                 vote::FILE,
                 0,
-                "missing, though the folder holds a log",
+                "missing, though the directory holds a log",
             ));
         }
         VoteFile::create(&**disk, config.owner())
