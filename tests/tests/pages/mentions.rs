@@ -9,9 +9,10 @@ use ticketrail_tests::pages::{name, root};
 
 use super::links::prose;
 
-const PAGES: [&str; 7] = [
+const PAGES: [&str; 8] = [
     "ARCHITECTURE.md",
     "CONTRIBUTING.md",
+    "crates/README.md",
     "crates/broker/README.md",
     "crates/core/README.md",
     "crates/gateway/README.md",
