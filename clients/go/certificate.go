@@ -15,7 +15,7 @@ func (l *login) clientCertificate(request *tls.CertificateRequestInfo) (*tls.Cer
 		return &tls.Certificate{}, nil
 	}
 	if err := l.readCertificate(); !l.isUnreadable.Swap(err != nil) && err != nil {
-		l.logger.Printf("the files of `%s` cannot be used, so the earlier certificate is shown: %v", l.setting, err)
+		l.logger.Printf("the files of `%s` cannot be used, so the earlier certificate is presented: %v", l.setting, err)
 	}
 	// Without the names of the CAs: the node judges the issuer, and says why.
 	signatures := tls.CertificateRequestInfo{SignatureSchemes: request.SignatureSchemes, Version: request.Version}

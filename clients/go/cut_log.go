@@ -41,6 +41,6 @@ func (c *cutLog) write() {
 	if c.logged == 0 {
 		since = "since it was created"
 	}
-	c.cluster.options.Logger.Printf("%s has lost messages, which retention or a purge cut before they were done: %d %s", c.source.title(), c.cut-c.logged, since)
+	c.cluster.options.Logger.Printf("%s has lost messages, which retention or a purge deleted before they were processed: %d %s", c.source.title(), c.cut-c.logged, since)
 	c.logged = c.cut
 }

@@ -38,15 +38,16 @@ type Binding struct {
 	Exchange   string
 	Queue      string
 	ToExchange string
-	// Key is the routing key on a direct exchange, and the pattern on a topic exchange.
+	// Key is the binding key on a direct exchange, and the pattern on a topic exchange.
 	Key string
 	// Headers are what a message must have on a headers exchange: all of them, or one with MatchAny. A nil value matches any value.
 	Headers  Headers
 	MatchAny bool
 }
 
-// CreateQueue succeeds if the queue exists with these settings, so a program may call it at each start.
-// It fails with [ErrAlreadyExists] if the settings differ.
+// CreateQueue succeeds if the queue exists with these settings, so a program may call it at each start. It fails with
+// [ErrAlreadyExists] if the settings differ. A setting that an operator has changed since keeps the operator's value, and the
+// difference is logged once.
 func (c *Cluster) CreateQueue(ctx context.Context, name string, settings QueueSettings) error {
 	wanted, err := settings.proto()
 	if err == nil {

@@ -18,5 +18,5 @@ func (d *Delivery) Group() string { return d.group }
 // DeliveryCount is 1 at the first try. Released deliveries do not count.
 func (d *Delivery) DeliveryCount() int { return int(d.proto.DeliveryCount) }
 
-// LeaseLost tells a handler that another consumer may have the message by now. The handler may go on, or give up.
+// LeaseLost reports whether another consumer may have the message by now. The handler may continue, or stop.
 func (d *Delivery) LeaseLost() bool { return d.leaseLost.Load() }

@@ -22,7 +22,7 @@ type diagnosis struct {
 	cause atomic.Pointer[string]
 }
 
-// follow goes on until the connection is closed.
+// follow continues until the connection is closed.
 func (d *diagnosis) follow(conn *grpc.ClientConn, known *nodes, login *login) {
 	for pause := diagnosisAfter; ; pause = clamp(2*pause, 0, diagnosisIntervalMax) {
 		awaitReady(conn, pause)

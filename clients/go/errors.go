@@ -27,13 +27,15 @@ var (
 	ErrUnroutable = errors.New("the message reaches no queue")
 	// ErrQueueFull means that a queue was still full when the context ended.
 	ErrQueueFull = errors.New("the queue is full")
-	// ErrTooManyKeys means that the queue still had a million group keys. Such an error also matches ErrQueueFull.
-	ErrTooManyKeys = errors.New("the queue has too many keys")
-	// ErrTooManyDeduplicationIDs means that the cluster or the namespace still remembered all the ids that it can. It matches ErrQueueFull, too.
+	// ErrTooManyKeys means that the queue still had a million ordering keys. Such an error also matches ErrQueueFull.
+	ErrTooManyKeys = errors.New("the queue has too many ordering keys")
+	// ErrTooManyDeduplicationIDs means that the cluster or the namespace still remembered the maximum number of ids. It matches ErrQueueFull,
+	// too.
 	ErrTooManyDeduplicationIDs = errors.New("too many deduplication ids are remembered")
 	// ErrTransactionRefused means that nothing of a transaction was done. The Settlements and Items of the error say why.
 	ErrTransactionRefused = errors.New("the transaction is refused")
-	// ErrUnavailable means that the cluster did not answer in time. The call may or may not have taken effect.
+	// ErrUnavailable means that the cluster did not answer in time. The call may or may not have taken effect. A deadline that passes during
+	// an attempt causes this error even if the queue is full.
 	ErrUnavailable = errors.New("the cluster is unavailable")
 	// ErrReused means that another message was stored under this request id or sequence.
 	ErrReused = errors.New("the request id or sequence was used for another message")
@@ -41,24 +43,27 @@ var (
 	ErrFenced = errors.New("another process has opened the producer")
 	// ErrLeaseLost means that a delivery was settled too late. Another consumer may have the message.
 	ErrLeaseLost = errors.New("the lease is lost")
-	// ErrOutOfRange means that the stream has cut this position, has not reached it, or was restored or created again since.
+	// ErrOutOfRange means that the stream has trimmed this position, has not reached it, or was restored or created again since.
 	ErrOutOfRange = errors.New("the stream does not have the position")
-	// ErrTLSFailed means that no node has a certificate that this client accepts, that none accepts the client's, or that none speaks TLS.
-	// It matches ErrUnavailable, too.
+	// ErrTLSFailed means that no node has a certificate that this client accepts, that none accepts the client's, or that none speaks TLS. It
+	// matches ErrUnavailable, too. Calls and Start return it immediately, but a worker, producer or following reader that was already
+	// connected waits, as in any outage.
 	ErrTLSFailed = errors.New("TLS has failed with all nodes")
-	// ErrNotLoggedIn means that the token, password or certificate is wrong or has ended. Or there is none, and the cluster asks for one.
-	ErrNotLoggedIn = errors.New("not logged in")
-	// ErrNotAllowed means that the user lacks a right. The text names it, and the command with which an administrator can allow it.
+	// ErrNotLoggedIn means that the token, password or certificate is wrong, expired or revoked, or is required and missing.
+	ErrNotLoggedIn = errors.New("not authenticated")
+	// ErrNotAllowed means that the user lacks a permission. The text names it, and the command with which an administrator can grant it. Like
+	// ErrNotLoggedIn, it is not retried and stops a worker. An earlier attempt of the call may have stored the message, so publish again with
+	// the same RequestID or sequence.
 	ErrNotAllowed = errors.New("not allowed")
 )
 
-// Error is why a call failed. It also matches the error of its context, if that ended the call.
+// Error describes why a call failed. It also matches the error of its context, if that ended the call.
 type Error struct {
 	// Code is the gRPC code.
 	Code codes.Code
-	// Reason is a word that never changes, such as QUEUE_FULL: see docs/errors.md. It is empty if no node answered.
+	// Reason is a stable identifier, such as QUEUE_FULL: see docs/errors.md. It is empty if no node answered.
 	Reason string
-	// Message names the thing, and says what to do.
+	// Message names the object, and says what to do.
 	Message string
 	// Metadata has the details of the reason, such as "queue" or "expected_sequence".
 	Metadata map[string]string
@@ -74,7 +79,7 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s (%s)", e.Message, firstSet(e.Reason, e.Code.String()))
 }
 
-// Is serves errors.Is.
+// Is supports errors.Is.
 func (e *Error) Is(kind error) bool {
 	switch kind {
 	case ErrInvalid:
@@ -119,7 +124,7 @@ func (e *Error) Unwrap() error {
 	return e.contextErr
 }
 
-// GRPCStatus serves status.Code and status.FromError.
+// GRPCStatus supports status.Code and status.FromError.
 func (e *Error) GRPCStatus() *status.Status {
 	if e.status != nil {
 		return e.status

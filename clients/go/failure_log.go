@@ -73,11 +73,11 @@ func fateClause(fate *pb.Fate) string {
 	case pb.FateKind_FATE_KIND_PARKED:
 		return ", now parked"
 	case pb.FateKind_FATE_KIND_HELD:
-		return ", now parked, so its key is held"
+		return ", now parked, so its ordering key is blocked"
 	case pb.FateKind_FATE_KIND_DROPPED:
 		return ", now dropped"
 	case pb.FateKind_FATE_KIND_CUT:
-		return ", now gone, since the stream has cut it"
+		return ", now gone, since the stream has deleted it"
 	}
 	return ""
 }

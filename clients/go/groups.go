@@ -21,8 +21,8 @@ func (c *Cluster) CreateGroup(ctx context.Context, stream, name string, start Po
 	return c.withNearestQueue(ctx, stream, err)
 }
 
-// Group shows a group. Lag is the exact number of messages that it is not done with, and LagTime the age of the oldest of them.
-// Stats.Cut counts what retention took from it unread.
+// Group returns a group. Lag is the exact number of messages that it has not processed, and LagTime the age of the oldest of them.
+// Stats.Cut counts the unread messages that retention deleted.
 func (c *Cluster) Group(ctx context.Context, stream, name string) (*pb.Group, error) {
 	answer, err := c.streams.GetGroup(ctx, &pb.GetGroupRequest{Stream: stream, Name: name})
 	return answer.GetGroup(), c.withNearestQueue(ctx, stream, err)
@@ -43,7 +43,7 @@ func (c *Cluster) Groups(ctx context.Context, stream string) ([]*pb.Group, error
 	}
 }
 
-// SeekGroup moves a group backwards or forwards, also while its workers run. The group gets every message from there on. The answer
+// SeekGroup moves a group backwards or forwards, even while its workers run. The group gets every message from there on. The answer
 // counts those that are Replayed and Skipped. Handlers that are running see [Delivery.LeaseLost], and are cancelled after 2 s.
 //
 // If the answer is lost, it fails with [ErrUnavailable] and is not repeated: that would move the group a second time.
@@ -58,7 +58,7 @@ func (c *Cluster) SeekGroup(ctx context.Context, stream, name string, to Positio
 	return c.streams.SeekGroup(ctx, &pb.SeekGroupRequest{Stream: stream, Name: name, To: to.proto})
 }
 
-// PauseGroup stops the deliveries of a group until ResumeGroup. Its leased messages can be settled, and other groups go on.
+// PauseGroup stops the deliveries of a group until ResumeGroup. Its leased messages can be settled, and other groups continue.
 func (c *Cluster) PauseGroup(ctx context.Context, stream, name string) error {
 	if name == "" {
 		return errNoGroup(stream)

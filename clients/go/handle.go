@@ -108,8 +108,8 @@ func (s *session) commit(ctx context.Context, delivery *Delivery, results []Outg
 	return outcomeOf(err)
 }
 
-// abandonRevoked gives up the handlers that go on although their messages were taken away. Each would keep its slot and its key for ever,
-// and its message if that comes back here.
+// abandonRevoked gives up the handlers that continue although their messages were taken away. Each would keep its slot and its key
+// forever, and its message if that comes back here.
 func (s *session) abandonRevoked(now time.Time) {
 	for one, since := range s.jobs.revoked {
 		if now.Sub(since) > revokedGrace && !one.hasResult.Swap(true) {

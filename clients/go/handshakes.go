@@ -201,7 +201,7 @@ func (h *handshakes) sumUp() (hasTrusted bool) {
 	return hasTrusted
 }
 
-// interrupt ends an attempt when all nodes are refused, for which gRPC would wait. It goes on until the context is over.
+// interrupt ends an attempt when all nodes are refused, for which gRPC would wait. It continues until the context is done.
 func (h *handshakes) interrupt(attempt context.Context, end context.CancelFunc) {
 	h.mutex.Lock()
 	allRefused := h.allRefused

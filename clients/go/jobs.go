@@ -137,7 +137,7 @@ func (j *jobs) revoke(isRevoked func(*job) bool, now time.Time) {
 	}
 }
 
-// lose takes note of leases that have ended. What waits is forgotten. It returns the deliveries whose handlers go on.
+// lose takes note of leases that have ended. What waits is forgotten. It returns the deliveries whose handlers continue.
 func (j *jobs) lose(isLost func(*job) bool) (running []*Delivery) {
 	for _, one := range j.all {
 		if !isLost(one) {

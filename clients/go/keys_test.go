@@ -54,7 +54,7 @@ func TestARejectedMessageHoldsItsKey(t *testing.T) {
 		return nil
 	}})
 	f.acknowledged("jobs", 1)
-	f.logs("now parked, so its key is held")
+	f.logs("now parked, so its ordering key is blocked")
 	f.ok(worker.Stop(f.ctx))
 	keys, err := f.Keys(f.ctx, "jobs", ticketrail.KeysOptions{Held: true})
 	f.ok(err)

@@ -57,7 +57,7 @@ func newLogin(o Options) (*login, error) {
 	l := &login{logger: o.Logger}
 	for _, one := range []loginSetting{token, tokenFile, password, passwordFile, certificate} {
 		if one.value != "" && l.setting != "" {
-			return nil, invalidLogin("`%s` and `%s` are both given, but a client has one login: give one", l.setting, one.name)
+			return nil, invalidLogin("`%s` and `%s` are both given, but a client uses one credential: give one", l.setting, one.name)
 		} else if one.value != "" {
 			l.setting = one.name
 		}
@@ -179,7 +179,7 @@ func (l *login) setToken(token string) error {
 // setPassword follows RFC 7617.
 func (l *login) setPassword(user loginSetting, password string) error {
 	if strings.Contains(user.value, ":") {
-		return invalidLogin("`%s` contains `:`: give the name and the password apart", user.name)
+		return invalidLogin("`%s` contains `:`: give the name and the password separately", user.name)
 	}
 	value := "Basic " + base64.StdEncoding.EncodeToString([]byte(user.value+":"+password))
 	l.authorization.Store(&value)
@@ -200,11 +200,11 @@ func (l *login) readSecret(path string) (string, error) {
 	}
 	switch line := strings.TrimRight(strings.TrimPrefix(decoded(data), "\ufeff"), "\r\n"); {
 	case err != nil:
-		return "", invalidLogin("%s cannot be read: %v; give the path of a file with the secret", origin, errors.Unwrap(err))
+		return "", invalidLogin("%s cannot be read: %v; give the path of a file with the token or password", origin, errors.Unwrap(err))
 	case line == "":
 		return "", invalidLogin("%s is empty", origin)
 	case len(data) > secretFileBytesMax || strings.ContainsAny(line, "\n\x00") || !utf8.ValidString(line):
-		return "", invalidLogin("%s must hold the secret alone, as one line of UTF-8", origin)
+		return "", invalidLogin("%s must contain only the token or password, as one line of UTF-8", origin)
 	default:
 		return line, nil
 	}

@@ -69,7 +69,7 @@ func TestALoginThatCannotBeUsedIsNamedWithoutItsSecret(t *testing.T) {
 		"without `Options.Key`":                              {Certificate: "a"},
 		"a character that no token has":                      {Token: secret + " x"},
 		"cannot be read":                                     {TokenFile: secret},
-		"must hold the secret alone":                         {TokenFile: f.file(secret + "\n" + secret)},
+		"must contain only the token or password":            {TokenFile: f.file(secret + "\n" + secret)},
 		"must name the PEM files":                            {Certificate: f.file(secret), Key: f.file(secret)},
 		"not their text":                                     {Certificate: "a", Key: "-----BEGIN " + secret},
 		"is not sent to 192.0.2.1:3":                         {Token: secret, Endpoints: "localhost:1,[::1]:2,192.0.2.1:3"},

@@ -26,17 +26,17 @@ type Message struct {
 	Headers Headers
 	// Priority is 1..31, or [LowestPriority]; by default 4. Higher priorities are delivered first.
 	Priority int
-	// Delay or At say when the message becomes ready; by default at once.
+	// Delay or At set when the message becomes ready; by default at once.
 	Delay time.Duration
 	At    time.Time
 	// TTL is how long the message may wait once it is ready.
 	TTL time.Duration
-	// GroupKey is up to 128 bytes. Messages with the same one are delivered in their order, one at a time.
+	// GroupKey is the ordering key, of up to 128 bytes. Messages with the same one are delivered in order, one at a time.
 	GroupKey string
 	// DeduplicationID is up to 128 bytes. The message is not stored while its queue remembers another with this id, whatever its body.
 	// The [Confirm] then has Duplicate and the id of the first.
 	DeduplicationID string
-	// The cluster passes these three on.
+	// The cluster passes these three through unchanged.
 	ContentType   string
 	CorrelationID string
 	ReplyTo       string
@@ -45,7 +45,7 @@ type Message struct {
 // Headers have strings, integers, floats, booleans, []byte and time.Time as values. Integers arrive as int64, and floats as float64.
 type Headers map[string]any
 
-// String leaves out the body and the headers, so that they reach no log.
+// String omits the body and the headers, so that they are never logged.
 func (m Message) String() string {
 	if m.JSON != nil {
 		return fmt.Sprintf("message with a %T as JSON", m.JSON)

@@ -79,8 +79,8 @@ func newNodes(text string, verifier *verifier, login *login, logger Logger) (*no
 	return n, nil
 }
 
-// follow goes on until the connection is closed. Where no node serves, it has gRPC connect anew: behind a balancer only a new connection leads to
-// another node.
+// follow continues until the connection is closed. Where no node serves, it has gRPC connect anew: behind a balancer only a new connection leads
+// to another node.
 func (n *nodes) follow(connection *grpc.ClientConn) {
 	for {
 		time.Sleep(renewedAfter)

@@ -27,7 +27,7 @@ func (o *outage) continues(cause error, now time.Time) {
 
 func (o *outage) ends(now time.Time) {
 	if !o.began.IsZero() {
-		o.logger.Printf("the worker of %s goes on after %v", o.source.title(), now.Sub(o.began).Round(100*time.Millisecond))
+		o.logger.Printf("the worker of %s is connected after %v", o.source.title(), now.Sub(o.began).Round(100*time.Millisecond))
 		o.began = time.Time{}
 	}
 }

@@ -23,8 +23,8 @@ func Reject(reason error) error {
 	return &rejected{reason}
 }
 
-// NotNow is a handler's error for a message that is to be delivered again after the delay, of up to a year. That does not use up a delivery,
-// and is not logged. The error may be wrapped.
+// NotNow is a handler's error for a message that is to be redelivered after the delay, of up to a year. That does not use up a delivery, and
+// is not logged. The error may be wrapped.
 func NotNow(delay time.Duration) error {
 	return notNow(clamp(delay, 0, delayMax))
 }

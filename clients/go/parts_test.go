@@ -133,7 +133,7 @@ func TestAnHourOfOutageIsAFewLines(t *testing.T) {
 	o.ends(now)
 	o.ends(now)
 	text := written.String()
-	if lines := strings.Count(text, "\n"); lines != 13 || strings.Count(text, "`orders`") != lines || !strings.HasSuffix(text, "goes on after 1h0m0s\n") {
+	if lines := strings.Count(text, "\n"); lines != 13 || strings.Count(text, "`orders`") != lines || !strings.HasSuffix(text, "is connected after 1h0m0s\n") {
 		t.Error(text)
 	}
 }

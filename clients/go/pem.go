@@ -29,11 +29,11 @@ func readPEM(path string) (string, error) {
 	}
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return "", errors.New("cannot be read: permission denied; let this process's user or group read the file and enter its folders")
+		return "", errors.New("cannot be read: permission denied; let this process's user or group read the file and enter its directories")
 	case err != nil:
 		return "", fmt.Errorf("cannot be read: %w", errors.Unwrap(err))
 	case len(data) > pemBytesMax:
-		return "", fmt.Errorf("has more than %d MiB, so it is no certificate or key", pemBytesMax>>20)
+		return "", fmt.Errorf("has more than %d MiB, so it is not a certificate or key", pemBytesMax>>20)
 	}
 	return pemText(data)
 }

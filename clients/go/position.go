@@ -17,7 +17,8 @@ import (
 
 var positionPattern = regexp.MustCompile(`^(\d+)(?:@([0-9a-f]{16}))?$`)
 
-// Position is a place in a stream. [Earliest], [Latest], [AtOffset], [AtTime] and [ParsePosition] make one. The zero value is refused.
+// Position is a place in a stream. [Earliest], [Latest], [AtOffset], [AtTime] and [ParsePosition] create one. The zero value is
+// refused.
 type Position struct {
 	proto *pb.StreamPosition
 	// Empty if it is not checked.
@@ -39,20 +40,20 @@ func AtOffset(offset uint64) Position {
 	return Position{proto: &pb.StreamPosition{Kind: &pb.StreamPosition_Offset{Offset: offset}}}
 }
 
-// AtTime is the first message that came to the stream at this time or later.
+// AtTime is the first message that arrived in the stream at this time or later.
 func AtTime(at time.Time) Position {
 	return Position{proto: &pb.StreamPosition{Kind: &pb.StreamPosition_Time{Time: timestamppb.New(at)}}}
 }
 
-// ParsePosition takes a stored [StreamReader.NextPosition]. If the stream was restored or created again since, a call with that position
-// fails with [ErrOutOfRange]. It also takes a bare offset, which cannot be checked.
+// ParsePosition parses a stored [StreamReader.NextPosition]. If the stream was restored or created again since, a call with that
+// position fails with [ErrOutOfRange]. It also accepts a bare offset, which cannot be checked.
 func ParsePosition(text string) (Position, error) {
 	if parts := positionPattern.FindStringSubmatch(strings.ToLower(strings.Trim(text, "\ufeff \t\r\n"))); parts != nil {
 		if offset, err := strconv.ParseUint(parts[1], 10, 64); err == nil {
 			return Position{AtOffset(offset).proto, parts[2]}, nil
 		}
 	}
-	return Position{}, invalid("%.60q is no position: give the text of NextPosition, such as 30@9f3a0c1d2e4b5a67", text)
+	return Position{}, invalid("%.60q is not a position: give the text of NextPosition, such as 30@9f3a0c1d2e4b5a67", text)
 }
 
 func positionText(offset uint64, streamID string) string {

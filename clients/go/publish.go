@@ -12,7 +12,7 @@ import (
 	pb "ticketrail.example/ticketrail/v1"
 )
 
-// Confirm says that a message is on the disks of a majority of the nodes.
+// Confirm means that a message is on the disks of a majority of the nodes.
 type Confirm struct {
 	// MessageID is 0 for a producer's duplicate whose id is no longer remembered.
 	MessageID uint64
@@ -25,8 +25,8 @@ type Confirm struct {
 // PublishOption changes one publish.
 type PublishOption func(*publication)
 
-// RequestID stores the message once, however often it is published with this id within 5 minutes. After that it is stored again:
-// use a [Producer] for longer times. Without this option, each call makes an id for its own attempts.
+// RequestID stores the message once, however often it is published with this id within 5 minutes. After that it is stored again: use a
+// [Producer] for longer times. Without this option, each call generates an id for its own attempts.
 func RequestID(id string) PublishOption {
 	return func(p *publication) { p.requestID = id }
 }
@@ -36,14 +36,14 @@ func AllowUnroutable() PublishOption {
 	return func(p *publication) { p.mandatory = false }
 }
 
-// Publish stores a message in a queue. It waits while the queue is full or the cluster is away, so give the context a deadline if a person
-// is waiting. After [ErrUnavailable] the message may or may not be stored: publish it again with the same [RequestID].
+// Publish stores a message in a queue. It waits while the queue is full or the cluster is unreachable, so give the context a deadline if a
+// person is waiting. After [ErrUnavailable] the message may or may not be stored: publish it again with the same [RequestID].
 func (c *Cluster) Publish(ctx context.Context, queue string, message Message, options ...PublishOption) (Confirm, error) {
 	return only(c.PublishBatch(ctx, queue, []Message{message}, options...))
 }
 
-// PublishBatch stores any number of messages in their order, in calls of up to 100 messages and 4 MiB. Each call is atomic.
-// With an error it returns the confirms of the calls before the one that failed.
+// PublishBatch stores any number of messages in order, in calls of up to 100 messages and 4 MiB. Each call is atomic. With an error it
+// returns the confirms of the calls before the one that failed.
 func (c *Cluster) PublishBatch(ctx context.Context, queue string, messages []Message, options ...PublishOption) ([]Confirm, error) {
 	return c.publish(ctx, toQueue(queue).with(options), messages)
 }
@@ -53,7 +53,7 @@ func (c *Cluster) PublishToExchange(ctx context.Context, exchange, key string, m
 	return only(c.publish(ctx, toExchange(exchange, key).with(options), []Message{message}))
 }
 
-// Batches is for users of the stubs. It cuts items into lists that one PublishRequest takes: up to 100 messages and 4 MiB.
+// Batches is for users of the stubs. It splits items into lists that one PublishRequest accepts: up to 100 messages and 4 MiB.
 func Batches(items []*pb.PublishItem) (batches [][]*pb.PublishItem) {
 	first, size := 0, 0
 	for next, item := range items {
@@ -69,7 +69,7 @@ func Batches(items []*pb.PublishItem) (batches [][]*pb.PublishItem) {
 	return batches
 }
 
-// NewID is an id that nobody else has: for a request, a receive attempt or a queue.
+// NewID returns a unique id for a request, a receive attempt or a queue.
 func NewID() string {
 	var id [16]byte
 	if _, err := rand.Read(id[:]); err != nil {

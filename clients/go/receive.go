@@ -10,7 +10,7 @@ import (
 	pb "ticketrail.example/ticketrail/v1"
 )
 
-// ReceiveOptions say how many messages to take, and how long to wait. A zero field has its default.
+// ReceiveOptions specify how many messages to take, and how long to wait. A zero field has its default.
 type ReceiveOptions struct {
 	// MaxMessages is 1..1,000; by default 1.
 	MaxMessages int
@@ -22,13 +22,13 @@ type ReceiveOptions struct {
 	Lease time.Duration
 	// Group is the consumer group, if the queue is a stream.
 	Group string
-	// KeyPrefetch is the most messages of one GroupKey among them: 1..1,000; by default 1. Work on those in their order. When one fails,
-	// the leases of those behind it end.
+	// KeyPrefetch is the maximum number of messages of one GroupKey among them: 1..1,000; by default 1. Work on those in order. When one
+	// fails, the leases of those behind it end.
 	KeyPrefetch int
 }
 
-// Receive leases messages, or none if the wait is over. Settle each of them, or it is delivered again when its lease ends.
-// A [Worker] does that for you, and is faster.
+// Receive leases messages, or none if the wait times out. Settle each of them, or it is redelivered when its lease expires. A [Worker] does
+// that for you, and is faster.
 func (c *Cluster) Receive(ctx context.Context, queue string, options ReceiveOptions) ([]*Delivery, error) {
 	if options.MaxMessages < 0 || options.MaxMessages > settleItemsMax {
 		return nil, invalid("MaxMessages is %d: use 1 to %d", options.MaxMessages, settleItemsMax)
@@ -54,8 +54,8 @@ func (c *Cluster) Ack(ctx context.Context, deliveries ...*Delivery) error {
 	return c.settle(ctx, outcome{kind: ack}, deliveries)
 }
 
-// Ack says that the work is done, and deletes the message from a queue; a stream keeps it. It fails with [ErrLeaseLost] if another consumer
-// has got the message, or its group was moved.
+// Ack reports that the work is done, and deletes the message from a queue; a stream keeps it. It fails with [ErrLeaseLost] if another
+// consumer has got the message, or its group was moved.
 //
 // A handler of a [Worker] needs none of these methods. If it calls Ack, Nack, Reject or Release, the last call takes effect when the handler
 // returns nil. Extend does nothing there, since the worker extends the lease.
@@ -63,12 +63,12 @@ func (d *Delivery) Ack(ctx context.Context) error {
 	return d.cluster.Ack(ctx, d)
 }
 
-// Nack says that the work failed. The message is delivered again after the queue's backoff. Operators see the reason, which may be nil.
+// Nack reports that the work failed. The message is redelivered after the queue's backoff. Operators see the reason, which may be nil.
 func (d *Delivery) Nack(ctx context.Context, reason error) error {
 	return d.cluster.settle(ctx, failed(nack, reason), []*Delivery{d})
 }
 
-// Reject makes a dead letter of the message. It is dropped if the queue has no dead-letter queue: see SetAside.
+// Reject dead-letters the message. It is dropped if the queue has no dead-letter queue: see SetAside.
 func (d *Delivery) Reject(ctx context.Context, reason error) error {
 	return d.cluster.settle(ctx, failed(reject, reason), []*Delivery{d})
 }
@@ -90,12 +90,12 @@ func (d *Delivery) SetAside(ctx context.Context, reason error) error {
 	return d.cluster.settle(ctx, end, []*Delivery{d})
 }
 
-// Release gives the message back without using up a delivery. It is ready again after the delay.
+// Release returns the message to its queue without using up a delivery. It is ready again after the delay.
 func (d *Delivery) Release(ctx context.Context, delay time.Duration) error {
 	return d.cluster.settle(ctx, outcomeOf(NotNow(delay)), []*Delivery{d})
 }
 
-// Extend makes the lease end so long from now: up to 12 h.
+// Extend sets the lease to expire this long from now: up to 12 h.
 func (d *Delivery) Extend(ctx context.Context, lease time.Duration) error {
 	return d.cluster.settle(ctx, outcome{kind: extend, time: lease}, []*Delivery{d})
 }

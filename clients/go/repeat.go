@@ -27,8 +27,8 @@ type repeater struct {
 // singleAttempt marks a call whose caller repeats it, or does without the answer.
 type singleAttempt struct{ grpc.EmptyCallOption }
 
-// repeat makes a call until it is done, or refused for good, or its context is over. So a request must be safe to send twice: a publish by
-// its producer's sequence or its request id, a receive by its attempt id, a settlement by its receipts. A call that would take newer
+// repeat makes a call until it is done, or refused permanently, or its context is done. So a request must be safe to send twice: a publish
+// by its producer's sequence or its request id, a receive by its attempt id, a settlement by its receipts. A call that would take newer
 // messages the second time, move a group again or make a second token, is repeated only if a node says that nothing was done.
 func (r *repeater) repeat(ctx context.Context, method string, request, answer any, conn *grpc.ClientConn,
 	call grpc.UnaryInvoker, options ...grpc.CallOption) error {

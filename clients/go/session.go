@@ -238,7 +238,7 @@ func (s *session) streamEnded(failure *Error) {
 	wasOpen, wasClosed, sent := s.stream.isOpen, s.stream.isClosed, s.stream.authorization
 	s.leaveStream()
 	if failure == nil {
-		failure = unavailable("the node ended the stream")
+		failure = unavailable("the node closed the subscription")
 	}
 	switch {
 	case wasClosed:

@@ -8,7 +8,7 @@ import (
 	pb "ticketrail.example/ticketrail/v1"
 )
 
-// Unlimited as MaxDeliveries makes a queue with a dead-letter queue try for ever.
+// Unlimited as MaxDeliveries makes a queue with a dead-letter queue try forever.
 const Unlimited = -1
 
 // NoBackoff as Backoff makes a queue retry without a wait.
@@ -18,15 +18,15 @@ const NoBackoff time.Duration = -1
 type QueueSettings struct {
 	// Lease is the time to settle or extend a delivery; by default 30 s.
 	Lease time.Duration
-	// MaxDeliveries is the number of failures after which the queue gives up on a message. The default is 10 with a dead-letter target, and
-	// [Unlimited] without one.
+	// MaxDeliveries is the number of failures after which a message's retries are exhausted. The default is 10 with a dead-letter target,
+	// and [Unlimited] without one.
 	MaxDeliveries int
 	// A failed message is retried at once, then after Backoff (1 s), then BackoffFactor (2) times later each time, up to BackoffMax (1 min).
 	// With [NoBackoff] it is always retried at once.
 	Backoff       time.Duration
 	BackoffFactor float64
 	BackoffMax    time.Duration
-	// DeadLetter is the queue for messages that this one gives up on. With DeadLetterExchange it is their routing key.
+	// DeadLetter is the queue for messages that fail permanently. With DeadLetterExchange it is their routing key.
 	DeadLetter         string
 	DeadLetterExchange string
 	// ParkRejected keeps rejected messages in a queue without a dead-letter target. By default they are dropped.
@@ -37,14 +37,14 @@ type QueueSettings struct {
 	MaxMessages uint64
 	MaxBytes    uint64
 	Overflow    Overflow
-	// IdleExpiry deletes the queue when it has been unused for so long.
+	// IdleExpiry deletes the queue when it has been unused for this long.
 	IdleExpiry time.Duration
 	// SingleActiveConsumer delivers to one consumer at a time.
 	SingleActiveConsumer bool
 	// MessagesPerSecond limits the deliveries to all consumers together.
 	MessagesPerSecond float64
-	// HoldFailedKeys parks a message with a GroupKey in its place when it is given up or rejected. Its key then waits until somebody
-	// redrives, replaces or deletes the message. By default the key goes on.
+	// HoldFailedKeys parks a message with a GroupKey in its place when it is rejected or out of retries. Its ordering key is then blocked
+	// until somebody redrives, replaces or deletes the message. By default the message is skipped.
 	HoldFailedKeys bool
 	// DeduplicationWindow is how long a DeduplicationID is remembered: 20 s to 7 days; by default 5 min.
 	DeduplicationWindow time.Duration
@@ -55,7 +55,7 @@ type QueueSettings struct {
 // Overflow is what a full queue does.
 type Overflow string
 
-// A full queue refuses new messages, which is the default. Or it drops its oldest ones, or makes dead letters of them.
+// A full queue refuses new messages, which is the default. Or it drops its oldest ones, or dead-letters them.
 const (
 	RejectPublish  Overflow = "reject_publish"
 	DropHead       Overflow = "drop_head"
@@ -78,13 +78,13 @@ type GroupSettings struct {
 	HoldFailedKeys       bool
 }
 
-// Retention is what a stream keeps: set a limit, or Forever. The stream cuts its oldest messages as soon as one limit is passed, whether
-// its groups have read them or not.
+// Retention limits what a stream keeps: set a limit, or Forever. The stream deletes its oldest messages as soon as one limit is exceeded,
+// whether its groups have read them or not.
 type Retention struct {
 	MaxAge      time.Duration
 	MaxBytes    uint64
 	MaxMessages uint64
-	// Forever takes the place of all limits.
+	// Forever replaces all limits.
 	Forever bool
 	// DeduplicationWindow is as in [QueueSettings].
 	DeduplicationWindow time.Duration

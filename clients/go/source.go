@@ -37,7 +37,7 @@ func (c *Cluster) settingsOf(ctx context.Context, from source, options ...grpc.C
 	answer, err := c.topology.GetQueue(ctx, &pb.GetQueueRequest{Name: from.queue}, options...)
 	settings := answer.GetQueue().GetSettings()
 	if settings.GetKind() == pb.QueueKind_QUEUE_KIND_STREAM {
-		text := fmt.Sprintf("`%s` is a stream: set Group to a group that CreateGroup has made, or read it without one by ReadStream", from.queue)
+		text := fmt.Sprintf("`%s` is a stream: set Group to a group that CreateGroup has created, or read it without one by ReadStream", from.queue)
 		return nil, &Error{Code: codes.FailedPrecondition, Reason: "GROUP_REQUIRED", Message: text, Metadata: map[string]string{"queue": from.queue}}
 	}
 	return settings, err

@@ -9,7 +9,7 @@ import (
 	pb "ticketrail.example/ticketrail/v1"
 )
 
-// StoredMessage is a message of a queue or a stream, as a [StreamReader] gives it. A [Delivery] has the same methods.
+// StoredMessage is a message of a queue or a stream, as a [StreamReader] returns it. A [Delivery] has the same methods.
 type StoredMessage struct {
 	source
 	proto        *pb.Delivery
@@ -37,18 +37,19 @@ func (m *StoredMessage) JSON(value any) error {
 	case errors.As(err, &mismatch):
 		return &decodeError{fmt.Sprintf("the body has no %v for `%s`: see byte %d", mismatch.Type, firstSet(mismatch.Field, "."), mismatch.Offset), err}
 	default:
-		return &decodeError{fmt.Sprintf("the body is no %T: a value gives a %T", value, err), err}
+		return &decodeError{fmt.Sprintf("the body is not a %T: a value gives a %T", value, err), err}
 	}
 }
 
-// Headers makes a new map at each call.
+// Headers creates a new map at each call.
 func (m *StoredMessage) Headers() Headers { return headersOf(m.proto.Message) }
 
 // ID is the id of the message. Its copies in other queues have the same: see Key.
 func (m *StoredMessage) ID() uint64 { return m.proto.MessageId }
 
-// Key is the same each time this message is delivered from this queue, and names no other message. Use it for a row or a [RequestID].
-// In a stream each group has its own keys, and a replay brings the same keys again. It is not the GroupKey.
+// Key is the idempotency key. It is the same each time this message is delivered from this queue, and identifies no other message. Use it
+// for a row or a [RequestID]. In a stream each group has its own keys, and a replay brings the same keys again. It is not the ordering
+// key, GroupKey.
 func (m *StoredMessage) Key() string {
 	if m.group != "" {
 		return Key(m.queue, m.proto) + "/" + m.group
@@ -59,7 +60,7 @@ func (m *StoredMessage) Key() string {
 // Offset is its place in its queue or stream, from 0: see [AtOffset].
 func (m *StoredMessage) Offset() uint64 { return m.proto.Offset }
 
-// NextPosition is the place behind a message of a reader: see [StreamReader.NextPosition]. It is empty for a [Delivery].
+// NextPosition is the position after a message of a reader: see [StreamReader.NextPosition]. It is empty for a [Delivery].
 func (m *StoredMessage) NextPosition() string { return m.nextPosition }
 
 // Queue is the queue or stream that it is in.
@@ -68,7 +69,7 @@ func (m *StoredMessage) Queue() string { return m.queue }
 // Exchange is empty for a message that was published to a queue.
 func (m *StoredMessage) Exchange() string { return m.proto.Exchange }
 
-// RoutingKey is the key that it was published with.
+// RoutingKey is the routing key that it was published with.
 func (m *StoredMessage) RoutingKey() string { return m.proto.RoutingKey }
 
 // PublishedAt is by the cluster's clock.
@@ -85,7 +86,7 @@ func (m *StoredMessage) CorrelationID() string {
 // ReplyTo is that of the [Message].
 func (m *StoredMessage) ReplyTo() string { return m.proto.Message.GetProperties().GetReplyTo() }
 
-// GroupKey is that of the [Message].
+// GroupKey is the ordering key of the [Message].
 func (m *StoredMessage) GroupKey() string { return m.proto.Message.GetProperties().GetGroupKey() }
 
 // DeduplicationID is that of the [Message].
@@ -93,10 +94,10 @@ func (m *StoredMessage) DeduplicationID() string {
 	return m.proto.Message.GetProperties().GetDeduplicationId()
 }
 
-// Proto has all that the cluster sent, such as the deaths of a dead letter. Do not change it.
+// Proto has everything that the cluster sent, such as the history of a dead letter. Do not change it.
 func (m *StoredMessage) Proto() *pb.Delivery { return m.proto }
 
-// String leaves out the body and the headers, so that they reach no log.
+// String omits the body and the headers, so that they are never logged.
 func (m *StoredMessage) String() string { return fmt.Sprintf("message %d of %s", m.ID(), m.title()) }
 
 // GoString is String.

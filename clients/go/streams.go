@@ -17,14 +17,14 @@ func (c *Cluster) CreateStream(ctx context.Context, name string, keep Retention)
 	return err
 }
 
-// ReadOptions say where reading ends.
+// ReadOptions specify where reading ends.
 type ReadOptions struct {
-	// Follow waits for new messages until the context is over. By default reading ends where the stream ended when it began.
+	// Follow waits for new messages until the context is done. By default reading ends where the stream ended when it began.
 	Follow bool
 }
 
-// StreamReader gives the messages of a stream in the order of their offsets, each once. It continues at another node when one dies.
-// One goroutine may use it at a time. It needs no closing.
+// StreamReader returns the messages of a stream in the order of their offsets, each once. It continues at another node when one dies. One
+// goroutine may use it at a time. It needs no closing.
 type StreamReader struct {
 	cluster            *Cluster
 	request            *pb.ReadStreamRequest
@@ -49,7 +49,7 @@ func (c *Cluster) ReadStream(stream string, start Position, options ReadOptions)
 	return &StreamReader{cluster: c, request: request, follows: options.Follow, endOffset: math.MaxUint64}
 }
 
-// Next goes to the next message. It is false at the end, and after an error. A further call then tries again, at the same place.
+// Next advances to the next message. It is false at the end, and after an error. A further call then tries again, at the same place.
 func (r *StreamReader) Next(ctx context.Context) bool {
 	r.current, r.err = nil, nil
 	for len(r.page) == 0 && !r.hasEnded && r.err == nil {
@@ -62,13 +62,13 @@ func (r *StreamReader) Next(ctx context.Context) bool {
 	return true
 }
 
-// Message is the one that Next went to. It stays valid after further calls.
+// Message is the one that Next advanced to. It stays valid after further calls.
 func (r *StreamReader) Message() *StoredMessage {
 	return r.current
 }
 
-// NextPosition is the place behind the messages that Next has gone to, such as "30@9f3a0c1d2e4b5a67". Store it for [ParsePosition].
-// It is empty while the offset is not known yet. Nodes before release 0.4.0 give a bare offset.
+// NextPosition is the position after the messages that Next has read, such as "30@9f3a0c1d2e4b5a67". Store it for [ParsePosition]. It is
+// empty while the offset is not known yet. Nodes before release 0.4.0 give a bare offset.
 func (r *StreamReader) NextPosition() string {
 	next, isKnown := r.request.Start.GetKind().(*pb.StreamPosition_Offset)
 	if len(r.page) > 0 {
@@ -79,8 +79,8 @@ func (r *StreamReader) NextPosition() string {
 	return ""
 }
 
-// Err is why Next was false, or nil at the end. It is [ErrOutOfRange] if the stream has cut the next message, or was restored.
-// Nothing is skipped silently. It matches the error of a context that is over.
+// Err is why Next was false, or nil at the end. It is [ErrOutOfRange] if the stream has trimmed the next message, or was restored. Nothing
+// is skipped silently. It matches the error of a context that is done.
 func (r *StreamReader) Err() error {
 	return r.err
 }

@@ -116,7 +116,7 @@ func TestAWorkerLogsWhatItsGroupHasLost(t *testing.T) {
 	f.events(ticketrail.Retention{MaxMessages: 2}, "billing")
 	f.publish("events", numbers(5)...)
 	f.start(f.Cluster, ticketrail.Consumer{Queue: "events", Group: "billing", Handler: newHolder().handle})
-	f.logs("group `billing` of `events` has lost messages, which retention or a purge cut before they were done: 3 since it was created")
+	f.logs("group `billing` of `events` has lost messages, which retention or a purge deleted before they were processed: 3 since it was created")
 }
 
 func TestAGroupFailsByItsOwnSettings(t *testing.T) {
@@ -157,7 +157,7 @@ func TestAStoredPositionFitsOnlyItsStream(t *testing.T) {
 	text := reader.NextPosition()
 	f.equal(reader.Message().NextPosition(), text)
 	_, err := ticketrail.ParsePosition(text[:len(text)-1])
-	f.fails(err, ticketrail.ErrInvalid, "is no position")
+	f.fails(err, ticketrail.ErrInvalid, "is not a position")
 	stored, err := ticketrail.ParsePosition(text + "\n")
 	f.ok(err)
 	reader = f.ReadStream("events", stored, ticketrail.ReadOptions{})

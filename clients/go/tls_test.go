@@ -139,9 +139,9 @@ func TestBadSettingsOfTLSAreNamedAndNoKeyIsShown(t *testing.T) {
 		f.equal(strings.HasSuffix(err.Error(), "(INVALID_CA)") && !strings.Contains(err.Error(), "c2VjcmV0"), true)
 	}
 	for words, options := range map[string]ticketrail.Options{
-		"asked for by `Options.CA`":           {Endpoints: "http://" + node, CA: text},
-		"asked for by `https://`":             {Endpoints: "https://" + node + ",http://" + node},
-		"`Options.ServerName` is no DNS name": {Endpoints: node, ServerName: "a.test:7400"},
+		"asked for by `Options.CA`":              {Endpoints: "http://" + node, CA: text},
+		"asked for by `https://`":                {Endpoints: "https://" + node + ",http://" + node},
+		"`Options.ServerName` is not a DNS name": {Endpoints: node, ServerName: "a.test:7400"},
 	} {
 		_, err := ticketrail.Connect(options)
 		f.fails(err, ticketrail.ErrInvalid, words)

@@ -7,7 +7,7 @@ import (
 	pb "ticketrail.example/ticketrail/v1"
 )
 
-// Outgoing is a message with its destination, for a [Transaction] or a [Transformer]. [ToQueue] and [ToExchange] make one.
+// Outgoing is a message with its destination, for a [Transaction] or a [Transformer]. [ToQueue] and [ToExchange] create one.
 type Outgoing struct {
 	to      publication
 	message Message
@@ -29,7 +29,7 @@ func (o Outgoing) AllowUnroutable() Outgoing {
 	return o
 }
 
-// String leaves out the body and the headers, so that they reach no log.
+// String omits the body and the headers, so that they are never logged.
 func (o Outgoing) String() string {
 	return fmt.Sprintf("%v for `%s`", o.message, firstSet(o.to.exchange, o.to.key))
 }
@@ -49,7 +49,7 @@ type Transaction struct {
 	RequestID string
 }
 
-// Transacted says that a transaction is on the disks of a majority of the nodes.
+// Transacted means that a transaction is on the disks of a majority of the nodes.
 type Transacted struct {
 	// Confirms are those of Publish, in its order.
 	Confirms []Confirm
@@ -57,7 +57,7 @@ type Transacted struct {
 	Duplicate bool
 }
 
-// Transact does all of the transaction, or nothing. It waits while a queue is full or the cluster is away, and takes effect once.
+// Transact does all of the transaction, or nothing. It waits while a queue is full or the cluster is unreachable, and takes effect once.
 // With [ErrTransactionRefused] nothing was done, and the [Error] has the reason of each wrong item.
 func (c *Cluster) Transact(ctx context.Context, transaction Transaction) (Transacted, error) {
 	request, err := transaction.proto()
@@ -69,11 +69,12 @@ func (c *Cluster) Transact(ctx context.Context, transaction Transaction) (Transa
 	return Transacted{Confirms: confirmsOf(answer.GetResults()), Duplicate: answer.GetDuplicate()}, err
 }
 
-// Transformer is a [Handler] that returns what is to be published. The worker publishes that and acknowledges the message in one
+// Transformer is a [Handler] that returns the messages to publish. The worker publishes them and acknowledges the message in one
 // transaction. So the results of a message are stored once, although the function may run again after a crash.
 //
 // The worker waits while a target is full, which does not count for the consumer's Timeout. A worker that stops waits 5 s more, and then
-// releases the message. Any other refusal of a result fails the message. With an error, nothing is published.
+// releases the message. Any other refusal of a result fails the message. With an error, nothing is published. A result that is dropped
+// for its DeduplicationID is logged.
 type Transformer func(ctx context.Context, delivery *Delivery) ([]Outgoing, error)
 
 func (t Transaction) proto() (*pb.TransactRequest, error) {

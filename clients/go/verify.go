@@ -61,9 +61,9 @@ func newVerifier(options Options, login *login) (*verifier, error) {
 	case v.askedBy == "":
 		return nil, nil
 	case strings.Contains(options.Endpoints, "http://"):
-		return nil, invalid("`http://` is without TLS, but TLS is asked for by %s: write all nodes with `https://`, or leave that out", v.askedBy)
+		return nil, invalid("`http://` is unencrypted, but TLS is asked for by %s: write all nodes with `https://`, or leave that out", v.askedBy)
 	case v.serverName != "" && net.ParseIP(v.serverName) == nil && !dnsName.MatchString(v.serverName):
-		return nil, invalid("`%s` is no DNS name or IP address: write it without a scheme and a port", v.nameSetting)
+		return nil, invalid("`%s` is not a DNS name or IP address: write it without a scheme and a port", v.nameSetting)
 	case ca == "":
 		v.trust.Store(&trust{})
 		return v, nil
@@ -150,7 +150,7 @@ func checkIssuer(known *trust, chain []*x509.Certificate) error {
 		// Go reports this and the next as an unknown authority, with the cause only in the text.
 		return refuse("or that of a CA is signed with SHA-1 or MD5; issue it again with SHA-256")
 	case strings.Contains(err.Error(), "cannot sign this kind"):
-		return refuse("was issued by a certificate that is no CA; give the issuer `CA:TRUE` and `keyCertSign`")
+		return refuse("was issued by a certificate that is not a CA; give the issuer `CA:TRUE` and `keyCertSign`")
 	case errors.As(err, &x509.UnknownAuthorityError{}), errors.As(err, &x509.SystemRootsError{}):
 		issuer := nameText(chain[len(chain)-1].Issuer)
 		return refuse("was issued by `%s`, %s; give the cluster's CA, such as `ticketrail-ca.pem`, as Options.CA or in TICKETRAIL_CA",

@@ -11,13 +11,14 @@ import (
 	"time"
 )
 
-// Handler works on one message. It must be idempotent: a message is delivered again if its program dies before the acknowledgement.
+// Handler works on one message. It must be idempotent: a message is redelivered if its program dies before the acknowledgement.
 //
-// Nil acknowledges the message. An error or a panic fails it, and it is delivered again after the queue's backoff. Operators see the text of
-// the error, so keep secrets out of it. [Reject] and [NotNow] make errors with other effects.
+// Nil acknowledges the message. An error or a panic fails it, and it is redelivered after the queue's backoff. Operators see the text of the
+// error, so keep secrets out of it. [Reject] and [NotNow] create errors with other effects. Each failure logs one line, which includes the
+// message's fate if the cluster reports it within 3 s.
 //
-// The context ends at the consumer's Timeout, at the time limit of [Worker.Stop], when the queue is deleted, or 2 s after
-// `ticketrail lease end` has taken the message away.
+// The context is cancelled at the consumer's Timeout, at the time limit of [Worker.Stop], when the queue is deleted, or 2 s after
+// `ticketrail lease end` has revoked the lease.
 type Handler func(ctx context.Context, delivery *Delivery) error
 
 // Consumer is the work on one queue, or on one group of a stream. Queue is required, and either Handler or Transform.
@@ -28,22 +29,24 @@ type Consumer struct {
 	// Concurrency is the number of handlers that run at a time, for this queue alone. The default is 1, which keeps the queue's order.
 	Concurrency int
 	// Prefetch is the number of messages that the worker holds, running or waiting: at least Concurrency. By default it begins at
-	// Concurrency, and grows while handlers are quick. With a Concurrency of 1 it stays 1, so that nothing overtakes a message that is retried.
+	// Concurrency, and grows while handlers are quick. With a Concurrency of 1 it stays 1, so that nothing overtakes a message that is
+	// retried. Messages that wait a second behind slow handlers are released.
 	Prefetch int
-	// KeyPrefetch is the number of messages of one GroupKey that the worker holds: 1..1,000; by default 1. They still run one after the other,
-	// and those behind one that fails are not begun. Above 1, Prefetch is by default Concurrency times this number.
+	// KeyPrefetch is the number of messages of one GroupKey that the worker holds: 1..1,000; by default 1. They still run sequentially, and
+	// those behind one that fails are not started. Above 1, Prefetch is by default Concurrency times this number.
 	KeyPrefetch int
-	// Timeout fails a delivery whose handler runs longer. By default a handler that hangs keeps its message for ever. Go cannot end a
-	// goroutine: a handler that ignores its context goes on beside the next one, and its result is ignored.
+	// Timeout fails a delivery whose handler runs longer. By default a handler that hangs keeps its message forever. Go cannot kill a
+	// goroutine: a handler that ignores its context continues alongside the next one, and its result is ignored.
 	Timeout time.Duration
 	// Lease is the time by which the worker extends leases; by default that of the queue. It does not limit a handler.
 	Lease time.Duration
-	// Group is the consumer group, if Queue is a stream.
+	// Group is the consumer group, if Queue is a stream. The worker logs messages that the group has lost to retention or a purge. It checks
+	// at startup and then every 30 s.
 	Group string
 }
 
 // Worker calls handlers for the messages of queues, and extends their leases meanwhile. It continues at another node when one dies or
-// freezes, and waits for ever for a cluster that is away. Only Stop or a refusal, such as a deleted queue, ends it. It runs once.
+// freezes, and waits forever for an unreachable cluster. Only Stop or a refusal, such as a deleted queue, ends it. It runs once.
 type Worker struct {
 	cluster   *Cluster
 	consumers []Consumer
@@ -58,7 +61,7 @@ type Worker struct {
 	err                  error
 }
 
-// NewWorker makes a worker for one or more queues. Nothing happens until Run or Start.
+// NewWorker creates a worker for one or more queues. Nothing happens until Run or Start.
 func (c *Cluster) NewWorker(consumers ...Consumer) *Worker {
 	w := &Worker{cluster: c, consumers: append([]Consumer(nil), consumers...), done: make(chan struct{})}
 	w.stopping, w.stop = context.WithCancel(context.Background())
@@ -66,8 +69,8 @@ func (c *Cluster) NewWorker(consumers ...Consumer) *Worker {
 	return w
 }
 
-// Run works until the context is over, lets running handlers end, and returns nil. It returns an error if the worker ends by itself.
-// Give it [SignalContext] to stop at Ctrl-C and SIGTERM.
+// Run works until the context is done, lets running handlers finish, and returns nil. It returns an error if the worker ends by itself. Give
+// it [SignalContext] to stop at Ctrl-C and SIGTERM.
 func (w *Worker) Run(ctx context.Context) error {
 	if err := w.Start(ctx); err != nil && !errors.Is(err, ctx.Err()) {
 		return err
@@ -82,11 +85,11 @@ func (w *Worker) Run(ctx context.Context) error {
 	}
 }
 
-// Start checks that all queues exist, and begins to work in the background. No handler runs if it fails.
-// The context limits only its wait for a cluster that is away.
+// Start checks that all queues exist, and begins to work in the background. No handler runs if it fails. The context limits only its wait
+// for an unreachable cluster.
 func (w *Worker) Start(ctx context.Context) error {
 	if !w.claim() {
-		return errors.New("the worker was started or stopped before: make another one with NewWorker")
+		return errors.New("the worker was started or stopped before: create another one with NewWorker")
 	}
 	sessions, err := w.prepare(ctx)
 	if err != nil {
@@ -150,14 +153,14 @@ func (w *Worker) Err() error {
 	return w.err
 }
 
-// Running is for a health check. It is true from Start until Stop or a refusal, also while the worker waits for a cluster that went away.
+// Running is for a health check. It is true from Start until Stop or a refusal, even while the worker waits for an unreachable cluster.
 func (w *Worker) Running() bool {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
 	return w.isRunning && w.stopping.Err() == nil
 }
 
-// SignalContext is over after Ctrl-C or SIGTERM. Unlike with signal.NotifyContext, a second signal ends the program at once.
+// SignalContext is cancelled after Ctrl-C or SIGTERM. Unlike with signal.NotifyContext, a second signal terminates the program at once.
 // Nothing else in this package touches signals.
 func SignalContext() context.Context {
 	ctx, restore := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -165,7 +168,7 @@ func SignalContext() context.Context {
 	return ctx
 }
 
-var errInterrupted = errors.New("the time to stop was over, and the messages of running handlers were released")
+var errInterrupted = errors.New("the stop timed out, and the messages of running handlers were released")
 
 // claim is true for the first caller, who has to close done.
 func (w *Worker) claim() bool {

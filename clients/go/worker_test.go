@@ -218,7 +218,7 @@ func TestAWorkerWaitsForAClusterThatIsNotThereYet(t *testing.T) {
 	f.acknowledged("orders", 1)
 	end()
 	f.ok(<-ended)
-	f.equal(f.log.count("the worker of `orders` goes on after"), f.log.count("the worker of `orders` waits"))
+	f.equal(f.log.count("the worker of `orders` is connected after"), f.log.count("the worker of `orders` waits"))
 }
 
 func TestAJobOutlivesItsSession(t *testing.T) {

@@ -1,4 +1,4 @@
-"""Consumes a queue over a stream: python consume.py QUEUE
+"""Consumes a queue through a subscription: python consume.py QUEUE
 
 The node pushes while fewer than `prefetch` messages are unsettled; acknowledgements go back on the same
 stream, each as soon as its message is done: that renews the leases of those behind it. gRPC repeats calls
@@ -17,7 +17,7 @@ from ticketrail.v1 import consumer_service_pb2_grpc as consuming_grpc
 
 
 def consume(consumer: consuming_grpc.ConsumerServiceStub, open_frame: consuming.ConsumeOpen) -> None:
-    """One stream: works on what comes, until the stream breaks."""
+    """Processes the deliveries of one subscription until it breaks."""
     requests: queue.SimpleQueue[consuming.ConsumeRequest | None] = queue.SimpleQueue()  # what we send
     requests.put(consuming.ConsumeRequest(open=open_frame))
     try:

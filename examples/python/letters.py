@@ -1,4 +1,4 @@
-"""Counts the dead letters in QUEUE and sends some back to where they came from: python letters.py QUEUE
+"""Counts the dead letters in QUEUE and redrives some to their source queues: python letters.py QUEUE
 
 Those that failed again and again go back, say because a database was away. Those that a worker rejected stay. The
 cluster does it, whichever process dies.

@@ -17,7 +17,7 @@ BATCH = 10
 def main(queue: str, count: int) -> None:
     publisher = publishing_grpc.PublisherServiceStub(connect())
 
-    # Message n has sequence n: a run under the same name goes on where the one before it ended.
+    # Message n has sequence n: a run under the same name continues where the one before it ended.
     producer = publisher.OpenProducer(publishing.OpenProducerRequest(name=f"numbers for {queue}"), timeout=30)
     for first in range(producer.last_sequence + 1, count + 1, BATCH):
         bodies = [f"message {n}" for n in range(first, min(first + BATCH, count + 1))]

@@ -1,4 +1,4 @@
-"""Work that was rejected is looked at and sent back, once the worker is repaired: python replay.py"""
+"""Work that was rejected is inspected and redriven, once the worker is repaired: python replay.py"""
 
 import ticketrail
 
@@ -14,7 +14,7 @@ for message in cluster.receive("drinks", max_messages=3):  # a worker that under
 for letter in cluster.read_dead_letters("drinks.dead", headers={"customer": "ann"}):  # this takes nothing
     print(f"dead: {letter.text()}, {letter.failure_reason}")
 
-# A job of the cluster sends them back. It continues even if this program ends.
+# The redrive runs in the cluster. It continues even if this program exits.
 job = cluster.redrive("drinks.dead", headers={"customer": "ann"}, messages_per_second=100)
 print(f"{job.moved} sent back")
 

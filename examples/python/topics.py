@@ -9,7 +9,7 @@ for queue, pattern in [("kernel", "kern.*"), ("errors", "*.error")]:
     cluster.bind("bus", queue, key=pattern)
 
 for key in ("kern.info", "kern.error", "mail.error", "mail.info"):
-    confirm = cluster.publish_to_exchange("bus", key, key=key, mandatory=False)  # so that 0 queues is no error
+    confirm = cluster.publish_to_exchange("bus", key, key=key, mandatory=False)  # so that 0 queues is not an error
     print(f"{key} reached {confirm.queues} of 2 queues")
 
 for queue in ("kernel", "errors"):

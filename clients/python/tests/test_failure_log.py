@@ -29,7 +29,7 @@ def test_a_fate_is_found_by_delivery_id_or_by_receipt(caplog: pytest.LogCaptureF
     assert lines(caplog) == [
         "message 1 of `orders` failed (try 2 of 5, again in 0.87 s): no gas",
         "message 2 of `orders` failed (try 2 of 5, again in 0.87 s): no gas",
-        "message 3 of `orders` is rejected and parked, so its key is held: no gas",
+        "message 3 of `orders` is rejected and parked, so its ordering key is blocked: no gas",
     ]
 
 

@@ -108,7 +108,7 @@ def test_a_rejected_message_holds_its_key_until_it_is_sent_back(
         cluster.redrive(stream, group="billing")
         worker.wait_until_idle(PATIENCE_S)
     assert begun == ["bad", "good", "bad", "later"]
-    assert lines(caplog, "is rejected and parked, so its key is held")
+    assert lines(caplog, "is rejected and parked, so its ordering key is blocked")
 
 
 def test_receive_gives_one_message_of_a_key_unless_it_asks_for_more(cluster: Cluster, queue: str) -> None:
@@ -134,5 +134,5 @@ def test_a_job_is_unique_until_it_is_done(cluster: Cluster, new_queue: Callable[
 def test_a_window_is_no_limit_of_a_stream(cluster: Cluster, stream: str) -> None:
     settings = cluster.update_stream(stream, deduplication_window=60).settings
     assert (settings.keep_forever, settings.deduplication_window.seconds) == (True, 60)
-    with pytest.raises(TypeError, match="say what the stream keeps"):
+    with pytest.raises(TypeError, match="set the retention"):
         cluster.create_stream(stream, deduplication_window=60)

@@ -103,7 +103,7 @@ def test_a_call_waits_for_the_file_of_a_password_that_has_worked(
         ({"TOKEN": f"{SECRET} x"}, "a character that no token has"),
         ({"TOKEN_FILE": SECRET}, "cannot be read"),
         ({"USER": "ada", "PASSWORD_FILE": SECRET}, "cannot be read"),
-        ({"CERTIFICATE": __file__, "KEY": __file__}, "are no certificate and its key"),
+        ({"CERTIFICATE": __file__, "KEY": __file__}, "are not a certificate and its private key"),
         ({"CERTIFICATE": "a", "KEY": f"-----BEGIN {SECRET}"}, "not their text"),
         ({"TOKEN": SECRET, "NODES": "localhost:1,[::1]:2,a.invalid:3"}, "not sent to a.invalid:3, because"),
     ],
@@ -121,7 +121,7 @@ def test_a_login_that_cannot_be_used_is_named_without_its_secret(
 def test_no_repr_shows_a_secret_and_no_keyword_is_overlooked(endpoints: str) -> None:
     with Cluster(endpoints, token=SECRET) as cluster:
         assert SECRET not in repr((cluster, vars(cluster), vars(cluster._line), vars(cluster._line.channel)))
-        with pytest.raises(TypeError, match="has its own login"):
+        with pytest.raises(TypeError, match="has its own credentials"):
             Cluster(cluster._line.channel, token=SECRET)
     for make in (Cluster, AsyncCluster, ticketrail.connect):
         with pytest.raises(TypeError, match="did you mean `token`"):

@@ -24,7 +24,7 @@ def texts(messages: Any) -> list[str]:
 
 def test_retention_is_declared_at_each_start_and_changed_by_name(cluster: Cluster, new_name: Callable[[], str]) -> None:
     name, decade = new_name(), timedelta(days=3_650)
-    with pytest.raises(TypeError, match="say what the stream keeps.*keep_forever=True"):
+    with pytest.raises(TypeError, match="set the retention.*keep_forever=True"):
         cluster.create_stream(name)
     for _ in range(2):
         assert cluster.create_stream(name, max_age=decade).settings.max_age.ToTimedelta() == decade
@@ -158,7 +158,8 @@ def test_a_worker_logs_what_its_group_has_lost_before_it_and_while_it_runs(
         until(lambda: lines(caplog, "has lost"))
         cluster.purge(stream)
         until(lambda: len(lines(caplog, "has lost")) > 1)
-    lost = f"group `billing` of `{stream}` has lost messages, which retention or a purge cut before they were done"
+    cause = "which retention or a purge deleted before they were processed"
+    lost = f"group `billing` of `{stream}` has lost messages, {cause}"
     assert lines(caplog) == [f"{lost}: 3 since it was created", f"{lost}: 2 more"]
 
 

@@ -325,9 +325,9 @@ def test_settings_that_contradict_each_other_are_refused(ca: Ca, nowhere: str) -
         f"{nowhere},http://{nowhere}": {"server_name": "a.test"},
         f"https://{nowhere},http://{nowhere}": {},
     }.items():
-        with pytest.raises(ValueError, match="`http://` is without TLS, but TLS is asked for by `"):
+        with pytest.raises(ValueError, match="`http://` is unencrypted, but TLS is asked for by `"):
             Cluster(nodes, **options)
-    with pytest.raises(ValueError, match="`server_name` is no DNS name"):
+    with pytest.raises(ValueError, match="`server_name` is not a DNS name"):
         Cluster(server_name="a.test:7400")
     with pytest.raises(TypeError, match="`ca` is of type bool"):
         Cluster(ca=True)

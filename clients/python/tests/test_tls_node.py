@@ -149,7 +149,7 @@ def test_an_example_and_the_stubs_of_the_page_connect(secure: tuple[str, Path]) 
 
     endpoint, ca = secure
     token = ca.with_name("admin.token").read_text().strip()
-    for heading, expected in {"TLS": "node 1\n", "Logging in": "admin\n"}.items():
+    for heading, expected in {"TLS": "node 1\n", "Authentication": "admin\n"}.items():
         section = (ROOT / "proto/README.md").read_text().split(f"\n## {heading}\n")[1]
         block = section.split("```python\n")[1].split("```")[0]
         assert output("-c", block.replace("10.0.0.1:7400", endpoint)) == expected

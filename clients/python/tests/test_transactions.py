@@ -123,7 +123,7 @@ def test_a_full_target_neither_fails_a_message_nor_holds_up_a_stop(
         with cluster.transform(orders, lambda _: to_queue(bills, "4")) as worker:
             let_job_timeout_pass(worker)
     assert [order.delivery_count for order in cluster.receive(orders)] == [1]
-    assert lines(caplog, "is released, since its result still finds no room")
+    assert lines(caplog, "is released, since its result still does not fit into its target")
 
 
 def test_a_result_that_is_dropped_as_a_duplicate_is_logged(

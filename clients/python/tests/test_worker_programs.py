@@ -78,7 +78,7 @@ def test_a_program_that_ends_without_a_stop_settles_what_it_holds(cluster: Clust
         begun.wait()
     """
     ended = run(queue, source)
-    assert ended.returncode == 0 and f"the program ends, so the worker of `{queue}` stops" in ended.stderr
+    assert ended.returncode == 0 and f"the program exits, so the worker of `{queue}` stops" in ended.stderr
     assert cluster.stats(queue).acknowledged == 1
     assert [message.delivery_count for message in cluster.receive(queue, max_messages=5)] == [1] * 4
 

@@ -1,6 +1,6 @@
-//! Shows the dead letters of a queue and sends them back to where they died: `dead_letters QUEUE`
+//! Shows the dead letters of a queue and redrives them to their source queues: `dead_letters QUEUE`
 //!
-//! Give it the queue where the dead letters are. The cluster sends them back, as a job that goes on if this program ends: none is lost,
+//! Give it the queue where the dead letters are. The cluster redrives them in an operation that outlives this program: none is lost,
 //! and none comes twice. What dies again meanwhile is left for the next time.
 //!
 //! The nodes are those of `ticketrail dev`, or of TICKETRAIL_ENDPOINTS.

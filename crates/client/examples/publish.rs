@@ -1,7 +1,7 @@
 //! Publishes numbered messages, each stored once: `publish QUEUE COUNT`
 //!
-//! Many messages are under way at a time; their confirms come in order. The producer has a name, and message n is its
-//! sequence n: started again, whatever ended it, the program goes on where it stopped.
+//! Many messages are in flight at a time; their confirms come in order. The producer has a name, and message n is its
+//! sequence n: after any restart, the program continues where it stopped.
 //!
 //! The nodes are those of `ticketrail dev`, or of TICKETRAIL_ENDPOINTS. The queue must exist.
 

@@ -37,7 +37,7 @@ async fn main() -> anyhow::Result<()> {
 }
 
 async fn work(job: Job) -> Result<(), Failure> {
-    // What is no text will never be: to the dead-letter queue, or dropped where the queue has none.
+    // What is not text will never be: to the dead-letter queue, or dropped where the queue has none.
     let text = job.text().map_err(Failure::reject)?;
     println!("worked on {text}");
     Ok(())

@@ -1,7 +1,7 @@
 //! The Rust client of Ticketrail, a replicated message broker.
 //!
-//! It adds to the generated stubs what they leave to their user: several endpoints, reconnecting, harmless retries, batching, back
-//! pressure, and leases that last as long as the work. It needs a tokio runtime.
+//! On top of the generated stubs it provides several endpoints, reconnecting, safe retries, batching, back pressure, and leases that last as long as
+//! the work. It needs a tokio runtime.
 //!
 //! ```no_run
 //! use ticketrail_client::{Client, Failure, Job, Message, QueueOptions};
@@ -37,8 +37,8 @@
 //!
 //! # TLS
 //!
-//! A cluster of `ticketrail init --secure` has a certificate authority (CA) of its own. Give the client its file `ticketrail-ca.pem`,
-//! with [`ClientOptions::ca_file`], or in the variable `TICKETRAIL_CA` for [`Client::from_env`].
+//! A cluster created with `ticketrail init --secure` has a certificate authority (CA) of its own. Give the client its file `ticketrail-ca.pem`, with
+//! [`ClientOptions::ca_file`], or in the variable `TICKETRAIL_CA` for [`Client::from_env`].
 //!
 //! ```no_run
 //! use ticketrail_client::ClientOptions;
@@ -53,20 +53,20 @@
 //!
 //! | endpoint | without a CA | with a CA |
 //! | --- | --- | --- |
-//! | `host:port` | plain | TLS |
+//! | `host:port` | plaintext | TLS |
 //! | `https://host:port` | TLS, with the system's CAs | TLS |
-//! | `http://host:port` | plain | `INVALID_ENDPOINT` |
+//! | `http://host:port` | plaintext | `INVALID_ENDPOINT` |
 //!
-//! A client never falls back to a plain connection. A node's certificate must be for the endpoint's host or for `ticketrail`.
-//! [`ClientOptions::server_name`] asks for another name, and turns TLS on as a CA does.
+//! A client never falls back to a plaintext connection. A node's certificate must be for the endpoint's host or for `ticketrail`.
+//! [`ClientOptions::server_name`] asks for another name, and enables TLS as a CA does.
 //!
 //! After a failed handshake the client tries the other nodes. If it fails with all of them, a call returns `TLS_FAILED` at once, and so
 //! does the start of a consumer, worker or producer. One that has started tries again, as in any outage.
 //!
-//! # Logging in
+//! # Authentication
 //!
-//! A client without a [`Login`] is the user `anonymous`, who has no rights in a closed cluster. [`Client::from_env`] takes the login from
-//! `TICKETRAIL_TOKEN` or [the other variables](Login::from_env).
+//! A client without a [`Login`] is the user `anonymous`, who has no permissions if the cluster requires authentication. [`Client::from_env`] reads
+//! the credentials from `TICKETRAIL_TOKEN` or [the other variables](Login::from_env).
 //!
 //! ```no_run
 //! use ticketrail_client::{ClientOptions, Login};
@@ -80,9 +80,9 @@
 //! # }
 //! ```
 //!
-//! A wrong login is refused with [`Reason::NotLoggedIn`], and a missing right with [`Reason::NotAllowed`]. Neither is retried, unless the
-//! token's file has changed. Both end a consumer, a worker and a producer. Each unconfirmed message of that producer was surely not stored,
-//! unless its error [says otherwise](Error::is_outcome_unknown).
+//! Invalid credentials are refused with [`Reason::NotLoggedIn`], and a missing permission with [`Reason::NotAllowed`]. Neither is retried, unless the
+//! token's file has changed. Both end a consumer, a worker and a producer. Each unconfirmed message of that producer was certainly not stored, unless
+//! its error [says otherwise](Error::is_outcome_unknown).
 //!
 //! # Queues
 //!
@@ -103,8 +103,8 @@
 //! # }
 //! ```
 //!
-//! A message that expired, failed too often, was rejected or exceeded the queue's capacity is a *dead letter*.
-//! [`Client::summarize_dead_letters`] counts them, and [`Client::redrive`] sends them back to their source queues.
+//! A message that expired, failed too often, was rejected or exceeded the queue's capacity is a *dead letter*. [`Client::summarize_dead_letters`]
+//! counts them, and [`Client::redrive`] returns them to their source queues.
 //!
 //! # Publishing
 //!
@@ -120,10 +120,10 @@
 //! | a [named](ProducerBuilder::name) [`Producer`], continuing after its [`last_sequence`](OpenedProducer::last_sequence) | until the name is [deleted](Client::delete_producer) |
 //! | a [deduplication id](Message::deduplication_id) | by each queue: for its [window](QueueOptions::deduplication_window) of up to 7 days, or [until the message is done](QueueOptions::deduplication) |
 //!
-//! A [`Producer`] is also the fast way. It sends in order over one stream, with up to 1,024 messages unconfirmed.
-//! [`Producer::publish`] returns a [`Confirm`]: await it now, later, or together with others. The stream goes to the leader if you gave
-//! the address that the leader advertises. A producer waits while a queue is full or the cluster is away. It ends after 60 s without
-//! progress, unless you set [`give_up_after`](ProducerBuilder::give_up_after).
+//! A [`Producer`] is also the fast way. It sends in order over one stream, with up to 1,024 messages unconfirmed. [`Producer::publish`] returns a
+//! [`Confirm`]: await it now, later, or together with others. The stream goes to the leader if you gave the address that the leader advertises. A
+//! producer waits while a queue is full or the cluster is unreachable. It ends after 60 s without progress, unless you set
+//! [`give_up_after`](ProducerBuilder::give_up_after).
 //!
 //! # Working
 //!
@@ -132,9 +132,9 @@
 //! | the handler returns | the message |
 //! | --- | --- |
 //! | `Ok(())` | is acknowledged, and deleted |
-//! | an error, or it panics | has failed, and is delivered again after the queue's backoff |
-//! | [`Failure::retry_after`] | has failed, and is delivered again after that time |
-//! | [`Failure::not_now`] | is delivered again after that time, without using up a delivery |
+//! | an error, or it panics | has failed, and is redelivered after the queue's backoff |
+//! | [`Failure::retry_after`] | has failed, and is redelivered after that time |
+//! | [`Failure::not_now`] | is redelivered after that time, without using up a delivery |
 //! | [`Failure::reject`] | becomes a dead letter at once |
 //!
 //! [`handle`](ConsumerBuilder::handle) takes a handler that returns a [`Failure`]. [`try_handle`](ConsumerBuilder::try_handle) takes one
@@ -162,16 +162,16 @@
 //! # }
 //! ```
 //!
-//! # Order for each key
+//! # Ordering keys
 //!
-//! Messages with the same [`group_key`](Message::group_key) are delivered in their order, one at a time, however many workers run. A key
-//! that is stuck holds up no other. [`on_key_failure`](QueueOptions::on_key_failure) says whether a key goes on when its message is given
-//! up. [`Client::keys`] lists the keys that wait. [`key_prefetch`](ConsumerBuilder::key_prefetch) makes a single busy key faster.
+//! Messages with the same ordering key ([`group_key`](Message::group_key)) are delivered in order, one at a time, however many workers run. A blocked
+//! key does not delay other keys. [`on_key_failure`](QueueOptions::on_key_failure) determines whether a message that fails permanently is skipped or
+//! blocks its key. [`Client::keys`] lists the keys that wait. [`key_prefetch`](ConsumerBuilder::key_prefetch) makes a single busy key faster.
 //!
 //! # Transactions
 //!
-//! [`Client::transact`] settles deliveries and publishes messages, all or nothing. A worker of [`transform`](ConsumerBuilder::transform)
-//! does that with what its handler returns. So each input has its output exactly once.
+//! [`Client::transact`] settles deliveries and publishes messages, all or nothing. A worker started with [`transform`](ConsumerBuilder::transform)
+//! does that with what its handler returns. So each input produces its output exactly once.
 //!
 //! ```no_run
 //! use ticketrail_client::{Client, Failure, Job, Message, Publication};
@@ -192,17 +192,17 @@
 //!
 //! # Outages
 //!
-//! When a node dies or stops, a worker takes its leases to another node, and the work goes on. If a lease is lost all the same,
-//! [`Job::lease_lost`] tells the handler.
+//! When a node dies or stops, a worker moves its leases to another node, and the work continues. If a lease is lost anyway, [`Job::lease_lost`]
+//! notifies the handler.
 //!
-//! Workers and consumers wait for a cluster that is away, for ever, also at their start.
-//! [`give_up_after`](ConsumerBuilder::give_up_after) sets a limit. Otherwise only a refusal ends them, such as a deleted queue. The
-//! error names the queue. It is logged, and [`Worker::run_until`] returns it. [`Worker::health`] shows both cases to a health check.
+//! Workers and consumers wait indefinitely for an unreachable cluster, even at startup. [`give_up_after`](ConsumerBuilder::give_up_after) sets a
+//! limit. Otherwise only a refusal ends them, such as a deleted queue. The error names the queue. It is logged, and [`Worker::run_until`] returns it.
+//! [`Worker::health`] shows both cases to a health check.
 //!
 //! # Shutting down
 //!
-//! - [`Worker::run_until`] and [`Worker::drain`] let running handlers end within [`drain_timeout`](ConsumerBuilder::drain_timeout).
-//!   They release what was not begun and what they had to interrupt. Neither uses up a delivery.
+//! - [`Worker::run_until`] and [`Worker::drain`] let running handlers finish within [`drain_timeout`](ConsumerBuilder::drain_timeout). They release
+//!   the messages that were not started or were interrupted. Neither uses up a delivery.
 //! - Drain at SIGTERM as well as at Ctrl-C, as the example `work` does. Kubernetes, systemd and Docker send SIGTERM.
 //! - [`Consumer::close`] finishes the settlements that were asked for, and releases the rest.
 //! - [`Producer::close`] waits until everything is confirmed or refused.
@@ -212,17 +212,17 @@
 //!
 //! # Testing
 //!
-//! Test against a real cluster. Leave `ticketrail dev` running, and give each test [a namespace](Client::create_namespace) of
-//! [its own](Client::with_namespace). Let the handler tell the test through a channel, and then [`drain`](Worker::drain) the worker.
-//! The crate's README has such a test.
+//! Test against a real cluster. Leave `ticketrail dev` running, and give each test [a namespace](Client::create_namespace) of [its
+//! own](Client::with_namespace). Let the handler notify the test through a channel, and then [`drain`](Worker::drain) the worker. The crate's README
+//! has such a test.
 //!
 //! To test a handler without a cluster, put its work into a function that takes a [`&Message`](Message). The handler passes
-//! [`job.message()`](Delivery::message), and the test makes one with [`Message::new`].
+//! [`job.message()`](Delivery::message), and the test creates one with [`Message::new`].
 //!
 //! # Exchanges
 //!
-//! To send a message to several queues, publish it to an exchange. Its bindings say which queues get a copy. A `Direct` exchange looks at
-//! the routing key, `Topic` at the words of the key, `Headers` at the headers, and `Fanout` at nothing.
+//! To send a message to several queues, publish it to an exchange. Its bindings determine which queues get a copy. A `Direct` exchange matches the
+//! routing key exactly, `Topic` matches it against patterns, `Headers` matches the headers, and `Fanout` matches every message.
 //!
 //! ```no_run
 //! use ticketrail_client::{Binding, Client, ExchangeType};
@@ -242,9 +242,9 @@
 //!
 //! # Streams
 //!
-//! A work queue forgets what was acknowledged. A *stream* keeps its messages, by age, bytes or count. Each of its *consumer groups* gets
-//! every message, at its own pace, and gives it to one of its workers. Leases, retries and dead letters are those of a queue, for each
-//! group by itself.
+//! A work queue deletes acknowledged messages. A *stream* retains its messages, by age, bytes or count. Each of its *consumer groups* gets every
+//! message, at its own pace, and gives it to one of its workers. Leases, retries and dead letters are those of a queue, separately for each group. A
+//! worker logs a warning when its group has lost messages to retention or a purge. It checks at startup and then every 30 s.
 //!
 //! ```no_run
 //! use std::time::Duration;
@@ -268,12 +268,12 @@
 //!
 //! # Consuming without a handler
 //!
-//! A delivery is a lease: the right to work on a message, by default for 30 s. One settlement ends it: *ack* (done), *nack* (failed),
-//! *reject* (hopeless) or *release* (not begun, and not counted).
+//! A delivery is a lease: an exclusive claim on a message, by default for 30 s. One settlement ends it: *ack* (done), *nack* (failed), *reject*
+//! (failed permanently) or *release* (not started, and not counted).
 //!
 //! | | settled by | the lease is extended |
 //! | --- | --- | --- |
-//! | a stream: [`ConsumerBuilder::start`] | [`Leased::ack`], [`Leased::nack_because`] and their like | with [`auto_extend`](ConsumerBuilder::auto_extend), or by settling an earlier delivery |
+//! | a subscription: [`ConsumerBuilder::start`] | [`Leased::ack`], [`Leased::nack_because`] and similar methods | with [`auto_extend`](ConsumerBuilder::auto_extend), or by settling an earlier delivery |
 //! | calls: [`Client::receive`] | [`Client::ack`] and [`Client::settle_because`], by receipt, from any process | by hand |
 //!
 //! A consumer may have [a queue of its own](Client::exclusive_consumer), which ends with it. Use it for replies, or for a copy of an
@@ -282,35 +282,32 @@
 //! # What is guaranteed
 //!
 //! - A confirm means that the message is fsynced on a majority of the nodes.
-//! - Delivery is **at least once**: a message comes until it is acknowledged, dead-lettered, or removed by its owner.
-//!   [`delivery_count`](Delivery::delivery_count) above 1 says that it was worked on before. Handlers must be idempotent;
-//!   [`message_id`](Delivery::message_id) is a good key to recognize what was done.
-//! - A message is never leased to two holders at once, and an acknowledgement that is answered with
-//!   [`SettleOutcome::Ok`] is final. One that comes after the end of the lease counts as long as nobody else got the message;
-//!   then it changes nothing and says [`SettleOutcome::LeaseLost`].
-//! - Order is that of the queue, as far as one consumer takes one after the other: `concurrency(1)`. What fails takes its
-//!   old place again. A higher [`priority`](Message::priority) goes first. With `single_active_consumer` in its settings a queue
-//!   keeps to one consumer while others stand by. Messages with the same [key](Message::group_key) keep their order with any number
-//!   of consumers.
+//! - Delivery is **at least once**: a message is redelivered until it is acknowledged, dead-lettered, or removed by its owner.
+//!   [`delivery_count`](Delivery::delivery_count) above 1 means that it was worked on before. Handlers must be idempotent. Prefer an idempotency key
+//!   from your own data: copies of a message share their [`message_id`](Delivery::message_id), and ids restart in a new cluster.
+//! - A message is never leased to two holders at once, and an acknowledgement that is answered with [`SettleOutcome::Ok`] is final. One that arrives
+//!   after the lease has expired is valid until the message is redelivered. After that it changes nothing and returns [`SettleOutcome::LeaseLost`].
+//! - A single consumer with `concurrency(1)` processes messages in queue order. A failed message returns to its old place. A higher
+//!   [`priority`](Message::priority) goes first. With `single_active_consumer` in its settings a queue delivers to one consumer while others stand
+//!   by. Messages with the same [ordering key](Message::group_key) keep their order with any number of consumers.
 //!
 //! # Errors
 //!
 //! [`Error`] says what is wrong (a [stable reason](Error::reason), the [field](Error::field)), whether it was done
 //! ([`is_outcome_unknown`](Error::is_outcome_unknown)) and whether to try again ([`is_retryable`](Error::is_retryable),
-//! [`is_safe_to_retry`](Error::is_safe_to_retry)). Calls are tried again by the client itself where that is harmless:
+//! [`is_safe_to_retry`](Error::is_safe_to_retry)). The client retries calls automatically where that is safe:
 //!
-//! - at another node, until [`ClientOptions::timeout`] (15 s) is over; a node that is not there or stops is passed over
-//!   at once, other failures wait for a random part of a time that doubles from 50 ms to 2 s;
+//! - at another node, until [`ClientOptions::timeout`] (15 s) expires; a node that is down or stopping is skipped immediately, and other failures
+//!   wait for a random part of a time that doubles from 50 ms to 2 s;
 //! - after the time that the cluster asks for (`RetryInfo`), if that is within the timeout;
-//! - as long as the client's *retry budget* lasts: 100 retries, of which successes earn one in ten back, and each second
-//!   ten. So a cluster in trouble is not hammered by all its clients. Streams are opened again all the same, at the
-//!   slowest pace.
+//! - as long as the client's *retry budget* lasts: 100 retries, replenished by one for every ten successes and by ten each second. So a cluster in
+//!   trouble is not hammered by all its clients. Streaming calls are still reopened, at the slowest pace.
 //!
-//! # Looking
+//! # Monitoring
 //!
 //! [`overview`] is for programs that display a cluster, as `ticketrail top` does: its nodes, queues and groups, and their rates.
-//! [`Client::list_consumers`] tells who works on a queue: by the file name of each program, and by the [name](ConsumerBuilder::name) that
-//! it gave itself. [`Client::search_messages`] finds a message in any queue, and [`Client::message_events`] tells what happened to it.
+//! [`Client::list_consumers`] lists the consumers of a queue: by the file name of each program, and by the [name](ConsumerBuilder::name) that it gave
+//! itself. [`Client::search_messages`] finds a message in any queue, and [`Client::message_events`] returns its history.
 //!
 //! # Tuning
 //!
@@ -318,12 +315,11 @@
 //! | --- | --- |
 //! | [`concurrency`](ConsumerBuilder::concurrency) | More work fits into this process. The default is 1. |
 //! | [`job_timeout`](ConsumerBuilder::job_timeout) | A job that hangs should fail sooner than after an hour. |
-//! | [`prefetch`](ConsumerBuilder::prefetch) | You use a plain stream. The prefetch of a worker follows its work by itself. |
+//! | [`prefetch`](ConsumerBuilder::prefetch) | You use a [`Consumer`]. The prefetch of a worker adapts automatically. |
 //! | [`prefetch_bytes`](ConsumerBuilder::prefetch_bytes) | Messages are large, and memory is short. |
 //! | [`lease`](ConsumerBuilder::lease) | A process that hangs should lose its messages sooner. One that dies is noticed by its connection. |
 //!
-//! `Duration::MAX` means "for ever" in each timeout. A lease, a delay, a TTL and a wait for messages have bounds, and are refused beyond
-//! them.
+//! `Duration::MAX` means "forever" in each timeout. A lease, a delay, a TTL and a wait for messages have limits, and are refused beyond them.
 //!
 //! # Logs
 //!
@@ -343,7 +339,7 @@
 //! | ERROR | A handler panicked. A consumer or worker ended with an error. |
 //! | WARN | A handler failed. An outage began, lasts (after 10 s, then ever more rarely, down to every 5 min) or ended. Leases were lost. A drain interrupted handlers. A producer ended. The retry budget is spent. |
 //! | DEBUG | A call is tried again. A stream was opened. A handler said "not now". A node stops. A producer is told to wait. The spans are `call`, `producer`, `consumer`, `worker` and `job`. |
-//! | TRACE | Frames, and each handler that ended well. |
+//! | TRACE | Frames, and each handler that succeeded. |
 //!
 //! # Newer releases
 //!

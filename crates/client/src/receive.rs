@@ -83,8 +83,8 @@ impl Wanted {
         self
     }
 
-    /// Sets the maximum number of messages per [key](crate::Message::group_key): 1..1,000; default 1. Process a key's messages in order.
-    /// If one fails or is released, the leases of the key's later messages end.
+    /// Sets the maximum number of messages per [ordering key](crate::Message::group_key): 1..1,000; default 1. Process a key's messages in
+    /// order. If one fails or is released, the leases of the key's later messages end.
     #[must_use]
     pub fn key_prefetch(mut self, messages: u32) -> Self {
         self.key_prefetch = Some(messages);
@@ -255,12 +255,12 @@ impl Client {
         self.ack("", receipts).await
     }
 
-    /// Shows a page of messages without changing anything. The namespace of the request is filled in.
+    /// Returns a page of messages without changing anything. The namespace of the request is filled in.
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`, `INVALID_FIELD`; `NOT_YET` for a filter on failures until the cluster is upgraded to release 0.3.0; and what
-    /// any call may end with: see [`Error`](crate::Error).
+    /// `QUEUE_NOT_FOUND`, `INVALID_FIELD`; `NOT_YET` for a filter on failures until the cluster is upgraded to release 0.3.0; and the errors
+    /// common to all calls: see [`Error`](crate::Error).
     pub async fn peek(&self, mut request: v1::PeekRequest) -> Result<v1::PeekResponse> {
         request.namespace = self.namespace.clone();
         self.check_group(&request.group).await?;

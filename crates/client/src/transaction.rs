@@ -25,7 +25,7 @@ pub struct Transaction {
 #[derive(Debug, Clone, Default, PartialEq)]
 #[non_exhaustive]
 pub struct Transacted {
-    /// One result for each message, in their order.
+    /// One result for each message, in order.
     pub published: Vec<Published>,
     /// Whether the transaction was already committed: by an earlier call, or by an attempt of this call whose answer was lost.
     pub duplicate: bool,
@@ -85,7 +85,7 @@ impl Transaction {
 impl Client {
     /// Settles deliveries and publishes messages, on any queues and streams of the namespace. All of it takes effect, or nothing does.
     ///
-    /// It takes effect once, however often it is tried: each attempt has the same request id. Where a queue is full, it waits within the
+    /// It takes effect once, however often it is tried: each attempt has the same request id. If a queue is full, it waits within the
     /// [`timeout`](crate::ClientOptions::timeout). For a worker that does this with each delivery, see
     /// [`transform`](crate::ConsumerBuilder::transform).
     ///

@@ -16,7 +16,7 @@ use crate::topology::PAGE_SIZE;
 /// How long one node may take to report its login activity.
 const NODE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The logins that each node has recorded since it started. Each node keeps its own counts.
+/// The authentication activity that each node has recorded since it started. Each node keeps its own counts.
 #[derive(Debug, Clone, Default)]
 pub struct LoginActivity {
     /// The answer of each node, by its id.
@@ -40,7 +40,7 @@ impl Client {
             .await
     }
 
-    /// A user, without the values of its secrets.
+    /// A user, without the values of its credentials.
     ///
     /// # Errors
     ///
@@ -68,7 +68,7 @@ impl Client {
         .await
     }
 
-    /// Changes a user's rights, description or limit of connections, or disables it.
+    /// Changes a user's permissions, description or connection limit, or disables it.
     ///
     /// # Errors
     ///
@@ -80,7 +80,7 @@ impl Client {
         self.call_newer(USER_CALL, Repeat::Always, request).await
     }
 
-    /// Deletes a user. Deleting `anonymous` only removes all its rights.
+    /// Deletes a user. Deleting `anonymous` only removes all its permissions.
     ///
     /// # Errors
     ///
@@ -92,7 +92,7 @@ impl Client {
             .await
     }
 
-    /// Adds a secret to a user. A new token is returned only in this response, and cannot be retrieved later.
+    /// Adds a credential to a user. A new token is returned only in this response, and cannot be retrieved later.
     ///
     /// # Errors
     ///
@@ -103,7 +103,7 @@ impl Client {
             .await
     }
 
-    /// Sets when a secret expires, and returns its user.
+    /// Sets when a credential expires, and returns its user.
     ///
     /// # Errors
     ///
@@ -113,7 +113,7 @@ impl Client {
         Ok(answer.await?.user.unwrap_or_default())
     }
 
-    /// Whether a user has a right on a name, and by which permission. An empty namespace in `wanted` means `default`.
+    /// Whether a user has a permission on a name, and which rule grants it. An empty namespace in `wanted` means `default`.
     ///
     /// # Errors
     ///
@@ -143,7 +143,7 @@ impl Client {
             .await
     }
 
-    /// Asks every member what it has seen of one user's logins, or of all if `user` is empty.
+    /// Asks every member for the authentication activity of one user, or of all users if `user` is empty.
     ///
     /// # Errors
     ///

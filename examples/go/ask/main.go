@@ -46,7 +46,7 @@ func main() {
 	must(cluster.DeleteQueue(ctx, answers))
 }
 
-// printAnswers goes on until each open question has one, or our patience is over.
+// printAnswers continues until each open question has one, or our patience is over.
 func printAnswers(ctx context.Context, cluster *ticketrail.Cluster, queue string, open map[string]bool) {
 	for begin := time.Now(); len(open) > 0 && time.Since(begin) < patience; {
 		answers, err := cluster.Receive(ctx, queue, ticketrail.ReceiveOptions{MaxMessages: 1000, Wait: time.Second})

@@ -58,7 +58,7 @@ func SettleBecause(consumer pb.ConsumerServiceClient, kind pb.SettleKind, why er
 	Must(err)
 }
 
-// SetAside gives up a message that Receive gave, tells the log and the cluster why, and never loses it. It becomes a dead letter. Where the
+// SetAside rejects a message from Receive, tells the log and the cluster why, and never loses it. It becomes a dead letter. Where the
 // queue would drop it instead, it counts as failed and is delivered again.
 func SetAside(connection *grpc.ClientConn, queue string, delivery *pb.Delivery, why error) {
 	answer, err := pb.NewTopologyServiceClient(connection).GetQueue(context.Background(), &pb.GetQueueRequest{Name: queue})

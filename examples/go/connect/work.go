@@ -31,7 +31,7 @@ func Handle(queue string, atOnce uint32, handle Handler) {
 }
 
 // Within gives a handler a longest time for each message. Then the message counts as failed, and the handler's context is over. Go cannot end a
-// goroutine: a handler that does not look at its context goes on, and its result is ignored.
+// goroutine: a handler that does not look at its context continues, and its result is ignored.
 func Within(longest time.Duration, handle func(context.Context, *pb.Delivery) (pb.SettleKind, error)) Handler {
 	type result struct {
 		kind pb.SettleKind

@@ -1,4 +1,4 @@
-// Consumes a queue over a stream: consume QUEUE
+// Consumes a queue through a subscription: consume QUEUE
 //
 // The node pushes while fewer than Prefetch messages are unsettled; acknowledgements go back on the same
 // stream, each as soon as its message is done: that renews the leases of those behind it. gRPC repeats calls
@@ -46,7 +46,7 @@ func main() {
 	}
 }
 
-// One stream: works on what comes, until the stream breaks.
+// Processes the deliveries of one subscription until it breaks.
 func consume(consumer pb.ConsumerServiceClient, open *pb.ConsumeOpen) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

@@ -25,7 +25,7 @@ func main() {
 	must(err)
 	cluster, err := ticketrail.Connect(ticketrail.Options{})
 	must(err)
-	// Message n has sequence n: a run under the same name goes on where the one before it ended.
+	// Message n has sequence n: a run under the same name continues where the one before it ended.
 	producer, err := cluster.OpenProducer(ctx, "numbers for "+queue)
 	must(err)
 	for first := producer.LastSequence() + 1; first <= count; first += batch {

@@ -1,7 +1,7 @@
 // Publishes each line of a growing list of orders once: shop FILE QUEUE
 //
 // Line n is the sequence n of a producer that has the name of the file, so the cluster knows how far it is: run it
-// again, also after a crash, and it goes on. What was sent last is sent again each time, and refused if the file does
+// again, also after a crash, and it continues. What was sent last is sent again each time, and refused if the file does
 // not have it any more. The name is FILE as you type it: `./orders.txt` is another list than `orders.txt`.
 package main
 

@@ -1,4 +1,4 @@
-"""`AsyncCluster`: where a program of asyncio begins."""
+"""`AsyncCluster`: the entry point for asyncio programs."""
 
 from __future__ import annotations
 
@@ -35,8 +35,8 @@ class AsyncCluster(Client):
         async with ticketrail.AsyncCluster() as cluster:
             await cluster.publish("orders", {"cups": 2})
 
-    No call blocks the loop or takes a thread, so thousands can run at once. It belongs to no loop: make it anywhere,
-    also before a loop runs. Cancelling a task cancels its call. That call may have taken effect all the same.
+    No call blocks the loop or takes a thread, so thousands can run at once. It belongs to no loop: create it anywhere,
+    even before a loop runs. Cancelling a task cancels its call. That call may have taken effect anyway.
 
     Attributes:
         blocking: A `Cluster` on the same connections, for threads, and for its stubs.
@@ -95,7 +95,7 @@ class AsyncCluster(Client):
         concurrency: int | ByQueue[int] = 1,
         **options: Unpack[WorkOptions],
     ) -> AsyncWorker:
-        """A worker whose handler returns what is to be published, as `Cluster.transform` describes it."""
+        """A worker whose handler returns the messages to publish, as `Cluster.transform` describes it."""
         handlers = transactions.transforming(self, queues, handler, is_async=True)
         return AsyncWorker(self.blocking, handlers, concurrency=concurrency, **options)
 
@@ -105,7 +105,7 @@ class AsyncCluster(Client):
     def receive(self, queue: str, **options: Unpack[ReceiveOptions]) -> Plan[list[AsyncReceivedMessage]]:
         """Leases some messages of a queue, as `Cluster.receive` describes it. Settle each with `await message.ack()`.
 
-        If the task is cancelled just as messages are on their way, they are delivered again when their leases end. So
+        If the task is cancelled just as messages are in transit, they are redelivered when their leases expire. So
         limit the time with `wait`, and not by cancelling.
         """
         deliveries = yield from receiving.receive(self._line, queue, options)
@@ -161,7 +161,7 @@ class AsyncCluster(Client):
     redrive = awaited(dead_letters.redrive)
 
     async def close(self) -> None:
-        """Stops the workers of this cluster, lets their handlers end, and closes the connections."""
+        """Stops the workers of this cluster, lets their handlers finish, and closes the connections."""
         await stop_workers_of(self.blocking)
         self.blocking.close()
 

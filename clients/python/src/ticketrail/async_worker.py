@@ -1,4 +1,4 @@
-"""Works on what comes to queues, in tasks of an event loop."""
+"""Processes the messages of queues in tasks of an event loop."""
 
 from __future__ import annotations
 
@@ -28,10 +28,10 @@ guards: set[asyncio.Task[None]] = set()  # a loop has only weak references to it
 
 
 class AsyncWorker(BaseWorker):
-    """A `Worker` for `async def` handlers. `AsyncCluster.work` makes one.
+    """A `Worker` for `async def` handlers. `AsyncCluster.work` creates one.
 
-    Each message is handled in a task of the loop that starts the worker. Streams and leases are kept up by threads, so
-    a loop that is blocked loses no lease.
+    Each message is handled in a task of the loop that starts the worker. Subscriptions and leases are maintained by
+    threads, so a loop that is blocked loses no lease.
 
     It takes the keywords of `Worker`, with `concurrency` in place of `threads`. A handler is cancelled when it exceeds
     `job_timeout`, or the `timeout` of a stop, and 2 s after `ticketrail lease end` has ended its lease.
@@ -71,7 +71,7 @@ class AsyncWorker(BaseWorker):
         return self
 
     async def stop(self, timeout: Seconds | None = None) -> None:
-        """Lets the handlers end, and waits until all is settled: see `Worker.stop`.
+        """Lets the handlers finish, and waits until all is settled: see `Worker.stop`.
 
         After `timeout`, or when this call is cancelled, the handlers are cancelled and their messages are released.
         """

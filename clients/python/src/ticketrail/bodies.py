@@ -27,7 +27,7 @@ ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",",
 
 
 class MessageOptions(TypedDict, total=False):
-    """The keywords that all ways to publish take. `Cluster.publish` describes them."""
+    """The keywords that all publishing methods accept. `Cluster.publish` describes them."""
 
     headers: Headers | None
     delay: Seconds | None

@@ -92,12 +92,12 @@ def connect(
 ) -> grpc.Channel:
     """A channel to nodes such as `10.0.0.1:7400,name:7400,[fd00::3]:7400`, any of which serves any call.
 
-    It is for programs that use the stubs themselves: `Cluster` makes its own.
+    It is for programs that use the stubs themselves: `Cluster` creates its own.
 
     Without nodes it takes those of TICKETRAIL_NODES, else of TICKETRAIL_ENDPOINTS, else of `ticketrail dev`. A name
     stands for all of its addresses, and is looked up again while the channel is used. The first call connects.
 
-    `ca`, `server_name` and the keywords of a login are those of `Cluster`, and so are their variables. A call raises
+    `ca`, `server_name` and the credential keywords are those of `Cluster`, and so are their variables. A call raises
     `TlsFailed` at once if no node can be trusted.
     """
     check_keywords("connect", login, ["nodes", "ca", "server_name", *LoginOptions.__annotations__])
@@ -144,10 +144,10 @@ def tls_of(nodes: str, source: str, ca: Ca | None, server_name: str | None, logi
         return None
     if "http://" in nodes:
         way_out = "write all nodes with `https://`, or leave that out"
-        raise ValueError(f"{source}`http://` is without TLS, but TLS is asked for by {asked_by}: {way_out}")
+        raise ValueError(f"{source}`http://` is unencrypted, but TLS is asked for by {asked_by}: {way_out}")
     name = name.strip("[]")
     if name and not is_address(name) and not re.fullmatch(r"([\w-]{1,63}\.)*[\w-]{1,63}\.?", name, re.ASCII):
-        raise ValueError(f"`{name_setting}` is no DNS name or IP address: write it without a scheme and a port")
+        raise ValueError(f"`{name_setting}` is not a DNS name or IP address: write it without a scheme and a port")
 
     from ticketrail.handshakes import Tls  # only programs with TLS pay for these
     from ticketrail.trust import Trust

@@ -56,7 +56,7 @@ class Attempt:
     def begin(self, way: str) -> Any:
         """`way` is gRPC's: `__call__` waits for the response, and `future` does not."""
         if self.line.is_closed:
-            raise ValueError("the cluster is closed: make a new `Cluster`, or close it later")
+            raise ValueError("the cluster is closed: create a new `Cluster`, or close it later")
         serialize, parse = type(self.request).SerializeToString, self.response.FromString
         method = self.line.channel.unary_unary(method_of(self.response.DESCRIPTOR), serialize, parse)
         return getattr(method, way)(self.request, timeout=self.timeout_s, wait_for_ready=self.waits_for_node)

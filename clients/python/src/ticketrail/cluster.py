@@ -1,4 +1,4 @@
-"""`Cluster`: where a program begins."""
+"""`Cluster`: the entry point of the package."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ __all__ = ["OPTIONS", "SERVICE_CONFIG", "Cluster", "Repeat", "connect", "is_pass
 
 
 class Cluster(Client):
-    """A client of a cluster. Make one, and share it between all threads of the program.
+    """A client of a cluster. Create one, and share it between all threads of the program.
 
     Example:
         cluster = ticketrail.Cluster()
@@ -52,34 +52,36 @@ class Cluster(Client):
         cluster.publish("orders", {"cups": 2})
         cluster.work("orders", lambda message: print(message.json())).run()
 
-    Making one never waits: the first call connects. Each call is repeated, at any node, until it is done, refused, or
-    its `timeout` is over. A call that waits for longer than a few seconds says so on the logger `ticketrail`.
+    Creating one never waits: the first call connects. Each call is retried, at any node, until it is done, refused, or
+    its `timeout` expires. A call that waits for longer than a few seconds is logged to the logger `ticketrail`.
 
-    It can be made and used before a server such as gunicorn forks: each process opens its own connections. But gRPC
-    may crash in a fork while another thread is in a call. So start workers after the fork.
+    It can be created and used before a server such as gunicorn forks: each process opens its own connections. But gRPC
+    may crash in a fork while another thread is in a call. So start workers after the fork. gevent works after
+    `monkey.patch_all()`. Handlers are then greenlets, so one that computes without yielding delays lease extensions and
+    needs a longer `lease`. A worker refuses to start under eventlet.
 
     Args:
         endpoints: The nodes, as "a:7400,b:7400" or as a list. By default those of TICKETRAIL_NODES, else of
             TICKETRAIL_ENDPOINTS, else those of `ticketrail dev` on this machine.
         namespace: The namespace of all calls. By default TICKETRAIL_NAMESPACE, else `default`.
-        timeout: Seconds for each call that names none itself. By default there is no limit, so give one where a person
+        timeout: The default for each call, in seconds. By default there is no limit, so set one where a person
             waits, as in a web page. A call can lift it with `timeout=math.inf`.
-        channel: A channel of gRPC in place of `endpoints`, such as that of `connect`. `close` leaves it open.
+        channel: A gRPC channel in place of `endpoints`, such as that of `connect`. `close` leaves it open.
         ca: The certificate authority of a cluster with TLS: the path of a file such as `ticketrail-ca.pem`, or PEM
-            text. By default TICKETRAIL_CA. It turns TLS on. Without it, nodes with `https://` are verified with the
+            text. By default TICKETRAIL_CA. It enables TLS. Without it, nodes with `https://` are verified with the
             CAs of the system.
         server_name: The name that each node's certificate must have. By default TICKETRAIL_SERVER_NAME; without one,
-            the node's host or `ticketrail`. It turns TLS on, too.
-        token: Logs in with this token. Without any keyword of a login, the variables of the same names are used, such
+            the node's host or `ticketrail`. It enables TLS, too.
+        token: Authenticates with this token. Without credential keywords, variables of the same names are used, such
             as TICKETRAIL_TOKEN. Without those the user is `anonymous`. A token or a password needs TLS, except on
             loopback.
-        token_file: A file with the token. It is read again when the cluster refuses the token.
-        user, password: Logs in with these. There is also TICKETRAIL_PASSWORD_FILE.
-        certificate, key: Logs in with the client certificate in these PEM files. They turn TLS on.
+        token_file: A file with the token. If the token stops working, the client rereads it for up to 5 s.
+        user, password: Authenticates with a password. There is also TICKETRAIL_PASSWORD_FILE.
+        certificate, key: Authenticates with the client certificate in these PEM files. They enable TLS.
 
     Raises:
-        InvalidCa: The CA cannot be read, is incomplete, or is no certificate.
-        InvalidLogin: The login cannot be read, is one of two, or would be sent without encryption.
+        InvalidCa: The CA cannot be read, is incomplete, or is not a certificate.
+        InvalidLogin: The credentials cannot be read, conflict, or would be sent without encryption.
 
     Attributes:
         publisher, consumer, topology, queues, streams, dead_letters, messages, transactions, nodes, users: The stubs of
@@ -104,9 +106,9 @@ class Cluster(Client):
         if isinstance(endpoints, grpc.Channel):
             endpoints, channel = None, endpoints
         if channel is not None and (ca is not None or server_name is not None):
-            raise TypeError("a `channel` has its own TLS: give `ca` and `server_name` to `connect`, which makes one")
+            raise TypeError("a `channel` has its own TLS: give `ca` and `server_name` to `connect`, which creates one")
         if channel is not None and any(value is not None for value in login.values()):
-            raise TypeError("a `channel` has its own login: give it to `connect`, which makes one")
+            raise TypeError("a `channel` has its own credentials: give them to `connect`, which creates one")
         self._owns_channel = channel is None
         if channel is None:
             channel = connect("" if endpoints is None else endpoints, ca=ca, server_name=server_name, **login)
@@ -136,7 +138,7 @@ class Cluster(Client):
                 done = producer.last_sequence  # where the last run has ended
                 producer.publish("orders", *lines[done:])
 
-        A name is for one program at a time: opening it ends the publishing of whoever had it before.
+        Only one program can use a name at a time: opening it fences the previous user.
 
         Args:
             name: The name under which the cluster remembers the last sequence.
@@ -165,7 +167,7 @@ class Cluster(Client):
                 serve_pages()
 
         It does nothing until `run()`, `start()` or `with` starts it. A message is acknowledged when its handler
-        returns, and is delivered again when the handler raises.
+        returns, and is redelivered when the handler raises.
         """
         return Worker(self, queues, handler, threads=threads, **options)
 
@@ -178,7 +180,7 @@ class Cluster(Client):
         threads: int | ByQueue[int] = 1,
         **options: Unpack[WorkOptions],
     ) -> Worker:
-        """A worker whose handler returns what is to be published. Otherwise it is as `work`.
+        """A worker whose handler returns the messages to publish. Otherwise it is like `work`.
 
         Example:
             cluster.transform("orders", lambda order: ticketrail.to_queue("invoices", invoice_of(order))).run()
@@ -186,7 +188,9 @@ class Cluster(Client):
         The handler returns a result of `to_queue` or `to_exchange`, a list of them, or None. These are published and
         the message is acknowledged in one transaction. So the results of a message are stored once, although its
         handler may run again after a crash. The worker waits while a target is full. That does not count for
-        `job_timeout`, and a stop releases the message. Any other refusal of a result fails the message.
+        `job_timeout`, and a stop releases the message. Any other refusal of a result fails the message. A result that
+        is dropped for its `deduplication_id` is logged. A `publish` inside a handler does count for `job_timeout`: give
+        it a `timeout`, and raise `NotNow` after `QueueFull`.
         """
         handlers = transactions.transforming(self, queues, handler, is_async=False)
         return Worker(self, handlers, threads=threads, **options)
@@ -202,18 +206,18 @@ class Cluster(Client):
                 pay(message.json())
                 message.ack()
 
-        Nothing extends their leases: a message that is not settled in time counts as failed, and is delivered again.
-        `work` does all that for you, and is faster. `receive` is for scripts, and for work on whole batches.
+        Nothing extends their leases: a message that is not settled in time counts as failed, and is redelivered. `work`
+        does all that for you, and is faster. `receive` is for scripts, and for work on whole batches.
 
         Args:
             group: The consumer group, if `queue` is a stream.
-            max_messages: At most so many, from 1 (the default) to 1,000. There may be fewer although more are ready.
-            key_prefetch: The most messages of one `group_key` among them; by default 1. Work on those in their order.
+            max_messages: The maximum, from 1 (the default) to 1,000. There may be fewer although more are ready.
+            key_prefetch: The maximum for each ordering key; by default 1. Process a key's messages in order.
                 When one fails, the leases of those behind it end.
             wait: The longest wait for the first message, in seconds, or `math.inf`. By default it does not wait.
             max_batch_wait: The longest further wait for `max_messages` to be ready: up to 20 s.
             lease: The time to settle the messages in; by default the queue's `lease`.
-            name: What operators see this program as; by default the script and its process id.
+            name: The name that operators see; by default the script and its process id.
             timeout: Seconds, on top of the waits, for a cluster that does not answer.
 
         Raises:
@@ -256,16 +260,16 @@ class Cluster(Client):
             for event in cluster.read_stream("events", follow=True):
                 totals[event.json()["city"]] += 1
 
-        It begins to read at the first turn of the loop. It continues at another node when one dies, and gives each
-        message once. To go on later, store `message.next_position`, and give it as `start`.
+        It begins to read at the first iteration. It continues at another node when one dies, and yields each message
+        once. To continue later, store `message.next_position`, and give it as `start`.
 
         Args:
             start: "earliest", "latest", a `next_position`, an offset, or a `datetime` with a time zone.
-            follow: Waits for new messages for ever. By default it ends where the stream ended when it began.
+            follow: Waits for new messages forever. By default it ends where the stream ended when it began.
             timeout: Seconds for a cluster that does not answer, for each call. It does not limit `follow`.
 
         Raises:
-            OutOfRange: The stream has not reached `start`, or has cut the next message. Or it was restored or
+            OutOfRange: The stream has not reached `start`, or has trimmed the next message. Or it was restored or
                 created again since that position was read; a bare offset is not checked for this.
             NotFound: There is no such stream, or it was deleted meanwhile.
         """
@@ -289,9 +293,9 @@ class Cluster(Client):
     redrive = blocking(dead_letters.redrive)
 
     def close(self) -> None:
-        """Stops the workers of this cluster, lets their handlers end, and closes the connections.
+        """Stops the workers of this cluster, lets their handlers finish, and closes the connections.
 
-        A program that simply ends need not call it: nothing waits in a buffer.
+        A program that simply exits need not call it: nothing waits in a buffer.
         """
         stop_workers_of(self)
         self._line.is_closed = True

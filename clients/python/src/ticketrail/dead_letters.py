@@ -1,4 +1,4 @@
-"""The plans that look into queues, and send dead letters back."""
+"""The plans that inspect queues and redrive dead letters."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def peek(
 ) -> Plan[list[StoredMessage]]:
     """The first messages of a queue, in any state, in the order of their arrival. They are not leased or changed.
 
-    Of a stream it shows what the stream keeps, or with a `group` what that group is not done with.
+    For a stream it returns the retained messages, or with a `group` those that the group has not processed.
     """
     request = PeekRequest(queue=arguments.name("queue", queue), group=arguments.optional_name("group", group))
     return (yield from pages(self._line, request, max_messages, timeout))
@@ -66,10 +66,10 @@ def read_dead_letters(
         queue: The queue that contains them: a dead-letter queue, or a queue in which they are parked.
         group: If `queue` is a stream, the group in which they are parked.
         message_ids: Only those with one of these ids, up to 1,000.
-        reasons: Only those that were last given up for one of these: "rejected", "max_deliveries", "expired" or
+        reasons: Only those that last failed for one of these: "rejected", "max_deliveries", "expired" or
             "max_length".
-        source_queue: Only those that this queue gave up on.
-        source_group: Only those that this group of the stream `source_queue` gave up on.
+        source_queue: Only those that this queue dead-lettered.
+        source_group: Only those that this group of the stream `source_queue` dead-lettered.
         headers: Only those that have all of these headers. None stands for any value.
     """
     if (wanted := to_filter(selection)) is None:
@@ -92,24 +92,24 @@ def redrive(
     timeout: Seconds | None = None,
     **selection: Unpack[Selection],
 ) -> Plan[Job]:
-    """Sends dead letters back to the queues that gave up on them, for new tries.
+    """Moves dead letters back to their source queues, where they are retried.
 
     Example:
         print(cluster.redrive("orders.dead", reasons=["max_deliveries"]).moved)
 
     A dead letter of a group returns to that group alone, while the stream still keeps the message.
 
-    The cluster does it as a job, which goes on even if this program ends or its `timeout` is over.
+    The cluster runs it as a background operation, which continues even if this program exits or its `timeout` expires.
 
     Args:
         queue: The queue that contains them: a dead-letter queue, or a queue in which they are parked.
         to: The name of another queue to send them to.
         messages_per_second: No faster than this.
-        wait: With False, it returns as soon as the job has begun.
+        wait: With False, it returns as soon as the operation has started.
         **selection: Which dead letters, as in `read_dead_letters`. By default all.
 
     Returns:
-        The job, when it no longer runs. `moved` counts what it sent back, and `left` what it skipped: dead letters
+        The finished operation. `moved` counts what it redrove, and `left` what it skipped: dead letters
         that a consumer has leased, or whose queue is gone.
     """
     if (wanted := to_filter(selection)) is None:
@@ -161,8 +161,8 @@ def ended(line: Line, job: Job, end: float) -> Plan[Job]:
     pause_s: float = FIRST_LOOK_S
     while job.state == protos.JOB_STATE_RUNNING:
         if time.monotonic() + pause_s >= end:
-            why = f", and waits for room in `{job.waits_for_queue}`" if job.waits_for_queue else ""
-            text = f"job {job.id} has sent {job.moved} dead letters back when the timeout is over. It goes on{why}"
+            why = f", and waits for space in `{job.waits_for_queue}`" if job.waits_for_queue else ""
+            text = f"timed out after operation {job.id} had redriven {job.moved} dead letters. It continues{why}"
             raise Unavailable(text, grpc.StatusCode.DEADLINE_EXCEEDED)
         yield Pause(pause_s)
         pause_s = min(2 * pause_s, LOOK_EVERY_S)

@@ -3,6 +3,9 @@
 gRPC verifies one name for a whole channel. It hardly says why a handshake has failed, and writes that to stderr. So
 each address first gets a handshake with the module `ssl`. gRPC gets no address that has failed it, and a channel for
 each name that is needed: one for a cluster whose certificates have the name `ticketrail`, else one for each host.
+
+With a channel for each host, a call in flight takes about 3 s longer when its node dies, or up to 10 s if the node
+freezes. On a channel from `connect`, that call fails with UNAVAILABLE.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""What a call raises when the cluster refuses it, or does not answer in time."""
+"""The errors that a call raises when the cluster refuses it, or does not answer in time."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ class Error(grpc.RpcError):
     or form is a `TypeError` or a `ValueError` instead, and nothing is sent.
 
     Attributes:
-        reason: A word that never changes, such as `QUEUE_FULL`. Empty if no node gave the error.
+        reason: A stable identifier, such as `QUEUE_FULL`. Empty if no node gave the error.
         stored: After a publish, the number of its first messages that are confirmed.
     """
 
@@ -85,7 +85,7 @@ class Error(grpc.RpcError):
         return self._metadata
 
     def initial_metadata(self) -> Any:
-        """Nothing: a node says all in `trailing_metadata()`."""
+        """Always empty: the details are in `trailing_metadata()`."""
         return ()
 
     def debug_error_string(self) -> str:
@@ -113,33 +113,35 @@ class InvalidArgument(Error):
 
 
 class OutOfRange(Error):
-    """The stream has cut this position, or has not reached it. The text says what the stream keeps."""
+    """Retention has deleted this position, or the stream has not reached it. The text has its range."""
 
 
 class QueueFull(Error):
-    """The queue was still full when the `timeout` was over."""
+    """The queue was still full when the `timeout` expired."""
 
 
 class TooManyKeys(QueueFull):
-    """The queue still had a million group keys when the `timeout` was over, and the message has another one."""
+    """The queue still had a million ordering keys when the `timeout` expired, and the message has another one."""
 
 
 class TooManyDeduplicationIds(QueueFull):
-    """The cluster or the namespace still remembered all the ids that it can when the `timeout` was over."""
+    """The cluster or the namespace still remembered the maximum number of ids when the `timeout` expired."""
 
 
 class Unavailable(Error):
-    """The cluster did not do the call within its `timeout`: no node answered, or they had no leader or no room.
+    """The call did not complete within its `timeout`: no node answered, or there was no leader or no capacity.
 
-    The call may have taken effect all the same. A publish is safe to repeat with the same `request_id`, or with the
-    same `sequence` of a producer.
+    The call may have taken effect anyway. A publish is safe to repeat with the same `request_id`, or with the same
+    `sequence` of a producer. Fetching the cause from a node may take a quarter of a second beyond the `timeout`.
     """
 
 
 class TlsFailed(Unavailable):
     """No node has a certificate that this client accepts, or none speaks TLS. It is raised without waiting.
 
-    The text says what was wanted, what was found, and what to do.
+    The text says what was expected, what was found, and what to do. If only some nodes are refused, they are skipped
+    with a warning. The CA file is read again at each refusal, so a new CA needs no restart. A worker, producer or
+    following reader that was already connected waits instead, as in any outage.
     """
 
     # gRPC hands an error to an interceptor in the place of a call that has ended.
@@ -153,23 +155,23 @@ class TlsFailed(Unavailable):
 
 
 class InvalidCa(InvalidArgument, ValueError):
-    """The CA of `ca=` or TICKETRAIL_CA cannot be read, is incomplete, or is no certificate."""
+    """The CA of `ca=` or TICKETRAIL_CA cannot be read, is incomplete, or is not a certificate."""
 
 
 class InvalidLogin(InvalidArgument, ValueError):
-    """The login of the keywords or variables cannot be read, is one of two, or would be sent without encryption."""
+    """The credentials cannot be read, conflict with each other, or would be sent without encryption."""
 
 
 class NotLoggedIn(Error):
-    """The token, password or certificate is wrong or has ended. Or there is none, and the cluster asks for one."""
+    """The token, password or certificate is wrong, expired or revoked, or is required and missing."""
 
 
 class NotAllowed(Error):
-    """The user lacks a right. The text names it, and the command with which an administrator can allow it."""
+    """The user lacks a permission. The text names it, and the command with which an administrator can grant it."""
 
 
 class ProducerFenced(Error):
-    """Another program has opened a producer of the same name. This one can publish no more."""
+    """Another program has opened a producer of the same name. This one can no longer publish."""
 
 
 class LeaseLost(Error):
@@ -218,7 +220,7 @@ BY_CODE: dict[grpc.StatusCode, type[Error]] = {
 
 
 def error_of(failed: grpc.RpcError, text: str = "") -> Error:
-    """The `Error` for an error of gRPC. `text` takes the place of its own in `str()`."""
+    """The `Error` for an error of gRPC. `text` replaces its own in `str()`."""
     kind = BY_REASON.get(reason(failed)) or BY_CODE.get(failed.code(), Error)
     metadata: Any = failed.trailing_metadata()
     error = kind(

@@ -9,16 +9,17 @@ NUMBERS = itertools.count(1)
 
 
 class ExclusiveQueue:
-    """A queue of one worker's own, for replies or for a copy of an exchange's messages. Give it to `work` as a queue.
+    """A queue private to one worker, for replies or for a copy of an exchange's messages. Give it to `work` as a queue.
 
-    The worker creates it when it starts. The cluster deletes it, with its messages, when the worker ends or is away
-    for more than 5 s. After such an outage the worker logs a warning, and creates and binds the queue again.
+    The worker creates it when it starts. The cluster deletes it, with its messages, when the worker ends or is
+    disconnected for more than 5 s. After such an outage the worker logs a warning, and creates and binds the queue
+    again.
 
     Args:
-        name: By default the cluster chooses one, which a user may have with only the right `publish`. A name of your
-            own needs the rights `configure` and `consume`.
+        name: By default the cluster chooses one, which needs only the permission `publish`. A name of your
+            own needs the permissions `configure` and `consume`.
         exchange: The exchange to bind it to.
-        key: The key of the binding, or several.
+        key: The binding key, or several.
 
     Example:
         with cluster.work(ticketrail.ExclusiveQueue(exchange="events", key="order.*"), show) as worker:

@@ -45,7 +45,7 @@ def create_group(
 
     Raises:
         AlreadyExists: It exists with other settings, which the text names. `update_group` changes them.
-        OutOfRange: The stream has cut `start`, or has not reached it.
+        OutOfRange: The stream has trimmed `start`, or has not reached it.
     """
     request = protos.CreateGroupRequest(
         stream=arguments.name("stream", stream),
@@ -69,10 +69,11 @@ def update_group(
 
 
 def get_group(self: Client, stream: str, name: str, *, timeout: Seconds | None = None) -> Plan[Group]:
-    """The group, as the protos have it. Raises `NotFound` if there is none.
+    """The group, as a protobuf message. Raises `NotFound` if there is none.
 
-    `lag` is the exact number of messages that it is not done with, and `lag_time` the age of the oldest of them. It
-    also has `next_offset`, `paused`, `settings` and `stats`. `stats.cut` counts what retention took from it unread.
+    `lag` is the exact number of messages that it has not processed, and `lag_time` the age of the oldest of them. It
+    also has `next_offset`, `paused`, `settings` and `stats`. `stats.cut` counts the unread messages that retention
+    deleted.
     """
     request = protos.GetGroupRequest(stream=arguments.name("stream", stream), name=arguments.name("name", name))
     return (yield from self._line.call(request, protos.GetGroupResponse, self._line.end(timeout))).group
@@ -94,27 +95,27 @@ def list_groups(self: Client, stream: str | None = None, *, timeout: Seconds | N
 def seek_group(
     self: Client, stream: str, name: str, to: Position, *, dry_run: bool = False, timeout: Seconds | None = None
 ) -> Plan[SeekGroupResponse]:
-    """Moves a group backwards or forwards, also while its workers run. It gets every message from `to` on.
+    """Moves a group backwards or forwards, even while its workers run. It gets every message from `to` on.
 
     Example:
-        print(cluster.seek_group("events", "billing", "earliest").replayed, "messages are delivered again")
+        print(cluster.seek_group("events", "billing", "earliest").replayed, "messages are redelivered")
 
-    A message has the same `key` in a replay, so a handler that stores keys skips what it has done. Handlers that are
-    running see `lease_lost`, and their worker goes on without them after 2 s.
+    A message has the same idempotency key (`key`) in a replay, so a handler that stores keys skips what it has done.
+    Handlers that are running see `lease_lost`, and their worker continues without them after 2 s.
 
-    If its answer is lost, it raises `Unavailable` and is not repeated: that would move the group a second time.
+    If its answer is lost, it raises `Unavailable` and is not retried: that would move the group a second time.
 
     Args:
         to: "earliest", "latest", an offset, or a `datetime` with a time zone.
-        dry_run: Only tells what it would do.
+        dry_run: Only reports what it would do.
 
     Returns:
-        `offset` is where the group goes on, and `previous_offset` where it was. `replayed` counts the messages that it
+        `offset` is where the group continues, and `previous_offset` where it was. `replayed` counts the messages it
         gets again, and `skipped` those that it no longer gets, also after a seek backwards. A seek to
-        `previous_offset` is no undo: it repeats the later messages that the group was done with.
+        `previous_offset` is not an undo: it repeats the later messages that the group had processed.
 
     Raises:
-        OutOfRange: The stream has cut `to`, or has not reached it.
+        OutOfRange: The stream has trimmed `to`, or has not reached it.
     """
     request = protos.SeekGroupRequest(to=position("to", to), validate_only=arguments.flag("dry_run", dry_run))
     end = self._line.end(timeout)

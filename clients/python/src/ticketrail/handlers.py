@@ -26,14 +26,14 @@ NOT_AWAITED = "a handler with `yield`, or one that returns a coroutine, has not 
 
 
 class Reject(Exception):
-    """Raised by a handler: the message is hopeless, and becomes a dead letter.
+    """Raised by a handler: the message has failed permanently, and becomes a dead letter.
 
     It is dropped where the queue has no dead-letter queue, unless `on_reject` parks it. The worker logs its id.
     """
 
 
 class NotNow(Exception):
-    """Raised by a handler: the message is delivered again after so many seconds, a year at most. That is no failure."""
+    """Raised by a handler to postpone the message by some seconds, up to a year. It does not count as a failure."""
 
     def __init__(self, seconds: Seconds = 0) -> None:
         length_s = seconds.total_seconds() if isinstance(seconds, timedelta) else seconds

@@ -26,7 +26,7 @@ def keys(
     max_keys: int = 20,
     timeout: Seconds | None = None,
 ) -> Plan[list[WaitingKey]]:
-    """The keys that wait, as the protos have them: `waiting` messages of `key` wait for the message `head`, `since`.
+    """Lists the ordering keys that are waiting. Each entry has `key`, `waiting`, `since` and the blocking `head`.
 
     Example:
         for one in cluster.keys("jobs", held=True):
@@ -34,10 +34,10 @@ def keys(
 
     Args:
         group: The consumer group, if `queue` is a stream.
-        group_key: Only this key, also if nothing waits behind its message.
-        held: Only the keys that a parked message holds: see `on_key_failure` of `create_queue`.
+        group_key: Only this key, even if nothing waits behind its message.
+        held: Only the keys that a parked message blocks: see `on_key_failure` of `create_queue`.
         sort: Which come first: those with the longest "wait", or with the highest "count" of messages.
-        max_keys: At most so many, up to 1,000.
+        max_keys: The maximum, up to 1,000.
     """
     check_choice("sort", sort, ORDERS)
     request = protos.ListKeysRequest(

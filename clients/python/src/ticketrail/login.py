@@ -1,4 +1,4 @@
-"""Who a client is: a token, a password or a certificate, from keywords or from the environment."""
+"""A client's credentials: a token, a password or a certificate, from keywords or from the environment."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ File: TypeAlias = "str | os.PathLike[str]"
 
 
 class LoginOptions(TypedDict, total=False):
-    """The keywords of a login. `Cluster` describes them."""
+    """The credential keywords. `Cluster` describes them."""
 
     token: str | None
     token_file: File | None
@@ -50,7 +50,7 @@ class LoginOptions(TypedDict, total=False):
 
 
 class Login:
-    """Without a login it sends nothing. No `repr` and no error shows a secret."""
+    """Without credentials it sends nothing. No `repr` and no error shows a secret."""
 
     def __init__(self, setting: str = "") -> None:
         self.setting = setting  # the keyword or the variable
@@ -75,7 +75,8 @@ class Login:
         chosen = [name for name in SECRETS if name in values]
         if len(chosen) > 1:
             refuse(
-                f"`{names[chosen[0]]}` and `{names[chosen[1]]}` are both given, but a client has one login: give one"
+                f"`{names[chosen[0]]}` and `{names[chosen[1]]}` are both given, "
+                "but a client uses one credential: give one"
             )
         for name in chosen or values:
             if name in PARTNERS and PARTNERS[name] not in values:
@@ -124,7 +125,7 @@ class Login:
                 break
             yield RENEWAL_POLL_S
         if fault:
-            log.warning("the login was refused, and there is no new one: %s", fault)
+            log.warning("the credential was refused, and there is no new one: %s", fault)
 
     def read_again(self) -> InvalidLogin | None:
         try:
@@ -172,7 +173,7 @@ class KeyPair:
         except ssl.SSLError as error:
             why = fault_of(self.files[0], certificate, "CERTIFICATE") or fault_of(self.files[1], key, "PRIVATE KEY")
             why = why or "one is damaged, or of another pair; copy the two that were issued together"
-            fault = PAIR_FAULTS.get(error.reason, f"are no certificate and its key: {why}")
+            fault = PAIR_FAULTS.get(error.reason, f"are not a certificate and its private key: {why}")
         except OSError as error:
             fault = f"must name files that can be read: {error.strerror}"
         refuse(f"{self.origin} {fault}")
@@ -204,13 +205,13 @@ def read_secret(path: str, setting: str) -> str:
         with open(path, "rb") as file:
             data = file.read(SECRET_FILE_BYTES_MAX + 1)
     except OSError as error:
-        refuse(f"{origin} cannot be read: {error.strerror}; give the path of a file with the secret")
+        refuse(f"{origin} cannot be read: {error.strerror}; give the path of a file with the token or password")
     is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))  # as PowerShell's `>` writes it
     line = data.decode("utf-16" if is_utf16 else "utf-8-sig", errors="replace").rstrip("\r\n")
     if not line:
         refuse(f"{origin} is empty")
     if len(data) > SECRET_FILE_BYTES_MAX or any(character in line for character in "\n\0\ufffd"):
-        refuse(f"{origin} must hold the secret alone, as one line of UTF-8")
+        refuse(f"{origin} must contain only the token or password, as one line of UTF-8")
     return line
 
 
@@ -224,7 +225,7 @@ def bearer(token: str, setting: str) -> str:
 def basic(user: str, password: str, setting: str) -> str:
     """RFC 7617."""
     if not user or ":" in user:
-        refuse(f"`{setting}` is empty or contains `:`: give the name and the password apart")
+        refuse(f"`{setting}` is empty or contains `:`: give the name and the password separately")
     return "Basic " + base64.b64encode(f"{user}:{password}".encode(errors="replace")).decode()
 
 

@@ -108,7 +108,7 @@ class Nodes(ForwardingChannel):
             own.encrypted.check()
         with own.lock:
             if self.is_closed:
-                raise ValueError("the channel to the cluster is closed: make a new `Cluster`")
+                raise ValueError("the channel to the cluster is closed: create a new `Cluster`")
             now, known = time.monotonic(), own.addresses.known()
             is_due = own.has_failed and now > own.opened_at + RENEWED_AFTER_S
             if own.encrypted:

@@ -224,7 +224,10 @@ class Producer(Sequences):
     """Publishes messages with numbers, each of which is stored once, however much later it is sent again.
 
     `Cluster.producer` opens one. Threads may share it: their calls take turns, and a `timeout` counts from the turn.
-    Forks take turns, too. Each call returns only when it is confirmed, so nothing is left to flush or close.
+    Forks take turns, too. Each call returns only when it is confirmed, so nothing is left to flush or close. Without a
+    `sequence`, a repeated publish is recognized within the producer's next 1,024 messages, unless a fork has published
+    first. After a restore, such a publish fails once with OUT_OF_SEQUENCE and names the missing messages. Reopen a
+    producer that was opened after the backup.
     """
 
     def __init__(self, line: Line, name: str, expected: Expected, timeout: Seconds | None) -> None:

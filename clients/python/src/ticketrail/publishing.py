@@ -46,7 +46,7 @@ class Confirm(NearNames):
 
     @property
     def message_id(self) -> int:
-        """The id of the first message, which mostly is the only one. 0 if there was no body."""
+        """The id of the first message, which is usually the only one. 0 if there was no body."""
         return self.message_ids[0] if self.message_ids else 0
 
 
@@ -63,9 +63,9 @@ def publish(
     Example:
         cluster.publish("orders", {"cups": 2}, headers={"city": "Bern"}, delay=60)
 
-    The call is repeated while nodes fail, and still stores each message once. Several bodies in one call are much
-    faster than a call for each. They are sent in batches of up to 100 messages and 4 MiB, and each batch is stored
-    whole or not at all. The keywords apply to all of them.
+    The call is retried while nodes fail, and still stores each message once. Several bodies in one call are much faster
+    than a call for each. They are sent in batches of up to 100 messages and 4 MiB, and each batch is stored whole or
+    not at all. The keywords apply to all of them.
 
     Args:
         queue: The name of a queue that exists.
@@ -74,7 +74,7 @@ def publish(
         request_id: Your own name for this publish, of up to 128 bytes, such as "order-7". If the same is published
             under it again within 5 minutes, it is stored once. For a longer time than that, use `producer`.
         timeout: Seconds for the whole call; by default those of the cluster. Without either, the call waits for a
-            full queue or a cluster that is away. It gives up 4 minutes after an attempt that got no answer, since
+            full queue or an unreachable cluster. It gives up 4 minutes after an attempt that got no answer, since
             a later one might store the message twice.
         headers: A dict of up to 64 values: str, int, float, bool, bytes or datetime.
         delay: Seconds until the message is ready, up to a year. Until then `cancel_delayed` can remove it.
@@ -84,15 +84,15 @@ def publish(
         content_type: The media type. By default `application/json` for a dict or a list, and `text/plain` for a str.
         correlation_id: Links a reply to its request. The cluster only passes it on.
         reply_to: The queue for replies. The cluster only passes it on.
-        group_key: Messages with the same key are delivered in their order, one at a time. Up to 128 bytes.
+        group_key: The ordering key. Messages that share it are delivered in order, one at a time. Up to 128 bytes.
         deduplication_id: The message is not stored while the queue remembers another with this id, whatever its body.
             The confirm then has `duplicate` and the id of the first. Up to 128 bytes, and for one body only.
 
     Raises:
         NotFound: There is no such queue.
         QueueFull: The queue stayed full until the `timeout`, or had too many keys or deduplication ids.
-        Unavailable: The cluster did not confirm in time. The last batch may be stored all the same.
-        Error: Any other refusal. Each error has `stored`: so many of the first messages are confirmed.
+        Unavailable: The cluster did not confirm in time. The last batch may be stored anyway.
+        Error: Any other refusal. Each error has `stored`: the number of leading messages that are confirmed.
     """
     items = for_queue(queue, bodies, options)
     return (yield from send(self._line, items, named(request_id), timeout))
@@ -117,7 +117,7 @@ def publish_to_exchange(
 
     Args:
         exchange: The name of an exchange that exists.
-        key: The routing key, which the bindings of a direct or a topic exchange look at.
+        key: The routing key, which the bindings of a direct or a topic exchange match.
         mandatory: With False, a message that reaches no queue is dropped, and confirmed with `queues` 0.
 
     Raises:
@@ -145,7 +145,7 @@ def cancel_delayed(self: Client, queue: str, *message_ids: int, timeout: Seconds
 
 
 def batches(items: Iterable[PublishItem]) -> Iterator[list[PublishItem]]:
-    """The items in their order, in lists that one Publish takes: up to 100 messages and 4 MiB."""
+    """The items in order, in lists that one Publish takes: up to 100 messages and 4 MiB."""
     batch: list[PublishItem] = []
     size = 0
     for item in items:

@@ -15,7 +15,7 @@ from ticketrail.v1.topology_service_pb2 import Queue
 
 
 def get_queue(self: Client, name: str, *, timeout: Seconds | None = None) -> Plan[Queue]:
-    """The queue with its `settings`, as the protos have it. Raises `NotFound` if there is none."""
+    """The queue with its `settings`, as a protobuf message. Raises `NotFound` if there is none."""
     request = protos.GetQueueRequest(name=arguments.name("name", name))
     return (yield from self._line.call(request, protos.GetQueueResponse, self._line.end(timeout))).queue
 
@@ -39,9 +39,10 @@ def delete_queue(
 def stats(self: Client, queue: str, *, group: str | None = None, timeout: Seconds | None = None) -> Plan[QueueStats]:
     """The exact counts of a queue, of a stream, or of one `group` of a stream.
 
-    What it has now: `ready`, `delayed`, `in_flight`, `parked`, `bytes`, `consumers`, `oldest_ready_age`. Totals since
-    it was created: `published`, `acknowledged`, `redelivered`, `dead_lettered_out`, `expired`, `dropped`, and more.
-    A stream has `kept` and `cut`. For keys and ids there are `waiting_for_key`, `held_keys` and `deduplicated`.
+    Current counts: `ready`, `delayed`, `in_flight`, `parked`, `bytes`, `consumers`, `oldest_ready_age`. Totals since it
+    was created: `published`, `acknowledged`, `redelivered`, `dead_lettered_out`, `expired`, `dropped`, and more. A
+    stream has `kept` and `cut` (deleted by retention). For keys and ids there are `waiting_for_key`, `held_keys` and
+    `deduplicated`.
     """
     request = admin.GetQueueStatsRequest(queue=arguments.name("queue", queue))
     request.group = arguments.optional_name("group", group)
@@ -53,7 +54,7 @@ def purge(self: Client, queue: str, *, include_delayed: bool = False, timeout: S
 
     A stream loses all its messages, for all its groups.
 
-    If its answer is lost, it raises `Unavailable` and is not repeated: that would delete what has arrived since.
+    If its answer is lost, it raises `Unavailable` and is not retried: that would delete what has arrived since.
     """
     end = self._line.end(timeout)
     # This call may be repeated, so it is the one that waits for the cluster, and tells the log.
@@ -65,7 +66,7 @@ def purge(self: Client, queue: str, *, include_delayed: bool = False, timeout: S
 def pause(self: Client, queue: str, *, group: str | None = None, timeout: Seconds | None = None) -> Plan[None]:
     """Stops the deliveries of a queue, or of one `group` of a stream, until `resume`.
 
-    Publishing goes on, and leased messages can be settled.
+    Publishing continues, and leased messages can be settled.
     """
     request = admin.PauseQueueRequest(queue=arguments.name("queue", queue))
     request.group = arguments.optional_name("group", group)

@@ -31,7 +31,7 @@ class LeasedMessage(StoredMessage):
 
     Attributes:
         lease_lost: True once this program knows that its lease has ended, so that another consumer may have the
-            message. A long handler can look at it, and give up early.
+            message. A long handler can check it, and stop early.
     """
 
     __slots__ = ("lease_lost",)
@@ -49,7 +49,7 @@ class ReceivedMessage(LeasedMessage):
 
     Read it with `body`, `text()`, `json()` and `headers`.
 
-    After `receive`, settle it before its lease ends, with `ack`, `nack`, `reject` or `release`. Each waits until the
+    After `receive`, settle it before its lease expires, with `ack`, `nack`, `reject` or `release`. Each waits until the
     cluster has confirmed it. If another consumer has the message by then, it logs a warning and sets `lease_lost`.
 
     A handler need not call any of them: the message is acknowledged when the handler returns, and has failed when it
@@ -100,25 +100,25 @@ class ReceivedMessage(LeasedMessage):
         return self._settle(consuming.SETTLE_KIND_ACK)  # type: ignore[no-any-return]
 
     def nack(self, reason: object = "", delay: Seconds | None = None) -> None:
-        """The work has failed: the message is delivered again after `delay`, by default after the queue's backoff.
+        """The work has failed: the message is redelivered after `delay`, by default after the queue's backoff.
 
         After the queue's `max_deliveries` it becomes a dead letter. Operators see the `reason`: a text or an exception.
         """
         return self._settle(consuming.SETTLE_KIND_NACK, reason, delay=delay)  # type: ignore[no-any-return]
 
     def reject(self, reason: object = "") -> None:
-        """The message is hopeless: it becomes a dead letter at once.
+        """The message has failed permanently: it becomes a dead letter at once.
 
         It is dropped if the queue has neither `dead_letter` nor `on_reject="park"`.
         """
         return self._settle(consuming.SETTLE_KIND_REJECT, reason)  # type: ignore[no-any-return]
 
     def release(self, delay: Seconds | None = None) -> None:
-        """The work cannot be done now: the message is delivered again after `delay`, and this try does not count."""
+        """The work cannot be done now: the message is redelivered after `delay`, and this try does not count."""
         return self._settle(consuming.SETTLE_KIND_RELEASE, delay=delay)  # type: ignore[no-any-return]
 
     def extend(self, seconds: Seconds) -> None:
-        """The work needs more time: the lease ends so many seconds from now. Raises `LeaseLost` if it has ended."""
+        """Extends the lease to expire this many seconds from now. Raises `LeaseLost` if it has ended."""
         done = self._settle(consuming.SETTLE_KIND_EXTEND, lease=seconds)
         self._check_lease()
         return done  # type: ignore[no-any-return]
@@ -149,7 +149,7 @@ class AsyncReceivedMessage(LeasedMessage):
         await self._cluster.settle([self], consuming.SETTLE_KIND_NACK, reason, delay=delay)
 
     async def reject(self, reason: object = "") -> None:
-        """The message is hopeless: see `ReceivedMessage.reject`."""
+        """The message has failed permanently: see `ReceivedMessage.reject`."""
         await self._cluster.settle([self], consuming.SETTLE_KIND_REJECT, reason)
 
     async def release(self, delay: Seconds | None = None) -> None:

@@ -65,7 +65,7 @@ def receive(line: Line, queue: str, options: ReceiveOptions) -> Plan[Sequence[De
 
 
 def acknowledge(self: Client, deliveries: Iterable[Leased], *, timeout: Seconds | None = None) -> Plan[None]:
-    """Acknowledges any number of messages that `receive` gave, also none. That is much faster than `ack` on each."""
+    """Acknowledges any number of messages that `receive` returned, even none. It is much faster than `ack`."""
     yield from settle(self, deliveries, protos.SETTLE_KIND_ACK, timeout=timeout)
 
 
@@ -79,7 +79,7 @@ def settle(
     lease: Seconds | None = None,
     timeout: Seconds | None = None,
 ) -> Plan[None]:
-    """Settles any number of messages that `receive` gave, all in one way.
+    """Settles any number of messages that `receive` returned, all in one way.
 
     A message that another consumer has by now is left to that one. Its `lease_lost` is set, and a warning is logged.
 
@@ -102,12 +102,12 @@ def settle(
 
 
 def set_aside(self: Client, queue: str | LeasedMessage, delivery: object = None, why: object = None) -> Plan[None]:
-    """Gives up a message that `receive` gave, tells the log and the cluster why, and never loses it.
+    """Rejects a message that `receive` returned, reports the reason to the log and the cluster, and never loses it.
 
     Example:
         cluster.set_aside(message, "no such customer")
 
-    It becomes a dead letter. Where the queue would drop it instead, it counts as failed and is delivered again.
+    It becomes a dead letter. Where the queue would drop it instead, it counts as failed and is redelivered.
 
     For a `Delivery` of the protos, which does not know its queue, write `set_aside(queue, delivery, why)`.
     """

@@ -130,7 +130,7 @@ class Attempts:
 
 
 class Repeat(grpc.UnaryUnaryClientInterceptor):
-    """Repeats the calls of a channel until each is done or its `timeout` is over; without one as long as it takes.
+    """Repeats the calls of a channel until each is done or its `timeout` expires; without one as long as it takes.
 
     It is for programs that use the stubs themselves: `grpc.intercept_channel(connect(), Repeat())`.
 

@@ -57,7 +57,7 @@ class QueueOptions(GroupOptions, total=False):
 
 
 class Retention(TypedDict, total=False):
-    """What a stream keeps. `Cluster.create_stream` describes it."""
+    """The retention limits of a stream. `Cluster.create_stream` describes them."""
 
     max_age: Seconds | None
     max_bytes: int | None
@@ -85,29 +85,29 @@ def create_queue(
 
     Args:
         lease: The time that a consumer has to settle or extend a delivery: up to 12 hours; by default 30 s.
-        max_deliveries: After so many failed deliveries a message becomes a dead letter. 0 means never. By default 10
+        max_deliveries: After this many failed deliveries a message becomes a dead letter. 0 means never. By default 10
             with a `dead_letter`, and never without one.
         dead_letter: The name of the queue for dead letters, or `DeadLetterTarget(exchange=...)`. Create that, too:
             until it exists, dead letters are parked in this queue.
         on_reject: Without a `dead_letter`, whether to "drop" (the default) or to "park" a rejected message.
-        retry_backoff: The first wait before a failed message is delivered again; by default 1 s. 0 means no waits.
-        retry_backoff_factor: Each further wait is so many times as long; by default 2.
+        retry_backoff: The first wait before a failed message is redelivered; by default 1 s. 0 means no waits.
+        retry_backoff_factor: Each further wait is this many times as long; by default 2.
         retry_backoff_max: The longest wait; by default a minute, or the first wait if that is longer.
-        retry_backoff_jitter: Each wait is shortened by up to so many percent; by default 25.
+        retry_backoff_jitter: Each wait is shortened by up to this many percent; by default 25.
         retry_backoff_first_at_once: By default the first retry has no wait, and the waits begin with the second.
         message_ttl: A message expires this long after it first became ready; by default never.
-        max_messages: The most messages that the queue holds; by default no limit.
+        max_messages: The maximum number of messages that the queue holds; by default no limit.
         max_bytes: The same in bytes.
         overflow: What a full queue does: "reject_publish" (the default), "drop_head" or "dead_letter_head".
-        messages_per_second: All consumers together get at most so many.
+        messages_per_second: All consumers together get at most this many.
         single_active_consumer: One consumer gets the messages, in order. The others stand by.
         idle_expiry: The queue is deleted, with its messages, when it has been unused for this long.
-        on_key_failure: What the `group_key` of a message that is given up does: "go_on" (the default), or "hold". Then
-            the message is parked in its place, and its key waits until somebody redrives, replaces or deletes it.
-        deduplication: For how long a `deduplication_id` is remembered: for the "window" (the default), or
+        on_key_failure: Whether a permanently failed message is skipped ("go_on", the default). With "hold"
+            the message is parked and blocks its ordering key until somebody redrives, replaces or deletes it.
+        deduplication: How long a `deduplication_id` is remembered: for the "window" (the default), or
             "until_done", which is while its message waits or is worked on.
         deduplication_window: From 20 s to 7 days; by default 5 minutes.
-        labels: Texts to keep with the queue. They are no settings, and are set even if it exists.
+        labels: Texts to keep with the queue. They are not settings, and are set even if it exists.
 
     Raises:
         AlreadyExists: It exists with other settings, which the text names. `update_queue` changes them.
@@ -145,12 +145,12 @@ def create_stream(
         cluster.create_stream("events", max_age=timedelta(days=7), max_bytes=10 << 30)
 
     A stream is a queue that keeps its messages: `publish`, `bind`, `get_queue` and `delete_queue` take its name. It
-    cuts its oldest messages as soon as one limit is passed, whether its groups have read them or not.
+    deletes its oldest messages as soon as one limit is exceeded, whether its groups have read them or not.
 
     Args:
         max_age: How long it keeps each message: seconds, or a `timedelta`.
-        max_bytes: The most bytes that it keeps.
-        max_messages: The most messages that it keeps.
+        max_bytes: The maximum number of bytes that it keeps.
+        max_messages: The maximum number of messages that it keeps.
         keep_forever: True in place of all limits.
         deduplication_window: How long it remembers a `deduplication_id`; by default 5 minutes.
         labels: Texts to keep with the stream.
@@ -160,7 +160,7 @@ def create_stream(
     """
     settings = declared(retention)
     if not (settings.keep_forever or has_limit(settings)):
-        raise TypeError("say what the stream keeps: give `max_age`, `max_bytes`, `max_messages` or `keep_forever=True`")
+        raise TypeError("set the retention: give `max_age`, `max_bytes`, `max_messages` or `keep_forever=True`")
     settings.kind = protos.QUEUE_KIND_STREAM
     request = protos.CreateQueueRequest(name=arguments.name("name", name), settings=settings, labels=labels)
     return (yield from self._line.call(request, protos.CreateQueueResponse, self._line.end(timeout))).queue
@@ -169,7 +169,7 @@ def create_stream(
 def update_stream(
     self: Client, name: str, *, timeout: Seconds | None = None, **retention: Unpack[Retention]
 ) -> Plan[Queue]:
-    """Changes the limits of `create_stream` that are named, and keeps the others. A lower limit cuts messages at once.
+    """Changes the limits of `create_stream` that are named, and keeps the others. A lower limit applies at once.
 
     None removes a limit, and `keep_forever=True` removes all.
     """

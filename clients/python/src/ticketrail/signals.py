@@ -1,7 +1,7 @@
 """Ctrl-C and SIGTERM for a worker, but not for the processes that its handlers fork.
 
 A forked child inherits the worker's way of stopping gently. `multiprocessing.Pool` ends its children by SIGTERM, and
-would wait for ever for one that takes it gently.
+would wait forever for one that takes it gently.
 """
 
 import logging

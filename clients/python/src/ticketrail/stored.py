@@ -23,7 +23,7 @@ class StoredMessage(NearNames):
     Attributes:
         queue: The name of the queue or stream that it is in.
         group: The consumer group that got it. Empty if there is none.
-        delivery: The same message as the protos have it. `delivery.message` can be published again as it is.
+        delivery: The same message as a protobuf message. `delivery.message` can be published again as it is.
     """
 
     __slots__ = ("__weakref__", "_headers", "delivery", "group", "queue")
@@ -40,14 +40,14 @@ class StoredMessage(NearNames):
         return self.delivery.message.body
 
     def text(self, encoding: str = "utf-8") -> str:
-        """The body as text. Raises a `UnicodeDecodeError`, which is a `ValueError`, if it is none."""
+        """The body as text. Raises a `UnicodeDecodeError`, which is a `ValueError`, if it is not valid text."""
         try:
             return self.body.decode(encoding)
         except UnicodeDecodeError as error:
             raise self._without_body(error) from None
 
     def json(self) -> Any:
-        """The body, parsed as JSON, whatever its `content_type` says. Raises a `ValueError` if it is no JSON."""
+        """The body, parsed as JSON, whatever its `content_type` says. Raises a `ValueError` if it is not JSON."""
         try:
             return json.loads(self.body)
         except UnicodeDecodeError as error:
@@ -74,10 +74,11 @@ class StoredMessage(NearNames):
 
     @property
     def key(self) -> str:
-        """A text that is the same at each delivery of this message, and names no other message.
+        """The idempotency key: a string that is unique to this message and the same at each delivery.
 
-        Store it together with the result of the work, to know a message that comes again. It is neither the routing
-        key nor the `group_key`.
+        Store it together with the result of the work, to recognize a redelivery. It is neither the routing key nor the
+        ordering key, `group_key`. A message gets a new key when it is republished, or redriven from a dead-letter queue
+        to a work queue. A parked message keeps its key, and so does one that is redriven to its consumer group.
 
         In a stream each group has its own keys, and a replay brings the same keys again.
         """
@@ -116,7 +117,7 @@ class StoredMessage(NearNames):
 
     @property
     def correlation_id(self) -> str:
-        """What links a reply to its request. May be empty."""
+        """The id that links a reply to its request. May be empty."""
         return self.delivery.message.properties.correlation_id
 
     @property
@@ -126,22 +127,22 @@ class StoredMessage(NearNames):
 
     @property
     def group_key(self) -> str:
-        """What it shares with the messages whose order it keeps, such as a customer. May be empty."""
+        """The ordering key, such as a customer. May be empty."""
         return self.delivery.message.properties.group_key
 
     @property
     def deduplication_id(self) -> str:
-        """The id by which its queue knows a second publish of it. May be empty."""
+        """The id by which its queue recognizes duplicates. May be empty."""
         return self.delivery.message.properties.deduplication_id
 
     @property
     def deaths(self) -> Sequence[DeathRecord]:
-        """Which queues gave up on it, why and when, oldest first. Empty unless it is or was a dead letter."""
+        """Which queues dead-lettered it, why and when, oldest first. Empty unless it is or was a dead letter."""
         return self.delivery.deaths
 
     @property
     def failure_reason(self) -> str:
-        """For a dead letter, what its last consumer said, such as the text of an exception. May be empty."""
+        """For a dead letter, the reason that its last consumer reported, such as an exception. May be empty."""
         return self.delivery.failures.reason
 
     def __repr__(self) -> str:

@@ -28,7 +28,7 @@ CHECKED_POSITION = re.compile(r"\s*([0-9]{1,20})@([0-9a-f]{16})\s*")
 
 
 class StreamMessage(StoredMessage):
-    """A message that `read_stream` gives."""
+    """A message that `read_stream` yields."""
 
     __slots__ = ("_stream_id",)
 
@@ -38,7 +38,7 @@ class StreamMessage(StoredMessage):
 
     @property
     def next_position(self) -> str:
-        """Where `read_stream` goes on after this message, as a text to store: `OFFSET@STREAM_ID`.
+        """Where `read_stream` continues after this message, as a text to store: `OFFSET@STREAM_ID`.
 
         Unlike a bare offset, it is refused after a restore, and by a new stream of the same name.
         """

@@ -30,5 +30,5 @@ def release_revoked(runner: Runner, now: float) -> None:
     """Frees the message, the key and the place of each handler that runs on after its lease was taken away."""
     for job in runner.leases.running.copy():
         if job.revoked_at and now > job.revoked_at + REVOKED_GRACE_S and runner.settle_unfinished(job, RELEASE, None):
-            text = "the lease of message %d of %s was ended, and its handler still runs: the worker goes on without it"
+            text = "the lease of message %d of %s was ended, and its handler still runs: the worker abandons it"
             log.warning(text, job.message.id, title(runner.leases.queue, runner.leases.group))

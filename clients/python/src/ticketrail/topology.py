@@ -36,7 +36,7 @@ def create_exchange(
     labels: Mapping[str, str] | None = None,
     timeout: Seconds | None = None,
 ) -> Plan[Exchange]:
-    """Creates an exchange, unless it exists with these settings. `bind` then leads it to queues.
+    """Creates an exchange, unless it exists with these settings. `bind` then connects it to queues.
 
     Args:
         type: Which bindings get a message. "fanout": all. "direct": those with its key. "topic": those whose pattern
@@ -83,7 +83,7 @@ def bind(
         cluster.bind("events", "mails", key="order.*")
 
     Args:
-        key: For a direct exchange, the routing key. For a topic exchange, a pattern of words with dots between them:
+        key: For a direct exchange, the binding key. For a topic exchange, a pattern of words with dots between them:
             `*` stands for one word, and `#` for any number.
         headers: For a headers exchange, the headers that a message must have. None stands for any value.
         match: Whether it must have "all" of them (the default), or "any".
@@ -104,7 +104,7 @@ def unbind(
     timeout: Seconds | None = None,
     **options: Unpack[BindingOptions],
 ) -> Plan[None]:
-    """Removes the binding that `bind` made with the same arguments.
+    """Removes the binding that `bind` created with the same arguments.
 
     Raises:
         NotFound: There is no such binding. Rarely this call has removed it itself, and the answer was lost.
@@ -114,7 +114,7 @@ def unbind(
 
 
 def create_namespace(self: Client, name: str, *, timeout: Seconds | None = None) -> Plan[None]:
-    """Creates a namespace, unless it exists. `Cluster(namespace=name)` works in it, apart from all others."""
+    """Creates a namespace, unless it exists. `Cluster(namespace=name)` works in it, isolated from all others."""
     request = protos.CreateNamespaceRequest(name=arguments.name("name", name))
     yield from self._line.call(request, protos.CreateNamespaceResponse, self._line.end(timeout))
 

@@ -66,10 +66,10 @@ def transact(
         for order in cluster.receive("orders"):
             cluster.transact(ack=[order], publish=[ticketrail.to_queue("invoices", invoice_of(order))])
 
-    The call is repeated while nodes fail or a queue is full, and still takes effect once.
+    The call is retried while nodes fail or a queue is full, and still takes effect once.
 
     Args:
-        ack, nack, reject, release: Messages that `receive` gave, up to 1,000 in all.
+        ack, nack, reject, release: Messages that `receive` returned, up to 1,000 in all.
         publish: Up to 100 results of `to_queue` and `to_exchange`, of 4 MiB in all.
         request_id: Your own name for this transaction. Within 5 minutes, the same one is answered as the first time.
 
@@ -138,7 +138,7 @@ def commit(cluster: Client, message: ReceivedMessage, result: object, is_async: 
             response = yield from cluster._line.call(request, TransactResponse, math.inf, waits_for_room)
         except Error as error:
             if lacks_room(error):
-                log.warning("%s is released, since its result still finds no room: %s", name, error)
+                log.warning("%s is released, since its result still does not fit into its target: %s", name, error)
                 raise NotNow from None
             if not (isinstance(error, TransactionRefused) and error.settlements):
                 raise

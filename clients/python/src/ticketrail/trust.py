@@ -64,10 +64,10 @@ class Trust:
         except OSError as error:
             way_out = "give the path of the cluster's CA, such as `ticketrail-ca.pem`, or its text"
             if isinstance(error, PermissionError):
-                way_out = "let this process's user or group read the file and enter its folders"
+                way_out = "let this process's user or group read the file and enter its directories"
             raise invalid(origin, f"cannot be read: {error.strerror}; {way_out}") from None
         if len(data) > PEM_BYTES_MAX:
-            raise invalid(origin, f"has more than {PEM_BYTES_MAX >> 20} MiB, so it is no certificate")
+            raise invalid(origin, f"has more than {PEM_BYTES_MAX >> 20} MiB, so it is not a certificate")
         return Trust.of_text(decoded(data, origin), origin, path)
 
     @staticmethod

@@ -1,4 +1,4 @@
-"""Works on what comes to queues, in threads."""
+"""Processes the messages of queues in threads."""
 
 from __future__ import annotations
 
@@ -38,12 +38,12 @@ class BaseWorker(NearNames):
 
     @property
     def is_running(self) -> bool:
-        """It has started, and neither `stop` nor an error has come since. It stays true during an outage."""
+        """Whether it has started, and has neither stopped nor failed. It stays true during an outage."""
         return self._supervisor.is_running
 
     @property
     def is_connected(self) -> bool:
-        """It runs, and has a stream for each of its queues."""
+        """Whether it is running, and has a subscription for each of its queues."""
         return self._supervisor.is_connected
 
     @property
@@ -63,16 +63,20 @@ class BaseWorker(NearNames):
 
 
 class Worker(BaseWorker):
-    """Calls a handler with each message of its queues. `Cluster.work` makes one.
+    """Calls a handler with each message of its queues. `Cluster.work` creates one.
 
     A message is acknowledged when its handler returns, however late; the result is ignored. When the handler raises,
-    the message has failed and is delivered again: see also `Reject` and `NotNow`.
+    the message has failed and is redelivered: see also `Reject` and `NotNow`. Each failure logs one warning, which
+    includes the message's fate if the cluster reports it within 5 s. After `ticketrail lease end`, a handler has 2 s to
+    finish before its thread is replaced and its result ignored.
 
-    The worker waits for a cluster that is away. Only a refusal ends it, such as for a deleted queue. Then it logs the
-    error, and `start`, `wait`, `stop`, `run` and the end of a `with` block raise it.
+    The worker waits for an unreachable cluster. Only a refusal ends it, such as for a deleted queue. Then it logs the
+    error, and `start`, `wait`, `stop`, `run` and the end of a `with` block raise it. It also logs a warning when its
+    consumer group has lost messages to retention or a purge, which it checks at startup and every 30 s.
 
     A handler that needs other processes takes them from `multiprocessing.get_context("spawn")`: a fork beside the
-    threads of gRPC may hang or crash.
+    threads of gRPC may hang or crash. Create one pool, and wait for its result in the handler. If a library forks by
+    itself and its children do not use gRPC, set GRPC_ENABLE_FORK_SUPPORT=0.
 
     Args:
         queues: A queue, or a dict with a handler for each queue.
@@ -80,15 +84,15 @@ class Worker(BaseWorker):
         group: The consumer group, if the queue is a stream. A dict gives each stream among the queues its own.
         threads: The handlers that run at once for each queue, up to 1,000. A dict gives each queue its own number.
         prefetch: The messages that it holds of a queue, including those that run; a number or a dict. By default it
-            follows the work: as many as `threads`, and up to 500 more while handlers take less than 20 ms.
+            adapts: as many as `threads`, and up to 500 more while handlers take less than 20 ms.
         key_prefetch: The messages that it holds of one `group_key`, up to 1,000; by default 1. They still run one after
-            the other, and those behind one that fails are not begun. Above 1, `prefetch` is by default `threads` times
+            the other, and those after a failure are not started. Above 1, `prefetch` is by default `threads` times
             this number.
-        job_timeout: A message fails when its handler takes longer. Python cannot end a thread, so that handler goes on
+        job_timeout: A message fails when its handler takes longer. Python cannot end a thread, so the handler runs on
             beside the others, and its result is ignored. With 100 such handlers the worker ends with a `TimeoutError`.
         stop_timeout: The default `timeout` of `stop`. It also applies to `run` and `with`.
-        outage_timeout: The worker ends with `Unavailable` when the cluster is away for so long.
-        name: What operators see. By default the script and its process id.
+        outage_timeout: The worker ends with `Unavailable` when the cluster is unreachable for this long.
+        name: The name that operators see. By default the script and its process id.
 
     Example:
         with cluster.work({"orders": pay, "mails": send}, threads=8) as worker:
@@ -109,8 +113,8 @@ class Worker(BaseWorker):
     def start(self, wait: bool = True) -> Worker:
         """Starts the work in the background, from any thread. It leaves signals alone.
 
-        It returns when each queue is consumed, and raises `NotFound` for one that does not exist. With `wait=False`
-        it returns at once, for a service that must come up while the cluster is away.
+        It returns when each queue is consumed, and raises `NotFound` for one that does not exist. With `wait=False` it
+        returns at once, for a service that must come up while the cluster is unreachable.
         """
         self._supervisor.start()
         if wait:
@@ -123,16 +127,16 @@ class Worker(BaseWorker):
         return self
 
     def stop(self, timeout: Seconds | None = None) -> None:
-        """Releases the messages that were not begun, lets the handlers end, and waits until all is settled.
+        """Releases the messages that were not started, lets the handlers finish, and waits until all is settled.
 
         After `timeout` it releases the messages of the handlers that still run, without using up a delivery, and waits
-        3 s more for the cluster. Those handlers go on, and see `lease_lost`. In a handler, `stop` returns at once.
+        3 s more for the cluster. Those handlers continue, and see `lease_lost`. In a handler, `stop` returns at once.
         """
         self._stop(None if timeout is None else arguments.seconds("timeout", timeout))
         self._supervisor.raise_error()
 
     def wait(self, timeout: Seconds | None = None) -> bool:
-        """Waits until the worker has ended. Returns False if `timeout` is over first; the worker goes on."""
+        """Waits until the worker has ended. Returns False if `timeout` expires first; the worker continues."""
         self._supervisor.check_may_wait()
         if not wait_for(self._supervisor.ended, limit_s("timeout", timeout)):
             return False
@@ -143,7 +147,8 @@ class Worker(BaseWorker):
         """Waits until no message of its queues is ready or in flight, as a test or a nightly job does.
 
         With `delayed=True` it also waits for delayed messages, and so for retries. It raises a `TimeoutError` after
-        `timeout`. It also returns when the worker is stopped. Of a stream, only the worker's own group counts.
+        `timeout`. It also returns when the worker is stopped. Of a stream, only the worker's own group counts. Messages
+        behind a blocked ordering key count as ready.
         """
         self._supervisor.check_may_wait()
         deadline = monotonic() + limit_s("timeout", timeout)
@@ -152,7 +157,7 @@ class Worker(BaseWorker):
                 raise TimeoutError(f"messages are still left in {self._supervisor.queues} after the `timeout`")
 
     def run(self) -> None:
-        """Starts, works until Ctrl-C or SIGTERM, and stops. The second signal ends the program at once.
+        """Starts, works until Ctrl-C or SIGTERM, and stops. The second signal terminates the program at once.
 
         Only the main thread can call this.
         """

@@ -40,7 +40,7 @@ impl Client {
     /// only that endpoint; a follower is less busy than the leader.
     ///
     /// # Errors
-    /// `OVERLOADED` if the node is already making a backup; no leader; no answer.
+    /// `OVERLOADED` if the node is already creating a backup; no leader; no answer.
     pub async fn backup(&self) -> Result<Backup> {
         let pool = &self.shared.pool;
         let pick = pool.pick(Instant::now());

@@ -15,7 +15,7 @@ const FAILURE_REASONS_MAX: usize = 10;
 pub struct DeadLetterSummary {
     /// The counts, grouped by reason and by the queue that last dead-lettered the message, largest group first.
     pub groups: Vec<v1::DeadLetterGroup>,
-    /// How many of the dead letters are held by consumers. No job touches those.
+    /// How many of the dead letters are held by consumers. Operations such as a redrive skip them.
     pub in_flight: u64,
 }
 

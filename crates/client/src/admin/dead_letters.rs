@@ -40,8 +40,7 @@ impl Client {
         self.group(queue, "").summarize(filter, true).await
     }
 
-    /// Begins to send dead letters back to where each came from, or to [another place](crate::Target). The namespace of the request is
-    /// filled in.
+    /// Starts redriving dead letters to their source queues, or to [another target](crate::Target). The namespace of the request is filled in.
     ///
     /// ```no_run
     /// use ticketrail_client::proto::RedriveDeadLettersRequest;
@@ -55,7 +54,7 @@ impl Client {
     /// let summary = client.summarize_dead_letters("late", Some(expired.clone())).await?;
     /// println!("{} have expired", summary.count());
     ///
-    /// // Back to where each came from, a hundred a second.
+    /// // Redrive them to their source queues, a hundred a second.
     /// let redrive = RedriveDeadLettersRequest {
     ///     queue: "late".to_owned(),
     ///     filter: Some(expired),
@@ -84,7 +83,7 @@ impl Client {
         Ok(response.job.unwrap_or_default())
     }
 
-    /// Starts a job that permanently deletes a queue's dead letters: those that match `filter`, or all if there is no filter.
+    /// Starts an operation that permanently deletes a queue's dead letters: those that match `filter`, or all if there is no filter.
     ///
     /// # Errors
     ///
@@ -97,7 +96,7 @@ impl Client {
         self.group(queue, "").delete_dead_letters(filter).await
     }
 
-    /// Starts a job that undoes a redrive, by moving back its messages that have not been delivered since. If the redrive is still running,
+    /// Starts an operation that undoes a redrive, by moving back its messages that have not been delivered since. If the redrive is still running,
     /// [cancel](Client::cancel_job) it first.
     ///
     /// # Errors
@@ -112,7 +111,7 @@ impl Client {
         Ok(response.job.unwrap_or_default())
     }
 
-    /// Atomically deletes a dead letter and publishes a replacement, for example with a corrected body, headers or key.
+    /// Atomically deletes a dead letter and publishes a replacement, for example with a corrected body, headers or routing key.
     /// [`Publication::to_queue`] with an empty name sends the replacement to the queue that last dead-lettered the message.
     ///
     /// # Errors
@@ -175,7 +174,7 @@ impl ConsumerGroup {
         self.summarize(filter, true).await
     }
 
-    /// Starts a job that discards the group's parked messages, optionally filtered. The stream keeps them for other groups.
+    /// Starts an operation that discards the group's parked messages, optionally filtered. The stream keeps them for other groups.
     ///
     /// # Errors
     ///

@@ -15,7 +15,7 @@ const POLL_PAUSE_FIRST: Duration = Duration::from_millis(50);
 const POLL_PAUSE_MAX: Duration = Duration::from_secs(1);
 
 impl Client {
-    /// Returns the current state of a job. The cluster remembers its last 1,000 jobs.
+    /// Returns the current state of a background operation, such as a redrive. The cluster remembers its last 1,000 operations.
     ///
     /// # Errors
     ///
@@ -29,7 +29,7 @@ impl Client {
         Ok(response.job.unwrap_or_default())
     }
 
-    /// The jobs of the namespace, the newest first.
+    /// The operations of the namespace, the newest first.
     ///
     /// # Errors
     ///
@@ -47,12 +47,12 @@ impl Client {
         .await
     }
 
-    /// Waits until a job has ended, across changes of leader, and returns its final state. `seen` is called at each poll, about
-    /// once a second. Dropping the future stops only the polling.
+    /// Waits until an operation has ended, across changes of leader, and returns its final state. `seen` is called at each
+    /// poll, about once a second. Dropping the future stops only the polling.
     ///
     /// # Errors
     ///
-    /// As [`job`](Client::job). The job goes on all the same.
+    /// As [`job`](Client::job). The operation continues anyway.
     pub async fn follow_job(&self, job_id: u64, mut seen: impl FnMut(&v1::Job)) -> Result<v1::Job> {
         let mut pause = POLL_PAUSE_FIRST;
         loop {
@@ -66,7 +66,7 @@ impl Client {
         }
     }
 
-    /// Stops a job until it is resumed.
+    /// Pauses an operation until it is resumed.
     ///
     /// # Errors
     ///
@@ -80,7 +80,7 @@ impl Client {
         Ok(response.job.unwrap_or_default())
     }
 
-    /// Resumes a paused job.
+    /// Resumes a paused operation.
     ///
     /// # Errors
     ///
@@ -94,11 +94,12 @@ impl Client {
         Ok(response.job.unwrap_or_default())
     }
 
-    /// Cancels a job. Messages that it has moved are not moved back: see [`undo_redrive`](Client::undo_redrive).
+    /// Cancels an operation. Messages that it has moved are not moved back: see [`undo_redrive`](Client::undo_redrive).
     ///
     /// # Errors
     ///
-    /// As [`pause_job`](Client::pause_job). The call is not retried if its outcome is unknown, since an ended job refuses it.
+    /// As [`pause_job`](Client::pause_job). The call is not retried if its outcome is unknown, since an ended operation refuses
+    /// it.
     pub async fn cancel_job(&self, job_id: u64) -> Result<v1::Job> {
         let request = v1::CancelJobRequest {
             namespace: self.namespace.clone(),

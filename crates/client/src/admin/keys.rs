@@ -8,8 +8,8 @@ use crate::error::Result;
 use crate::streams::ConsumerGroup;
 
 impl Client {
-    /// Lists the 20 [keys](crate::Message::group_key) of a work queue that have waited longest. Each comes with the message that it
-    /// waits for. A key waits if it has a message behind another one, or if a parked message holds it.
+    /// Lists the 20 [ordering keys](crate::Message::group_key) of a work queue that have waited longest. Each comes with the message
+    /// that it waits for. A key waits if it has a message behind another one, or if a parked message blocks it.
     ///
     /// ```no_run
     /// use ticketrail_client::Client;

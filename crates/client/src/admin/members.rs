@@ -81,7 +81,7 @@ impl Client {
         self.call(Repeat::IfNothingDone, request).await
     }
 
-    /// Sets whether the nodes accept connections without TLS. Each node follows within a second.
+    /// Sets whether the nodes accept connections without TLS. Each node applies it within a second.
     ///
     /// # Errors
     ///

@@ -37,8 +37,8 @@ impl Client {
         self.group(queue, "").stats().await
     }
 
-    /// Lists workers: consumers with a stream, and programs that call [`receive`](Client::receive). An empty namespace in the
-    /// request means that of this client, unless `all_namespaces` is set.
+    /// Lists workers: streaming consumers, and programs that call [`receive`](Client::receive). An empty namespace in the request means
+    /// that of this client, unless `all_namespaces` is set.
     ///
     /// # Errors
     ///

@@ -331,7 +331,7 @@ impl<'a> Attempts<'a> {
             (None, None) => Error::new(
                 Code::DeadlineExceeded,
                 NOT_PROPOSED,
-                "the time for the call was over before it could be sent",
+                "the call timed out before it could be sent",
             ),
         };
         error.with_outcome_unknown(self.outcome_unknown)

@@ -17,8 +17,8 @@ const SERVER_NAME_VARIABLE: &str = "TICKETRAIL_SERVER_NAME";
 const ENDPOINTS_DEFAULT: &str = "127.0.0.1:7400,7401,7402";
 
 impl Client {
-    /// Makes a client for the nodes that the environment names. It connects when it is first used, so a service may start before the
-    /// cluster does. Call it inside a Tokio runtime.
+    /// Creates a client for the nodes that the environment names. It connects when it is first used, so a service may start before
+    /// the cluster does. Call it inside a Tokio runtime.
     ///
     /// | what | variable | if it is unset or empty |
     /// | --- | --- | --- |
@@ -26,7 +26,7 @@ impl Client {
     /// | the namespace | `TICKETRAIL_NAMESPACE` | `default` |
     /// | the [CA](ClientOptions::ca_file), as a path or as PEM text | `TICKETRAIL_CA` | no TLS, or the system's CAs for `https://` |
     /// | the [server name](ClientOptions::server_name) | `TICKETRAIL_SERVER_NAME` | the endpoint's host, or `ticketrail` |
-    /// | the login | `TICKETRAIL_TOKEN`, or [another](Login::from_env) | none: the user is `anonymous` |
+    /// | the credentials | `TICKETRAIL_TOKEN`, or [another](Login::from_env) | none: the user is `anonymous` |
     ///
     /// # Errors
     ///
@@ -37,8 +37,8 @@ impl Client {
 }
 
 impl ClientOptions {
-    /// As [`Client::from_env`], with these options. A [namespace](Self::namespace), a CA, a server name or a login in them wins over
-    /// that of the environment.
+    /// As [`Client::from_env`], with these options. A [namespace](Self::namespace), a CA, a server name or credentials in them
+    /// override the environment.
     ///
     /// # Errors
     ///

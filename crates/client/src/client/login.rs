@@ -9,14 +9,14 @@ use crate::error::Result;
 use crate::transport::login::Login;
 
 impl ClientOptions {
-    /// Sets the login, overriding any earlier login and any from the environment.
+    /// Sets the credentials, overriding any earlier ones and any from the environment.
     #[must_use]
     pub fn login(mut self, login: Login) -> Self {
         self.login = Some(login);
         self
     }
 
-    /// Copies the login of `client`, or clears the login if `client` has none. Use it together with [`tls_of`](Self::tls_of).
+    /// Copies the credentials of `client`, or clears them if `client` has none. Use it together with [`tls_of`](Self::tls_of).
     #[must_use]
     pub fn login_of(mut self, client: &Client) -> Self {
         self.login = client.login().cloned();
@@ -25,8 +25,8 @@ impl ClientOptions {
 }
 
 impl Client {
-    /// A client with another login, or with none. It has the same nodes, TLS, namespace and timeouts, and connections of its own. It
-    /// connects when it is first used.
+    /// A client with other credentials, or with none. It has the same nodes, TLS, namespace and timeouts, and connections of its
+    /// own. It connects when it is first used.
     ///
     /// # Errors
     ///
@@ -46,17 +46,17 @@ impl Client {
         self.login().is_some()
     }
 
-    /// The client's login. [`who_am_i`](Self::who_am_i) asks the cluster which user that is.
+    /// The client's credentials. [`who_am_i`](Self::who_am_i) asks the cluster which user they belong to.
     pub fn login(&self) -> Option<&Login> {
         self.shared.pool.dialer().login()
     }
 
-    /// The user of this client, and what it may do. It needs no right.
+    /// The user of this client, and its permissions. It needs no permission.
     ///
     /// # Errors
     ///
-    /// `NOT_LOGGED_IN` for a wrong login; `NOT_YET` from nodes older than release 0.3.0; and the errors common to all calls: see
-    /// [`Error`](crate::Error).
+    /// `NOT_LOGGED_IN` for invalid credentials; `NOT_YET` from nodes older than release 0.3.0; and the errors common to all calls:
+    /// see [`Error`](crate::Error).
     pub async fn who_am_i(&self) -> Result<v1::WhoAmIResponse> {
         let request = v1::WhoAmIRequest {};
         self.call_newer(USER_CALL, Repeat::Always, request).await

@@ -80,7 +80,7 @@ pub(crate) struct Shared {
 pub struct ClientOptions {
     /// The namespace of all queues; `default` unless set.
     pub namespace: String,
-    /// How long a call may take with all its retries, from the first attempt; 15 s by default. Waiting for messages comes on top.
+    /// How long a call may take with all its retries, from the first attempt; 15 s by default. Waiting for messages is not included.
     pub timeout: Duration,
     /// How long a call retries while no endpoint accepts a connection, as when all nodes restart. The call's timeout still applies. Defaults
     /// to 4 s, or to the value passed to [`timeout()`](Self::timeout()). With zero, each endpoint is tried once.
@@ -116,7 +116,7 @@ impl ClientOptions {
         self
     }
 
-    /// Sets how long a call may take with all its retries. `Duration::MAX` means for ever.
+    /// Sets how long a call may take with all its retries. `Duration::MAX` means forever.
     ///
     /// This also applies while no node accepts a connection, unless [`unreachable_max()`](Self::unreachable_max()) is set.
     #[must_use]
@@ -140,7 +140,7 @@ impl ClientOptions {
     ///
     /// # Errors
     ///
-    /// `INVALID_ENDPOINT`, `INVALID_CA`, `INVALID_LOGIN`, `TLS_FAILED`, `TLS_REQUIRED`, `NOT_LOGGED_IN`; `CONNECT_FAILED` and its like
+    /// `INVALID_ENDPOINT`, `INVALID_CA`, `INVALID_LOGIN`, `TLS_FAILED`, `TLS_REQUIRED`, `NOT_LOGGED_IN`; `CONNECT_FAILED` or a similar error
     /// when no node answers in time.
     pub async fn connect<E>(self, endpoints: impl Endpoints<E>) -> Result<Client> {
         let client = self.connect_lazy(endpoints)?;
@@ -148,7 +148,7 @@ impl ClientOptions {
         Ok(client)
     }
 
-    /// Makes a client that connects when it is first used. Call it inside a Tokio runtime.
+    /// Creates a client that connects when it is first used. Call it inside a Tokio runtime.
     ///
     /// # Errors
     ///
@@ -194,7 +194,7 @@ impl Client {
         ClientOptions::new().connect(endpoints).await
     }
 
-    /// Makes a client with the default options that connects when it is first used. Call it inside a Tokio runtime.
+    /// Creates a client with the default options that connects when it is first used. Call it inside a Tokio runtime.
     ///
     /// # Errors
     ///
@@ -217,7 +217,7 @@ impl Client {
         &self.namespace
     }
 
-    /// The endpoints, in their order, each with its scheme.
+    /// The endpoints, in order, each with its scheme.
     pub fn endpoints(&self) -> impl Iterator<Item = &str> {
         self.shared.pool.endpoints()
     }

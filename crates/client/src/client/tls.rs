@@ -12,8 +12,8 @@ use crate::transport::tls::{Ca, TlsOptions};
 impl ClientOptions {
     /// Connects with TLS, and trusts only the certificate authorities (CAs) in this PEM file, such as `ticketrail-ca.pem`.
     ///
-    /// The file is read when the client is made, and again when a node shows a certificate that is not trusted. So a running program
-    /// follows a change of the CA.
+    /// The file is read when the client is created, and again when a node presents a certificate that is not trusted. So a running
+    /// program follows a change of the CA.
     #[must_use]
     pub fn ca_file(mut self, path: impl Into<PathBuf>) -> Self {
         self.tls.ca = Some(Ca::File(path.into()));
@@ -36,7 +36,7 @@ impl ClientOptions {
     }
 
     /// Copies the TLS settings of `client`: its CAs and server name, or no TLS at all. Use it for a second client of the same cluster.
-    /// The login is not copied: see [`login_of`](Self::login_of).
+    /// The credentials are not copied: see [`login_of`](Self::login_of).
     #[must_use]
     pub fn tls_of(mut self, client: &Client) -> Self {
         self.tls = TlsOptions {

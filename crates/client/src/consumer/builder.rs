@@ -23,7 +23,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a handler may keep running after an operator revokes its lease, so that it can finish or notice `Job::lease_lost`.
 const REVOKED_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Makes a [`Consumer`], which is a stream of deliveries, or a [`Worker`](crate::Worker), which calls a handler with each.
+/// Creates a [`Consumer`], which yields deliveries, or a [`Worker`](crate::Worker), which calls a handler with each.
 #[derive(Clone)]
 pub struct ConsumerBuilder {
     pub(crate) client: Client,
@@ -146,8 +146,8 @@ impl ConsumerBuilder {
         self
     }
 
-    /// The maximum number of messages with one [key](crate::Message::group_key) that this consumer holds: 1..1,000; default 1. A higher value
-    /// saves a round trip per message of a busy key. If a message fails or is released, the leases on the key's later messages end too,
+    /// The maximum number of messages with one [ordering key](crate::Message::group_key) that this consumer holds: 1..1,000; default 1. A higher
+    /// value saves a round trip per message of a busy key. If a message fails or is released, the leases on the key's later messages end too,
     /// and those deliveries are not counted.
     ///
     /// A [`Worker`](crate::Worker) handles a key's messages one at a time, and does not start those after a failed one. With this option its
@@ -268,7 +268,7 @@ impl ConsumerBuilder {
         self
     }
 
-    /// Opens the stream, and returns once the queue is known to exist. If the cluster is unreachable, logs that and keeps waiting.
+    /// Opens the subscription, and returns once the queue is known to exist. If the cluster is unreachable, logs that and keeps waiting.
     ///
     /// # Errors
     ///

@@ -56,7 +56,7 @@ pub(super) struct Driver {
 enum End {
     /// The handle is closed, and everything is settled.
     Closed,
-    /// The stream failed with this error, and the consumer should reconnect.
+    /// The subscription failed with this error, and the consumer should reconnect.
     Broken(Error),
     /// Reconnect at once and resume the session: either the node is stopping and has answered all requests, or the login token changed.
     Left,
@@ -369,7 +369,7 @@ impl Driver {
                 let endpoint = &session.pick.endpoint;
                 tracing::debug!(
                     endpoint,
-                    "the node stops; taking the session to another one"
+                    "the node is stopping; moving the session to another one"
                 );
                 let now = Instant::now();
                 let addresses = go_away.addresses.iter().map(String::as_str);

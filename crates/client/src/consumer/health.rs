@@ -30,7 +30,7 @@ impl ConsumerHealth {
         }
     }
 
-    /// Whether the consumer has ended for good. Use it for a liveness probe: an outage does not end a consumer.
+    /// Whether the consumer has ended permanently. Use it for a liveness probe: an outage does not end a consumer.
     pub fn has_ended(&self) -> bool {
         self.0.lock().ended
     }

@@ -21,9 +21,8 @@ use crate::error::{Error, Result};
 
 /// A delivery that this consumer holds. It dereferences to [`Delivery`].
 ///
-/// Settle it once. The settling methods do not need to be awaited: settlements travel in the background, many
-/// in one frame; await one to know that it is committed. A `Leased` that is dropped keeps its lease
-/// until it ends by itself, and then counts as failed.
+/// Settle it once. The settling methods do not need to be awaited: settlements travel in the background, many in one frame; await
+/// one to know that it is committed. A `Leased` that is dropped keeps its lease until that expires, and then counts as failed.
 pub struct Leased {
     delivery: Delivery,
     lease: Lease,
@@ -48,7 +47,7 @@ impl Leased {
         Self { delivery, lease }
     }
 
-    /// Acknowledges the message, which removes it for good.
+    /// Acknowledges the message, which removes it permanently.
     pub fn ack(self) -> Settling {
         self.settle(Settlement::Ack)
     }

@@ -40,7 +40,7 @@ pub use summary::WorkSummary;
 /// The timeout for a graceful close.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A stream of deliveries from one queue. Each delivery must be settled: see [`Leased`].
+/// A subscription to one queue. Each delivery must be settled: see [`Leased`].
 ///
 /// If the connection breaks, the consumer reconnects to another node and keeps its leases, so work in progress continues.
 /// It waits for an unreachable cluster forever, unless you set [`give_up_after`](ConsumerBuilder::give_up_after).

@@ -16,20 +16,19 @@ pub struct WorkSummary {
     pub begun: u64,
     /// Acknowledged: the handler returned `Ok`, and that is committed.
     pub acknowledged: u64,
-    /// Given back as failed, to be delivered again: the handler returned `Err`, panicked, or did not end within
-    /// its `job_timeout`.
+    /// Returned as failed, to be redelivered: the handler returned `Err`, panicked, or did not finish within its `job_timeout`.
     pub nacked: u64,
-    /// Sent to the dead letters: the handler returned [`Failure::reject`](crate::Failure::reject).
+    /// Rejected: the handler returned [`Failure::reject`](crate::Failure::reject).
     pub rejected: u64,
-    /// Given back for later, not counted as deliveries: the handler returned [`Failure::not_now`](crate::Failure::not_now).
+    /// Postponed, not counted as deliveries: the handler returned [`Failure::not_now`](crate::Failure::not_now).
     pub postponed: u64,
-    /// Released without using up a delivery, because the handler had not ended when the `drain_timeout` was over.
+    /// Released without using up a delivery, because the handler had not finished when the `drain_timeout` expired.
     pub interrupted: u64,
     /// Handlers that panicked.
     pub panicked: u64,
     /// Messages not settled because their lease was lost first. Another consumer has received them, or will if the handler failed.
     pub lost: u64,
-    /// Messages whose settlement got no answer, so its outcome is unknown. They may be delivered again.
+    /// Messages whose settlement got no answer, so its outcome is unknown. They may be redelivered.
     pub unanswered: u64,
     /// Released at the stop, before any handler saw them, without using up a delivery.
     pub released: u64,

@@ -75,7 +75,7 @@ impl Delivery {
         self.message.header_integer(key)
     }
 
-    /// Its [key](Message::group_key), if it has one.
+    /// Its [ordering key](Message::group_key), if it has one.
     pub fn group_key(&self) -> Option<&str> {
         let key = self.message.properties()?.group_key.as_str();
         (!key.is_empty()).then_some(key)

@@ -10,8 +10,8 @@ use ticketrail_api::v1::header_value::Value;
 
 use super::convert;
 
-/// A body with headers and properties. The cluster enforces the bounds: a value beyond them is refused with `INVALID_FIELD`,
-/// which names the [field](crate::Error::field). `Debug` shows neither the body nor the values of headers.
+/// A body with headers and properties. The cluster enforces the limits: a value beyond them is refused with `INVALID_FIELD`, which names the
+/// [field](crate::Error::field). `Debug` shows neither the body nor the values of headers.
 ///
 /// ```
 /// use ticketrail_client::Message;
@@ -68,7 +68,7 @@ impl Message {
         self
     }
 
-    /// Says what the body is, such as `application/json`; up to 255 bytes, passed through.
+    /// Sets the media type of the body, such as `application/json`; up to 255 bytes, passed through.
     #[must_use]
     pub fn content_type(mut self, content_type: impl Into<String>) -> Self {
         self.properties_mut().content_type = content_type.into();
@@ -92,7 +92,7 @@ impl Message {
     /// Sets the ordering key, such as a customer number: up to 128 bytes. Messages with the same key are delivered in order, one at a time, to
     /// any consumer. A blocked key does not delay other messages. Within a key, order takes precedence over [`priority`](Self::priority).
     ///
-    /// [`on_key_failure`](crate::QueueOptions::on_key_failure) says what happens to the key when the queue gives up on one of its messages.
+    /// [`on_key_failure`](crate::QueueOptions::on_key_failure) determines what happens to the key when one of its messages fails permanently.
     /// Publishing with a key fails with `NOT_YET` until the cluster is upgraded to release 0.3.0.
     #[must_use]
     pub fn group_key(mut self, key: impl Into<String>) -> Self {
@@ -135,7 +135,7 @@ impl Message {
         self
     }
 
-    /// As [`delay`](Self::delay), until this time of the cluster, up to 1 year ahead: at once where that is past.
+    /// As [`delay`](Self::delay), until this time on the cluster's clock, up to 1 year ahead. A time in the past means immediately.
     ///
     /// ```
     /// use std::time::{Duration, SystemTime};
@@ -205,7 +205,7 @@ impl Message {
         }
     }
 
-    /// The headers, in their order.
+    /// The headers, in order.
     pub fn headers(&self) -> impl Iterator<Item = (&str, HeaderValue)> {
         self.0.headers.iter().filter_map(|header| {
             let value = header.value.as_ref()?.value.clone()?;

@@ -36,16 +36,15 @@ pub(crate) const SHUTTING_DOWN: &str = "SHUTTING_DOWN";
 /// The server cannot know whether the request took effect.
 pub(crate) const OUTCOME_UNKNOWN: &str = "OUTCOME_UNKNOWN";
 
-/// Why a call failed, or one message of a stream.
+/// The failure of a call, or of one message in a streaming call.
 ///
-/// The client has tried again already where that is harmless, until its
-/// [`timeout`](crate::ClientOptions::timeout): an error is what is left. Three questions tell what to do with it:
+/// The client has already retried where that is safe, until its [`timeout`](crate::ClientOptions::timeout). To handle an error, ask three questions:
 ///
 /// | question | answer |
 /// | --- | --- |
-/// | What is wrong? | [`is`](Error::is) and [`reason`](Error::reason), a stable word to match on; [`field`](Error::field) and [`metadata`](Error::metadata) name the thing; the text is the server's own sentence, and says what to do |
+/// | What is wrong? | [`is`](Error::is) and [`reason`](Error::reason), a stable word to match on; [`field`](Error::field) and [`metadata`](Error::metadata) name the object; the text is the server's message, and says what to do |
 /// | Was it done? | not unless [`is_outcome_unknown`](Error::is_outcome_unknown): then it may have been, or may still be |
-/// | Shall I try again? | [`is_retryable`](Error::is_retryable): later that may succeed, after [`retry_after`](Error::retry_after); [`is_safe_to_retry`](Error::is_safe_to_retry): and nothing is done twice |
+/// | Should I retry? | [`is_retryable`](Error::is_retryable): later that may succeed, after [`retry_after`](Error::retry_after); [`is_safe_to_retry`](Error::is_safe_to_retry): and nothing is done twice |
 ///
 /// ```no_run
 /// use ticketrail_client::{Client, Publication, Reason};
@@ -94,15 +93,15 @@ impl Error {
     /// | --- | --- | --- |
     /// | `INVALID_ENDPOINT` | an endpoint or the server name cannot be read, or `http://` is given with a CA | no |
     /// | `INVALID_CA` | the CA cannot be read, or has no certificate | no |
-    /// | `INVALID_LOGIN` | the login cannot be read, is one of two, or would be sent unencrypted | no |
+    /// | `INVALID_LOGIN` | the credentials cannot be read, conflict, or would be sent unencrypted | no |
     /// | `CONNECT_FAILED` | no connection to any endpoint | no |
     /// | `TLS_FAILED` | the TLS handshake failed; the [`metadata`](Error::metadata) `cause` is `ca`, `name`, `date`, `not_tls`, `client_certificate` or `other` | no |
-    /// | `NOT_PROPOSED` | the time for the call was over before it could be sent | no |
+    /// | `NOT_PROPOSED` | the call timed out before it could be sent | no |
     /// | `CONNECTION_BROKEN` | the connection broke before the answer | unknown |
-    /// | `TIMED_OUT` | the time for the call was over before the answer | unknown |
+    /// | `TIMED_OUT` | the call timed out before the answer | unknown |
     /// | `CLOSED` | the producer, consumer or worker ended before the answer | unknown |
     ///
-    /// A server that is not ours has its gRPC code as the reason.
+    /// An error from any other server, such as a proxy, has its gRPC code as the reason.
     pub fn reason(&self) -> &str {
         &self.0.reason
     }

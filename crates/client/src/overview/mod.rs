@@ -66,7 +66,7 @@ pub struct Overview {
     pub term: u64,
     /// Why publishes are refused, and which node is the cause; `None` while they are accepted.
     pub publishes_refused: Option<PublishesRefused>,
-    /// The rights of clients without a login, and whether any node listens beyond loopback; `None` for nodes older than release 0.3.0.
+    /// The permissions of unauthenticated clients, and whether any node listens beyond loopback; `None` for nodes older than release 0.3.0.
     pub openness: Option<Openness>,
     /// All known nodes, sorted by id.
     pub nodes: Vec<NodeRow>,

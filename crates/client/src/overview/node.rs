@@ -14,7 +14,7 @@ pub struct NodeRow {
     pub role: Option<NodeRole>,
     /// Where it serves clients, `host:port`.
     pub client_address: String,
-    /// The version of its program.
+    /// The version of its binary.
     pub server_version: String,
     /// The last log index that it has applied.
     pub applied_index: Option<u64>,

@@ -25,7 +25,7 @@ pub struct QueueRow {
     pub in_flight: u64,
     /// Messages whose delay is not over yet.
     pub delayed: u64,
-    /// Messages that the queue gave up on and kept.
+    /// Messages that failed permanently and remain in the queue.
     pub parked: u64,
     /// Messages that arrived per second since the previous poll, from producers and as dead letters; none at the first poll.
     pub published_per_second: Option<f64>,

@@ -437,7 +437,7 @@ impl Driver {
                 if flow.blocked {
                     // Save the reason for the pause as an error, to return if the producer gives up while paused.
                     let message = match flow.message.is_empty() {
-                        true => "the node takes no messages at the moment".to_owned(),
+                        true => "the node accepts no messages at the moment".to_owned(),
                         false => flow.message,
                     };
                     let code = tonic::Code::ResourceExhausted;
@@ -449,7 +449,7 @@ impl Driver {
             Some(In::GoAway(go_away)) => {
                 tracing::debug!(
                     endpoint = session.endpoint,
-                    "the node stops; going to another one"
+                    "the node is stopping; switching to another one"
                 );
                 let addresses = go_away.addresses.iter().map(String::as_str);
                 let pool = &self.client.shared.pool;

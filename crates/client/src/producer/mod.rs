@@ -65,7 +65,7 @@ impl OpenedProducer {
     }
 }
 
-/// Makes a [`Producer`].
+/// Creates a [`Producer`].
 #[derive(Clone)]
 pub struct ProducerBuilder {
     client: Client,
@@ -253,7 +253,7 @@ pub(crate) struct Command {
 /// the cluster skips those that it already has. At most 1,024 messages are unconfirmed at a time:
 /// beyond that, [`publish`](Producer::publish) waits.
 ///
-/// While a message's queue is full, that message and all later ones wait. Sending resumes automatically once the queue has room.
+/// While a message's queue is full, that message and all later ones wait. Sending resumes automatically once the queue has space.
 ///
 /// A refused message (`UNROUTABLE`, say) fails on its own, and the others keep their order. The refusal is reported only after an empty
 /// placeholder, which goes to no queue, has used up its sequence number, so that no frame still in flight can store the message.

@@ -12,7 +12,8 @@ use crate::error::Error;
 pub struct Setbacks {
     /// The cluster was overloaded, and said when to retry (`RESOURCE_EXHAUSTED`).
     pub refused_for_load: u64,
-    /// How often the producer had to wait for room in a full queue (`QUEUE_FULL`, `TOO_MANY_KEYS`, `TOO_MANY_DEDUPLICATION_IDS`).
+    /// How often the producer had to wait for space in a full queue (`QUEUE_FULL`, `TOO_MANY_KEYS`,
+    /// `TOO_MANY_DEDUPLICATION_IDS`).
     pub queue_full: u64,
     /// The node told the stream to pause, until it can take messages again.
     pub told_to_pause: u64,

@@ -79,9 +79,9 @@ impl Client {
     /// use [`publish_to`](Client::publish_to).
     ///
     /// The batch is stored only once: all attempts carry the same random `request_id`, so the client can retry even after an unknown outcome.
-    /// It then retries for at most 4 more minutes, because the cluster forgets the id after 5.
-    /// If a queue is full, the call waits for room, up to the [`timeout`](crate::ClientOptions::timeout).
-    /// To repeat the call safely yourself, choose the id with [`publish_with_request_id`](Client::publish_with_request_id).
+    /// It then retries for at most 4 more minutes, because the cluster forgets the id after 5. If a queue is full, the call waits for space,
+    /// up to the [`timeout`](crate::ClientOptions::timeout). To repeat the call safely yourself, choose the id with
+    /// [`publish_with_request_id`](Client::publish_with_request_id).
     ///
     /// A cluster accepts no request ids while it is being upgraded from release 0.1.0, or once it has received 4,000,000 within 5 minutes.
     /// The client then retries only after failures that are known to have stored nothing.
@@ -116,12 +116,12 @@ impl Client {
         }
     }
 
-    /// As [`publish`](Client::publish), under an id of your own: up to 128 bytes, such as a random UUID, one for each batch. Whoever
-    /// calls again within 5 minutes with the same id and the same batch, also from another process, gets the first answer, with
+    /// As [`publish`](Client::publish), under an id of your own: up to 128 bytes, such as a random UUID, one for each batch. A repeated call
+    /// within 5 minutes with the same id and the same batch, even from another process, gets the first answer, with
     /// [`duplicate`](Published::duplicate), and nothing is stored twice.
     ///
-    /// **After 5 minutes the id is forgotten**, and the same batch is stored again. An empty id protects nothing: the batch goes without
-    /// one, and the process logs one warning.
+    /// **After 5 minutes the id is forgotten**, and the same batch is stored again. An empty id gives no protection: the batch is sent
+    /// without one, and the process logs one warning.
     ///
     /// ```no_run
     /// use std::time::{Duration, Instant};
@@ -143,7 +143,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// As [`publish`](Client::publish); `REQUEST_ID_REUSED` where the id was used for another batch; `NOT_YET` where the cluster is being
+    /// As [`publish`](Client::publish); `REQUEST_ID_REUSED` if the id was used for another batch; `NOT_YET` while the cluster is being
     /// upgraded from release 0.1.0, which knows no such ids.
     pub async fn publish_with_request_id(
         &self,
@@ -164,8 +164,8 @@ impl Client {
         self.send_batch(repeat, request).await
     }
 
-    /// Removes messages whose publish delay is not over, from one queue or from all. Returns the ids of those that are not, or no
-    /// longer, waiting. More than 1,000 go in several calls, one after the other.
+    /// Removes messages whose publish delay is not over, from one queue or from all. Returns the ids of those that are not, or no longer,
+    /// waiting. More than 1,000 go in several calls, sequentially.
     ///
     /// ```no_run
     /// use std::time::Duration;
@@ -182,9 +182,9 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`; `INVALID_FIELD` where no queue is named and over 1,000 have delayed messages; and the errors common to all calls:
-    /// see [`Error`](crate::Error). The call is not retried if its outcome is unknown, since what is cancelled already counts as too late then;
-    /// to ask again does no harm.
+    /// `QUEUE_NOT_FOUND`; `INVALID_FIELD` if no queue is named and over 1,000 have delayed messages; and the errors common to all calls: see
+    /// [`Error`](crate::Error). The call is not retried if its outcome is unknown, since a retry would report the cancelled messages as not
+    /// waiting. Calling again is safe.
     pub async fn cancel_delayed(
         &self,
         queue: Option<&str>,

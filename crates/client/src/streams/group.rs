@@ -22,7 +22,7 @@ pub struct ConsumerGroup {
 }
 
 impl Client {
-    /// Names a consumer group, to show, move, pause, change or delete it. This asks no node, and creates nothing.
+    /// Names a consumer group, to show, move, pause, change or delete it. This makes no network call, and creates nothing.
     ///
     /// ```no_run
     /// use std::time::Duration;

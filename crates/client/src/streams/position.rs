@@ -18,7 +18,7 @@ pub enum StreamPosition {
     Latest,
     /// This offset, which may be the stream's end. A restore can give an offset to another message, so store a [`ResumePosition`] instead.
     Offset(u64),
-    /// The first message that came at this time or later, by the [cluster's clock](crate::Client::clock).
+    /// The first message that arrived at this time or later, by the [cluster's clock](crate::Client::clock).
     Time(SystemTime),
 }
 
@@ -86,7 +86,7 @@ impl FromStr for ResumePosition {
             Ok(position) if position.is_checked() == text.contains('@') => Ok(position),
             _ => {
                 let message = format!(
-                    "`{text:.60}` is no position: give the text of a `next_position`, such as `30@9f3a0c1d2e4b5a67`"
+                    "`{text:.60}` is not a position: give the text of a `next_position`, such as `30@9f3a0c1d2e4b5a67`"
                 );
                 Err(Error::invalid("INVALID_FIELD", message))
             }

@@ -110,7 +110,7 @@ impl StreamReader {
         self
     }
 
-    /// The most messages that one call fetches: 1..1,000; default 100.
+    /// The maximum number of messages that one call fetches: 1..1,000; default 100.
     #[must_use]
     pub fn page_size(mut self, messages: u32) -> Self {
         self.request.max_messages = Some(messages);
@@ -155,8 +155,8 @@ impl StreamReader {
     ///
     /// # Errors
     ///
-    /// `POSITION_OUT_OF_RANGE` if retention has cut the messages that come next, or the stream was restored: a reader skips nothing silently.
-    /// `QUEUE_NOT_FOUND` if the stream was deleted, even if another one has its name now. Those of [`Client::read_stream_page`].
+    /// `POSITION_OUT_OF_RANGE` if retention has trimmed the messages that come next, or the stream was restored: a reader skips nothing
+    /// silently. `QUEUE_NOT_FOUND` if the stream was deleted, even if another one has its name now. Those of [`Client::read_stream_page`].
     pub async fn next_page(&mut self) -> Result<Option<Vec<v1::PeekedMessage>>> {
         let mut messages = Vec::from(std::mem::take(&mut self.unread));
         while messages.is_empty() {

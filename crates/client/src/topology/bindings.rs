@@ -10,7 +10,7 @@ use crate::client::call::{Repeat, all_pages};
 use crate::data::message::HeaderValue;
 use crate::error::Result;
 
-/// A rule by which an exchange sends messages on. What it takes depends on the type of the exchange:
+/// A rule by which an exchange routes messages. Its options depend on the type of the exchange:
 ///
 /// ```
 /// use ticketrail_client::Binding;
@@ -50,7 +50,7 @@ impl Binding {
         })
     }
 
-    /// The key that a direct exchange looks for, up to 255 bytes; for a topic exchange a pattern such as `orders.*`.
+    /// The binding key that a direct exchange matches, up to 255 bytes; for a topic exchange a pattern such as `orders.*`.
     #[must_use]
     pub fn key(mut self, key: impl Into<String>) -> Self {
         self.0.routing_key = key.into();
@@ -104,8 +104,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `EXCHANGE_NOT_FOUND`, `QUEUE_NOT_FOUND`, `ROUTING_CYCLE`, `INVALID_FIELD`, `TOO_MANY_BINDINGS`; and what any call may end
-    /// with: see [`Error`](crate::Error).
+    /// `EXCHANGE_NOT_FOUND`, `QUEUE_NOT_FOUND`, `ROUTING_CYCLE`, `INVALID_FIELD`, `TOO_MANY_BINDINGS`; and the errors common to all calls: see
+    /// [`Error`](crate::Error).
     pub async fn create_binding(
         &self,
         binding: impl Into<v1::Binding>,

@@ -8,7 +8,7 @@ use crate::error::Result;
 
 impl Client {
     /// Makes the namespace match the declaration, and returns the changes; `validate_only` only previews them. The namespace of the
-    /// request is filled in. What is not declared stays, unless `delete_others` is set.
+    /// request is filled in. Undeclared objects are kept, unless `delete_others` is set.
     ///
     /// ```no_run
     /// use ticketrail_client::Client;
@@ -36,8 +36,8 @@ impl Client {
     /// # Errors
     ///
     /// `INVALID_FIELD` (nothing was done); those of the calls that it stands for; and the errors common to all calls: see
-    /// [`Error`](crate::Error). The call is not retried if its outcome is unknown, since the answer would not tell what was done before;
-    /// asking again does the rest.
+    /// [`Error`](crate::Error). The call is not retried if its outcome is unknown, since the answer would not list the earlier changes.
+    /// Calling again makes the remaining ones.
     pub async fn apply_topology(
         &self,
         mut request: v1::ApplyTopologyRequest,

@@ -9,8 +9,8 @@ use crate::error::Result;
 use crate::publish::Publication;
 
 impl Client {
-    /// Creates an exchange; one that exists with the same settings is answered as it is, with `already_existed`, and one with
-    /// other settings is refused with `ALREADY_EXISTS`. [`declare_exchange`](Client::declare_exchange) takes the settings by name.
+    /// Creates an exchange; one that exists with the same settings is returned unchanged, with `already_existed`, and one with other
+    /// settings is refused with `ALREADY_EXISTS`. [`declare_exchange`](Client::declare_exchange) takes the settings by name.
     ///
     /// ```no_run
     /// use ticketrail_client::{Binding, Client, ExchangeSettings, ExchangeType, Publication};
@@ -62,7 +62,7 @@ impl Client {
         self.call(Repeat::Always, request).await
     }
 
-    /// Shows an exchange.
+    /// Returns an exchange.
     ///
     /// # Errors
     ///
@@ -138,7 +138,7 @@ impl Client {
     }
 
     /// Returns the route that a message would take, with its bindings, without publishing it; for one that would reach no queue, the
-    /// binding that comes nearest.
+    /// closest binding.
     ///
     /// ```no_run
     /// use ticketrail_client::{Client, Publication};

@@ -25,8 +25,8 @@ pub enum Labelled {
 }
 
 impl Client {
-    /// Sets some labels and removes others, all at once. Keys that are not named stay as they are. The answer has all labels that there
-    /// are then; with nothing to set or remove, this only reads them.
+    /// Sets some labels and removes others, all at once. Keys that are not named stay as they are. The answer has all labels after the change;
+    /// with nothing to set or remove, this only reads them.
     ///
     /// ```no_run
     /// use ticketrail_client::{Client, Labelled, Labels};

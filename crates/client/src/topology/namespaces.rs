@@ -38,7 +38,7 @@ impl Client {
         self.call(Repeat::Always, request).await
     }
 
-    /// Shows a namespace.
+    /// Returns a namespace.
     ///
     /// # Errors
     ///
@@ -67,8 +67,7 @@ impl Client {
         .await
     }
 
-    /// Sets how much a namespace may hold, and returns it with its quota and use. An empty namespace in the request means that of this
-    /// client.
+    /// Sets the quota of a namespace, and returns it with its quota and usage. An empty namespace in the request means that of this client.
     ///
     /// # Errors
     ///

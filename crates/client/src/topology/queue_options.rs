@@ -17,7 +17,7 @@ const BACKOFF_MAX: Duration = Duration::from_secs(60);
 /// The settings of a queue, for [`Client::declare_queue`], [`Client::declare_stream`] and [`Client::declare_group`]. Each has the name
 /// and the default that it has in a topology file.
 ///
-/// Durations count in whole milliseconds. The cluster checks the bounds, and refuses with `INVALID_FIELD`. For the calls that take
+/// Durations count in whole milliseconds. The cluster checks the limits, and refuses with `INVALID_FIELD`. For the calls that take
 /// [`QueueSettings`](v1::QueueSettings), convert it with `into()`; that leaves the labels out.
 #[derive(Debug, Clone, Default, PartialEq)]
 #[must_use]
@@ -75,7 +75,7 @@ impl QueueOptions {
         Self::default()
     }
 
-    /// How long a consumer may stay silent about a delivery before the message is delivered again: up to 12 h; default 30 s.
+    /// How long a consumer has to settle or extend a delivery before the message is redelivered: up to 12 h; default 30 s.
     pub fn lease(mut self, lease: Duration) -> Self {
         self.settings.lease_duration = Some(to_proto(lease));
         self
@@ -100,9 +100,10 @@ impl QueueOptions {
         self
     }
 
-    /// What happens to a [key](crate::Message::group_key) when its message is rejected or has used up its deliveries. By default the key's
-    /// next message is delivered. With `Hold` the failed message is parked in place, regardless of [`dead_letter`](Self::dead_letter) and
-    /// [`on_reject`](Self::on_reject). Its key is then blocked until somebody redrives, replaces, moves or deletes the message.
+    /// What happens to an [ordering key](crate::Message::group_key) when its message is rejected or has used up its deliveries. By default
+    /// the key's next message is delivered. With `Hold` the failed message is parked in place, regardless of
+    /// [`dead_letter`](Self::dead_letter) and [`on_reject`](Self::on_reject). Its key is then blocked until somebody redrives, replaces,
+    /// moves or deletes the message.
     pub fn on_key_failure(mut self, policy: KeyFailurePolicy) -> Self {
         self.settings.set_on_key_failure(policy);
         self
@@ -121,7 +122,7 @@ impl QueueOptions {
         self
     }
 
-    /// The first wait before a failed message is delivered again: up to 366 days; default 1 s. With zero there is never a wait.
+    /// The first wait before a failed message is redelivered: up to 366 days; default 1 s. With zero there is never a wait.
     pub fn retry_backoff(mut self, first: Duration) -> Self {
         self.backoff.get_or_insert_default().first = Some(first);
         self

@@ -51,7 +51,7 @@ impl Client {
         Ok(response)
     }
 
-    /// Shows a queue.
+    /// Returns a queue.
     ///
     /// # Errors
     ///

@@ -2,7 +2,7 @@
 
 use ticketrail_api::v1;
 
-/// Where a queue sends its dead letters, or where they are sent on to: a queue, or an exchange of the same namespace.
+/// Where a queue sends its dead letters, or where they are redriven to: a queue, or an exchange of the same namespace.
 ///
 /// ```
 /// use ticketrail_client::{QueueSettings, Target};

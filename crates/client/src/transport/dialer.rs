@@ -70,7 +70,7 @@ impl Dialer {
         }
         let uri = |text: &str| {
             text.parse::<Uri>().map_err(|error| {
-                let message = format!("`{endpoint}` is no endpoint: {error}");
+                let message = format!("`{endpoint}` is not an endpoint: {error}");
                 Error::invalid(INVALID_ENDPOINT, message)
             })
         };

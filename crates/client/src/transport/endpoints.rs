@@ -94,7 +94,7 @@ pub(crate) fn parse(text: &str, wants_tls: bool) -> Result<Vec<String>> {
     if has(HTTP) && wants_tls {
         return Err(Error::invalid(
             INVALID_ENDPOINT,
-            "an endpoint begins with http://, which is without TLS, but a CA, a server name or a certificate is given: write https://, or give none",
+            "an endpoint begins with http://, which is unencrypted, but a CA, a server name or a certificate is given: write https://, or give none",
         ));
     }
     let scheme = scheme(wants_tls || has(HTTPS));

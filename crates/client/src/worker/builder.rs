@@ -85,15 +85,15 @@ impl ConsumerBuilder {
         .await
     }
 
-    /// As [`handle`](Self::handle), for a handler that returns what is to be published. The ack and these messages are one
-    /// [transaction](crate::Client::transact). So each delivery has its output once, however often its handler is called.
+    /// As [`handle`](Self::handle), for a handler that returns the messages to publish. The ack and these messages are one
+    /// [transaction](crate::Client::transact). So each delivery produces its output once, however often its handler is called.
     ///
     /// | the transaction | the worker |
     /// | --- | --- |
     /// | has no answer, or a queue is full | repeats it for as long as it takes, and keeps the lease; that does not count for the [`job_timeout`](Self::job_timeout) |
     /// | drops a result for its [`deduplication_id`](crate::Message::deduplication_id) | logs a warning |
     /// | is refused because the lease was lost | counts the message as [`lost`](crate::WorkSummary::lost); nothing is published |
-    /// | is refused for good, such as with `UNROUTABLE` | gives the message back as failed, with the refusal as the reason |
+    /// | is refused permanently, such as with `UNROUTABLE` | nacks the message, with the refusal as the reason |
     ///
     /// ```no_run
     /// use ticketrail_client::{Client, Failure, Job, Publication};

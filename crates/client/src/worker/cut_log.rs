@@ -23,7 +23,7 @@ pub(super) async fn follow(group: ConsumerGroup) {
                     group = group.name(),
                     since_created = cut,
                     since_last_warning = (told > 0).then(|| cut - told),
-                    "the group has lost messages, which retention or a purge cut before they were done"
+                    "the group has lost messages, which retention or a purge deleted before they were processed"
                 );
                 told = cut;
             }

@@ -11,11 +11,11 @@ use crate::data::settlement::{DELAY_MAX, Settlement};
 
 type Cause = Box<dyn StdError + Send + Sync>;
 
-/// Why a handler failed, and what is to become of the message.
+/// Why a handler failed, and what should happen to the message.
 ///
-/// Every error becomes one with `?`, and so does text; the message is then given back as failed, to its old place after
-/// the queue's backoff, or to the dead letters after the queue's `max_deliveries`. The cause goes to the log.
-/// Its first 256 bytes also go to the cluster, where operators see them with the message, so keep secrets out of it.
+/// Every error converts into one with `?`, and so does text; the message is then retried after the queue's backoff, or dead-lettered after the
+/// queue's `max_deliveries`. The cause goes to the log. Its first 256 bytes also go to the cluster, where operators see them with the message,
+/// so keep secrets out of it.
 ///
 /// ```
 /// use std::time::Duration;

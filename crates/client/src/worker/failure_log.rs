@@ -147,9 +147,9 @@ fn describe(fate: &Fate, settlement: Option<Settlement>) -> String {
         FateKind::DeadLettered => format!("now a dead letter in `{target}`"),
         FateKind::Forwarded => format!("now a dead letter, sent to exchange `{target}`"),
         FateKind::Parked => "parked".to_owned(),
-        FateKind::Held => "parked, and its key is held".to_owned(),
+        FateKind::Held => "parked, and its ordering key is blocked".to_owned(),
         FateKind::Dropped => "dropped, as the queue has no dead-letter target".to_owned(),
-        FateKind::Cut => "gone, as the stream has cut it".to_owned(),
+        FateKind::Cut => "gone, as the stream has deleted it".to_owned(),
         FateKind::Unspecified => match settlement {
             Some(Settlement::Reject) => "rejected".to_owned(),
             Some(_) => "nacked".to_owned(),

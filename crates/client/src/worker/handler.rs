@@ -261,7 +261,7 @@ impl JobLog {
             false => tracing::warn!(
                 queue,
                 message_id,
-                "handled after the lease was lost: it counts if nobody else got the message"
+                "handled after the lease was lost: the result applies if no other consumer received the message"
             ),
         }
     }

@@ -22,12 +22,12 @@ impl Job {
         Self { delivery, shared }
     }
 
-    /// A token that is cancelled when the lease is lost: stop then, since somebody else may begin with the message. What
-    /// the handler returns after that counts only if it is `Ok` or a reject, and nobody else got the message.
+    /// A token that is cancelled when the lease is lost: stop then, since another consumer may receive the message. What the
+    /// handler returns after that takes effect only if it is `Ok` or a reject, and the message has not been redelivered.
     ///
-    /// It is cancelled when the cluster says so, when the session could not be taken along to another node, when a
-    /// drain interrupts the handler, and when the consumer ended. It is also cancelled when the lease could not be extended
-    /// before its end, as far as is known here; if it turns out to last, what the handler returns still counts.
+    /// It is cancelled when the cluster reports the loss, when the session could not be resumed on another node, when a drain
+    /// interrupts the handler, and when the consumer ended. It is also cancelled when the lease could not be extended before its
+    /// locally known expiry. If the lease turns out to be valid, the handler's result still takes effect.
     ///
     /// ```no_run
     /// # use ticketrail_client::{Client, Failure};

@@ -61,40 +61,36 @@ use report::Reporter;
 /// | the handler | its message |
 /// | --- | --- |
 /// | returns `Ok(())` | is acknowledged |
-/// | returns `Err` | is given back as failed, to its old place, after the queue's backoff or the [`Failure`]'s own delay; or goes to the dead letters if the `Failure` says so |
-/// | returns [`Failure::not_now`] | comes again after the delay, and is not counted |
-/// | panics | is given back as failed; the worker goes on |
+/// | returns `Err` | is nacked, and returns to its old place, after the queue's backoff or the [`Failure`]'s own delay; or is dead-lettered if the `Failure` says so |
+/// | returns [`Failure::not_now`] | is redelivered after the delay, and is not counted |
+/// | panics | is nacked; the worker continues |
 /// | works longer than a lease | stays leased: the lease is extended every third of its length |
-/// | works longer than [`job_timeout`](crate::ConsumerBuilder::job_timeout), an hour | is given back as failed, and the handler dropped where it waits |
-/// | still runs when the time of a drain is over | is released without using up a delivery, and the handler dropped where it waits |
-/// | loses its lease | comes again; [`Job::lease_lost`] tells the handler. If it still returns `Ok` or rejects before somebody else got the message, that counts |
-/// | still runs [2 s](crate::ConsumerBuilder::revoked_timeout) after `ticketrail lease end` took its message | goes on without it, and the handler is dropped where it waits |
+/// | works longer than [`job_timeout`](crate::ConsumerBuilder::job_timeout), an hour | is nacked, and the handler is cancelled |
+/// | still runs when the drain timeout expires | is released without using up a delivery, and the handler is cancelled |
+/// | loses its lease | is redelivered; [`Job::lease_lost`] notifies the handler. If it still returns `Ok` or rejects before somebody else got the message, that takes effect |
+/// | still runs [2 s](crate::ConsumerBuilder::revoked_timeout) after `ticketrail lease end` took its message | is redelivered, and the handler is cancelled |
 ///
 /// The text of an error or a panic goes to the cluster as the reason of the failure: see [`Delivery::failures`](crate::Delivery::failures).
 ///
-/// Each call runs in a task of its own, so that one that panics harms no other, unless the program is built with
-/// `panic = "abort"`; what blocks its thread belongs into
-/// `tokio::task::spawn_blocking`. A settlement is not waited for: the next delivery is taken as soon as a handler has
-/// ended, and settlements travel many in a frame. What becomes of them is in the [`summary`](Worker::summary).
+/// Each call runs in a task of its own, so that a panic affects no other call, unless the program is built with `panic = "abort"`. Move blocking work
+/// to `tokio::task::spawn_blocking`. A settlement is not waited for: the next delivery is taken as soon as a handler has ended, and settlements are
+/// batched. Their outcomes are in the [`summary`](Worker::summary).
 ///
-/// Delivery is at least once: a handler must be idempotent. It may see a message again, above all after it lost a lease or the
-/// process died.
+/// Delivery is at least once: a handler must be idempotent. It may see a message again, especially after it lost a lease or the process died.
 ///
-/// Messages with the same [key](crate::Message::group_key) are handled one after the other, at any concurrency. A worker of
+/// Messages with the same [ordering key](crate::Message::group_key) are handled sequentially, at any concurrency. A worker of
 /// [`transform`](crate::ConsumerBuilder::transform) publishes what its handler returns, together with the ack.
 ///
 /// # Stopping
 ///
-/// [`drain`](Worker::drain) and [`run_until`](Worker::run_until) take nothing more, give back at once what no handler
-/// has begun, without counting it, let running handlers end within
-/// [`drain_timeout`](crate::ConsumerBuilder::drain_timeout), settle, and end the session. A worker that is dropped does
-/// the same in the background, if the runtime lives long enough; one that dies leaves its leases to the grace of its
-/// session.
+/// [`drain`](Worker::drain) and [`run_until`](Worker::run_until) stop new deliveries, release unstarted messages without counting their deliveries,
+/// let running handlers finish within [`drain_timeout`](crate::ConsumerBuilder::drain_timeout), settle, and end the session. A worker that is dropped
+/// does the same in the background, if the runtime lives long enough. If the process dies, its leases last for the session's grace period.
 ///
 /// With [`max_jobs`](crate::ConsumerBuilder::max_jobs) or [`idle_timeout`](crate::ConsumerBuilder::idle_timeout), a worker also ends by itself.
 ///
-/// A process is asked to end by Ctrl-C at a terminal, and by SIGTERM from Kubernetes, systemd or Docker. SIGTERM immediately ends
-/// a process that does not handle it. Drain at both, as the example `work` does.
+/// A process is asked to exit by Ctrl-C at a terminal, and by SIGTERM from Kubernetes, systemd or Docker. SIGTERM immediately terminates a process
+/// that does not handle it. Drain at both, as the example `work` does.
 pub struct Worker {
     stop: CancellationToken,
     shared: Arc<Shared>,

@@ -21,5 +21,6 @@ class CutLog:
         if cut <= self.told or now < self.quiet_until:
             return
         count = f"{cut - self.told} more" if self.told else f"{cut} since it was created"
-        log.warning("%s has lost messages, which retention or a purge cut before they were done: %s", self.title, count)
+        text = "%s has lost messages, which retention or a purge deleted before they were processed: %s"
+        log.warning(text, self.title, count)
         self.told, self.quiet_until = cut, now + CUTS_TOLD_EVERY_S

@@ -91,9 +91,9 @@ def describe(fate: consuming.Fate) -> str:
         consuming.FATE_KIND_DEAD_LETTERED: f"now a dead letter in `{fate.dead_letter_target}`",
         consuming.FATE_KIND_FORWARDED: f"now a dead letter to the exchange `{fate.dead_letter_target}`",
         consuming.FATE_KIND_PARKED: "parked",
-        consuming.FATE_KIND_HELD: "parked, so its key is held",
+        consuming.FATE_KIND_HELD: "parked, so its ordering key is blocked",
         consuming.FATE_KIND_DROPPED: "dropped, since the queue has no dead-letter queue",
-        consuming.FATE_KIND_CUT: "gone, since the stream has cut it",
+        consuming.FATE_KIND_CUT: "gone, since the stream has deleted it",
     }.get(fate.kind, "")
 
 

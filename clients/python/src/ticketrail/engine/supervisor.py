@@ -70,7 +70,7 @@ class Supervisor:
         with self.lock:
             if self.has_started:
                 if self not in running or self.ended.done():
-                    raise self.error or RuntimeError("a worker runs once, in one process: make a new one with `work`")
+                    raise self.error or RuntimeError("a worker runs once, in one process: create a new one with `work`")
                 return
             check_worker()
             adapt_grpc()
@@ -193,7 +193,7 @@ class Supervisor:
             if consumer.lookup.thread.is_alive():
                 consumer.lookup.thread.join(2 * CALL_WITHIN_S + 1)
             if count := consumer.leases.unsettled_count:
-                text = "the worker of %s has ended, and %d of its settlements are not confirmed: those may come again"
+                text = "the worker of %s has ended, and %d of its settlements are not confirmed: expect redeliveries"
                 log.warning(text, consumer.title, count)
         self.stopped_at = min(self.stopped_at, monotonic())
         self.ended.set_result(None)
@@ -229,7 +229,7 @@ def stop_at_exit() -> None:
     supervisors = running.copy()
     for supervisor in supervisors:
         if supervisor.is_running:
-            log.warning("the program ends, so the worker of %s stops: `run()` or `wait()` keeps it", supervisor.queues)
+            log.warning("the program exits, so the worker of %s stops: `run()` or `wait()` keeps it", supervisor.queues)
         supervisor.stop(AT_EXIT_S if supervisor.plan.stop_timeout_s == math.inf else None)
     for supervisor in supervisors:
         supervisor.ended.result()

@@ -133,7 +133,7 @@ impl Driver {
 
     pub(super) fn begin(&mut self, session: &mut Session, opened: v1::ConsumeOpened) {
         let (endpoint, resumed) = (&session.pick.endpoint, opened.resumed);
-        tracing::debug!(endpoint, resumed, "consume stream opened");
+        tracing::debug!(endpoint, resumed, "subscription opened");
         self.note_queue(&opened);
         self.note_stream();
         self.has_tried = true;

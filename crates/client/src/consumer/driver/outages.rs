@@ -36,11 +36,11 @@ impl Driver {
         let (reason, pause_ms) = (error.reason(), millis(pause));
         match self.outage.failed(Instant::now()) {
             Some(Warning::Began) => {
-                tracing::warn!(queue, group, %error, reason, "no consume stream; trying again");
+                tracing::warn!(queue, group, %error, reason, "no subscription; trying again");
             }
             Some(Warning::Lasts(time)) => {
                 let outage_ms = millis(time);
-                tracing::warn!(queue, group, %error, reason, outage_ms, "still no consume stream");
+                tracing::warn!(queue, group, %error, reason, outage_ms, "still no subscription");
             }
             None => tracing::debug!(queue, %error, reason, pause_ms, "trying again"),
         }

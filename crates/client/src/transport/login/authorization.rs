@@ -104,7 +104,7 @@ fn bearer(token: &str, what: &str) -> Result<Header> {
 fn basic(user: &str, password: &str) -> Result<Header> {
     if user.is_empty() || user.contains(':') {
         return Err(invalid(
-            "the user's name is empty or contains `:`: give the name and the password apart",
+            "the user's name is empty or contains `:`: give the name and the password separately",
         ));
     }
     let pair = STANDARD.encode(format!("{user}:{password}"));

@@ -22,7 +22,7 @@ const PASSWORD_FILE: &str = "TICKETRAIL_PASSWORD_FILE";
 const CERTIFICATE: &str = "TICKETRAIL_CERTIFICATE";
 const KEY: &str = "TICKETRAIL_KEY";
 
-/// How a client logs in. Without a login it is the user `anonymous`.
+/// The credentials with which a client authenticates. Without any, it is the user `anonymous`.
 ///
 /// A token or a password is sent only with TLS, to loopback, or to a `unix:` socket. `Debug` shows neither.
 #[derive(Clone, PartialEq, Eq)]
@@ -39,7 +39,7 @@ pub enum Login {
         /// The user's password.
         password: String,
     },
-    /// A client certificate. It turns TLS on. The files are read again for each new connection, so a running program follows a renewal.
+    /// A client certificate. It enables TLS. The files are read again for each new connection, so a running program follows a renewal.
     Certificate {
         /// The PEM file of the certificate, with the intermediate ones.
         certificate: PathBuf,
@@ -49,9 +49,9 @@ pub enum Login {
 }
 
 impl Login {
-    /// The login that the environment names, if any. An empty variable counts as unset.
+    /// The credentials from the environment, if any. An empty variable counts as unset.
     ///
-    /// | login | variables |
+    /// | credential | variables |
     /// | --- | --- |
     /// | a token | `TICKETRAIL_TOKEN`, or `TICKETRAIL_TOKEN_FILE` |
     /// | a password | `TICKETRAIL_USER`, and `TICKETRAIL_PASSWORD` or `TICKETRAIL_PASSWORD_FILE` |
@@ -59,7 +59,7 @@ impl Login {
     ///
     /// # Errors
     ///
-    /// `INVALID_LOGIN`: two logins are set, one is incomplete, or the password's file cannot be read. It names the variables.
+    /// `INVALID_LOGIN`: two credentials are set, one is incomplete, or the password's file cannot be read. It names the variables.
     pub fn from_env() -> Result<Option<Self>> {
         Self::from_variables(variable)
     }
@@ -75,7 +75,7 @@ impl Login {
         let chosen = set.next();
         if let (Some((first, _)), Some((second, _))) = (&chosen, set.next()) {
             return Err(invalid(format!(
-                "{first} and {second} are both set, but a client has one login: unset one of them"
+                "{first} and {second} are both set, but a client uses one credential: unset one of them"
             )));
         }
         let lacks = |name, other: &str| invalid(format!("{name} is set without {other}: set both"));

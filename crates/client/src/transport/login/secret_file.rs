@@ -23,19 +23,23 @@ pub(super) fn read(path: &Path, what: &str) -> Result<String> {
         let is_path = !is_a_secret(path) && (what != super::PASSWORD_FILE || path.is_absolute());
         return Err(invalid(match is_path {
             true => format!("{what} `{}` cannot be read: {error}", path.display()),
-            false => format!("{what} cannot be read: {error}; give a path, not the secret itself"),
+            false => format!(
+                "{what} cannot be read: {error}; give a path, not the token or password itself"
+            ),
         }));
     }
     let wrong = |how: &str| invalid(format!("{what} `{}` {how}", path.display()));
     if bytes.len() > FILE_BYTES_MAX {
-        return Err(wrong("is too large: it must hold the secret alone"));
+        return Err(wrong(
+            "is too large: it must contain only the token or password",
+        ));
     }
-    let text = text::decode(&bytes).map_err(|why| wrong(&format!("is no text: {why}")))?;
+    let text = text::decode(&bytes).map_err(|why| wrong(&format!("is not text: {why}")))?;
     match text.trim_end_matches(['\r', '\n']) {
         "" => Err(wrong("is empty")),
-        line if line.contains('\n') => {
-            Err(wrong("has several lines: it must hold the secret alone"))
-        }
+        line if line.contains('\n') => Err(wrong(
+            "has several lines: it must contain only the token or password",
+        )),
         line => Ok(line.to_owned()),
     }
 }
