@@ -67,7 +67,7 @@ mod tests {
             ("[stop]\ntimeout_ms = '5s'", "2 s is 2000"),
             ("\nnode_id = -1", "negative or too large"),
             ("\nlisten = 0.0.0.0:7400", "text in quotes"),
-            ("\njoin = ['secret']", "one text in quotes"),
+            ("\njoin = ['secret']", "a string in quotes"),
             ("\ntls = true", "must be a section"),
             ("\nlisten = “secret”", "typographic quotes"),
             ("\nnode_id\u{a0}= 1", "invisible character"),

@@ -13,7 +13,7 @@ use super::{Scene, numbers, one_node};
 
 /// For longer than a command waits.
 const NO_LEADER: Fate = Refused(Reason::NoLeader, secs(600));
-const LOOK_FIRST: &str = "look before you repeat it";
+const LOOK_FIRST: &str = "check before you repeat it";
 const HARMLESS: &str = "repeating it does no harm";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
